@@ -21,27 +21,6 @@ void gossip_swarm_options_default(struct gossip_swarm_options *options)
     };
 }
 
-static void init_lists(struct gossip_swarm *swarm)
-{
-    swarm_link_init(&swarm->dirty);
-    swarm_link_init(&swarm->active);
-    swarm_link_init(&swarm->unused);
-    swarm_link_init(&swarm->dry);
-    for (size_t i = 0; i < SWARM_SEARCH_LEVELS; i++)
-        swarm_link_init(&swarm->searching[i]);
-    swarm_link_init(&swarm->scanning);
-    swarm_link_init(&swarm->telling);
-    swarm_link_init(&swarm->progress);
-    swarm_link_init(&swarm->wishes[0]);
-    swarm_link_init(&swarm->wishes[1]);
-    swarm_link_init(&swarm->turns_given);
-    swarm_link_init(&swarm->silent);
-    swarm_link_init(&swarm->unheard);
-    swarm_link_init(&swarm->turns);
-    swarm_link_init(&swarm->uploading);
-    swarm_link_init(&swarm->ledgers_used);
-}
-
 int gossip_swarm_new(const struct gossip_swarm_options *options, struct replica_contents *contents,
                      const struct gossip_member *member, const struct gossip_swarm_directory *directory,
                      const struct replica_id *self, uint64_t seed, struct gossip_swarm **ret_swarm)
@@ -57,37 +36,24 @@ int gossip_swarm_new(const struct gossip_swarm_options *options, struct replica_
     gossip_random_init(&swarm->random, seed, GOSSIP_STREAM_SWARM);
     replica_buffer_init(&swarm->payload);
     replica_buffer_init(&swarm->bitmap);
-    init_lists(swarm);
     *ret_swarm = swarm;
     return 0;
-}
-
-static void destroy_fetches(struct gossip_swarm *swarm)
-{
-    for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
-        while (swarm->fetches.buckets[i] != NULL)
-            swarm_fetch_destroy(swarm, SWARM_ITEM(swarm->fetches.buckets[i], struct swarm_fetch, node));
-}
-
-static void destroy_peers(struct gossip_swarm *swarm)
-{
-    for (size_t i = 0; i < swarm->peers.buckets_n; i++)
-        while (swarm->peers.buckets[i] != NULL)
-            swarm_peer_destroy(swarm, SWARM_ITEM(swarm->peers.buckets[i], struct swarm_peer, node));
 }
 
 void gossip_swarm_destroy(struct gossip_swarm **swarm)
 {
     if (*swarm == NULL)
         return;
-    destroy_fetches(*swarm);
+    REPLICA_TABLE_EACH (struct swarm_fetch, fetch, &(*swarm)->fetches, node)
+        swarm_fetch_destroy(*swarm, fetch);
     swarm_import_close(*swarm);
     swarm_relay_close(*swarm);
     swarm_serve_close(*swarm);
-    destroy_peers(*swarm);
-    swarm_table_close(&(*swarm)->fetches);
-    swarm_table_close(&(*swarm)->peers);
-    swarm_table_close(&(*swarm)->ledgers);
+    REPLICA_TABLE_EACH (struct swarm_peer, peer, &(*swarm)->peers, node)
+        swarm_peer_destroy(*swarm, peer);
+    replica_table_close(&(*swarm)->fetches);
+    replica_table_close(&(*swarm)->peers);
+    replica_table_close(&(*swarm)->ledgers);
     replica_buffer_close(&(*swarm)->payload);
     replica_buffer_close(&(*swarm)->bitmap);
     free((*swarm)->volumes);
@@ -130,10 +96,10 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
     return 0;
 }
 
-static void wake_for(const struct swarm_link *list, struct gossip_update *update)
+static void wake_for(const struct replica_list *list, struct gossip_update *update)
 {
-    if (!swarm_link_alone(list))
-        gossip_update_wake(update, SWARM_ITEM(list->next, struct swarm_fetch, timer)->due_ms);
+    if (list->n > 0)
+        gossip_update_wake(update, REPLICA_ITEM(list->first, struct swarm_fetch, timer)->due_ms);
 }
 
 /* Every queue has one delay, so its first item is due first. */
@@ -142,15 +108,16 @@ static void wake(const struct gossip_swarm *swarm, struct gossip_update *update)
     wake_for(&swarm->dry, update);
     for (size_t i = 0; i < SWARM_SEARCH_LEVELS; i++)
         wake_for(&swarm->searching[i], update);
-    if (!swarm_link_alone(&swarm->telling))
-        gossip_update_wake(update, SWARM_ITEM(swarm->telling.next, struct swarm_large, telling)->tell_at_ms);
-    if (!swarm_link_alone(&swarm->progress))
+    if (swarm->telling.n > 0)
         gossip_update_wake(update,
-                           SWARM_ITEM(swarm->progress.next, struct swarm_waiter, in_progress)->due_ms);
-    if (!swarm_link_alone(&swarm->active) || !swarm_link_alone(&swarm->dirty) ||
+                           REPLICA_ITEM(swarm->telling.first, struct swarm_large, telling)->tell_at_ms);
+    if (swarm->progress.n > 0)
+        gossip_update_wake(update,
+                           REPLICA_ITEM(swarm->progress.first, struct swarm_waiter, in_progress)->due_ms);
+    if (swarm->active.n > 0 || swarm->dirty.n > 0 ||
         (swarm->giving[0].n + swarm->giving[1].n > 0 && swarm->wishes_n[0] + swarm->wishes_n[1] > 0))
         gossip_update_wake(update, swarm->tick_at_ms);
-    if (!swarm_link_alone(&swarm->scanning) || swarm_import_is_due(swarm))
+    if (swarm->scanning.n > 0 || swarm_import_is_due(swarm))
         update->again = true;
 }
 
@@ -170,7 +137,7 @@ int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind
     swarm_holder_search_due(swarm, update);
     swarm_holder_look_due(swarm, update);
     swarm_import_pump(swarm, kind == GOSSIP_SWARM_EVENT_TIMER, update);
-    if (kind == GOSSIP_SWARM_EVENT_WANT && !swarm_link_alone(&swarm->dirty))
+    if (kind == GOSSIP_SWARM_EVENT_WANT && swarm->dirty.n > 0)
         update->again = true; /* more may be wanted before that: they share messages */
     else
         swarm_source_pump(swarm, update);
@@ -213,7 +180,6 @@ void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_s
         .duplicate_bytes = swarm->duplicate_bytes,
         .group = swarm->group.status,
     };
-    for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
-        for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next)
-            ret_status->stalled += is_stalled(swarm, SWARM_ITEM(node, struct swarm_fetch, node));
+    REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node)
+        ret_status->stalled += is_stalled(swarm, fetch);
 }

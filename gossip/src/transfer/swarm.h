@@ -14,8 +14,8 @@
 
 #include "gossip/swarm.h"
 #include "replica/merkle.h"
+#include "replica/table.h"
 #include "transfer/swarm_group.h"
-#include "transfer/swarm_table.h"
 
 /* Asking. 6–16 connections make no difference to speed, more only cost messages. 256 pieces are a message of
  * 16 KiB, and about 1000 reads for the one who serves. In the place of a chunk 64 small pieces may be asked
@@ -103,13 +103,25 @@ enum swarm_holding {
     SWARM_BAD,     /* sent wrong bytes: never asked again for this content */
 };
 
+/* For a link that changes between lists: moves item->member from the list item->member_list to the end of `to`. Either
+ * list may be NULL. */
+#define SWARM_MOVE(item, member, to) swarm_move(&(item)->member, &(item)->member##_list, to)
+static inline void swarm_move(struct replica_link *link, struct replica_list **list, struct replica_list *to)
+{
+    if (*list != NULL)
+        replica_list_remove(*list, link);
+    if (to != NULL)
+        replica_list_append(to, link);
+    *list = to;
+}
+
 struct swarm_peer {
-    struct swarm_node node; /* by store */
+    struct replica_slot node; /* by store */
     struct replica_id store;
-    uint32_t refs;            /* holders, requests, uploads */
-    struct swarm_link unused; /* refs is 0 */
-    bool dead;                /* as membership says, or did not answer; until it is heard of again */
-    uint64_t dead_ms;         /* since when */
+    uint32_t refs;              /* holders, requests, uploads */
+    struct replica_link unused; /* refs is 0 */
+    bool dead;                  /* as membership says, or did not answer; until it is heard of again */
+    uint64_t dead_ms;           /* since when */
     uint32_t bad;
     uint64_t bad_until_ms;
     /* as a source */
@@ -123,36 +135,36 @@ struct swarm_peer {
     bool full;              /* of small pieces: first a part of them must come */
     uint64_t progress_ms;   /* last answer */
     uint64_t paused_until_ms;
-    struct swarm_link outgoing; /* requests that are not in a message yet: empty between steps */
-    struct swarm_link requests; /* sent, oldest first */
-    struct swarm_link ready[2]; /* holders to be asked, in turn; first those that a reader waits for */
-    struct swarm_link
+    struct replica_list outgoing; /* requests that are not in a message yet: empty between steps */
+    struct replica_list requests; /* sent, oldest first */
+    struct replica_list ready[2]; /* holders to be asked, in turn; first those that a reader waits for */
+    struct replica_list
         waiting; /* holders that will wish for chunks once others have theirs: wished_n is at its limit */
-    uint32_t wished_n;        /* holders of this peer that know of a wish */
-    struct swarm_link active; /* in swarm->active while it was asked for anything */
-    struct swarm_link dirty;  /* in swarm->dirty: to be looked at before the step ends */
+    uint32_t wished_n;          /* holders of this peer that know of a wish */
+    struct replica_link active; /* in swarm->active while it was asked for anything */
+    struct replica_link dirty;  /* in swarm->dirty: to be looked at before the step ends */
+    struct replica_list *active_list, *dirty_list;
     struct replica_buffer cancels;
     uint32_t cancels_n;
     /* as a receiver */
-    struct swarm_link wishes;
-    uint32_t wishes_n;
+    struct replica_list wishes;
     uint64_t in_circle_until_ms; /* it has had a turn lately */
     uint32_t passed_by_ms;       /* so long it was waited for in vain; 0: it has told of a chunk since */
     bool silent;                 /* it has let a turn pass, and taken none since */
-    struct swarm_link queue;     /* uploads */
-    uint32_t queue_n;
-    uint32_t queued_turns;  /* uploads in the queue that were requested in a turn */
-    uint32_t runs_n;        /* runs of several chunks that are being sent to it; they are never queued */
-    uint32_t slot_parts;    /* that the single pieces take which are being sent to it */
-    struct swarm_link turn; /* in swarm->turns while queue is not empty */
+    struct replica_list queue;   /* uploads */
+    uint32_t queued_turns;       /* uploads in the queue that were requested in a turn */
+    uint32_t runs_n;             /* runs of several chunks that are being sent to it; they are never queued */
+    uint32_t slot_parts;         /* that the single pieces take which are being sent to it */
+    struct replica_link turn;    /* in swarm->turns while queue is not empty */
     struct swarm_group_peer group;
 };
 
 struct swarm_holder {
-    struct swarm_holder *next; /* of the fetch, best first */
+    struct replica_link in_fetch; /* of the fetch, best first */
     struct swarm_fetch *fetch;
     struct swarm_peer *peer;
-    struct swarm_link ready;
+    struct replica_link ready;
+    struct replica_list *ready_list;
     uint64_t *bits;   /* PARTIAL: chunks it has; NULL: none */
     uint32_t present; /* … and how many these are */
     uint16_t volume;
@@ -185,9 +197,10 @@ struct swarm_holder {
 
 /* A receiver that would take chunks of a content from this node. */
 struct swarm_wish {
-    struct swarm_link in_peer;
-    struct swarm_link
+    struct replica_link in_peer;
+    struct replica_link
         in_turns; /* in swarm->wishes or swarm->silent, or in swarm->turns_given while its answer is awaited */
+    struct replica_list *in_turns_list;
     struct swarm_peer *peer;
     struct replica_content_id content;
     bool far;              /* its receiver is in another zone */
@@ -200,7 +213,7 @@ struct swarm_wish {
 };
 
 struct swarm_request {
-    struct swarm_link in_peer, in_fetch;
+    struct replica_link in_peer, in_fetch;
     struct swarm_holder *holder;
     uint8_t kind; /* replica_piece_kind or SWARM_PIECE_CONNECT */
     bool turn;    /* asked for in a turn: the holder sends it at once */
@@ -218,7 +231,7 @@ struct swarm_request {
 
 /* A caller with a token. */
 struct swarm_waiter {
-    struct swarm_link in_fetch, in_progress;
+    struct replica_link in_fetch, in_progress;
     struct swarm_fetch *fetch;
     uint64_t token;
     uint32_t cursor, end; /* chunks of a range still to come; the whole content: 0, UINT32_MAX */
@@ -272,7 +285,7 @@ struct swarm_large {
     uint32_t *news; /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
     struct swarm_routes *routes; /* NULL: no cache group was used */
-    struct swarm_link telling;   /* in swarm->telling */
+    struct replica_link telling; /* in swarm->telling */
     uint64_t told_ms, tell_at_ms;
 };
 
@@ -284,20 +297,20 @@ struct swarm_rate {
 struct swarm_tally; /* of a fetch: who sent what of it (swarm_report.c) */
 
 struct swarm_fetch {
-    struct swarm_node node; /* by content */
+    struct replica_slot node; /* by content */
     struct replica_content_id content;
-    struct swarm_link timer; /* in swarm->dry, ->searching[level] or ->scanning */
+    struct replica_link timer; /* in swarm->dry, ->searching[level] or ->scanning */
+    struct replica_list *timer_list;
     uint64_t due_ms;
-    struct swarm_holder *holders, *current; /* current: the one asked for a small content */
-    struct swarm_large *large;              /* NULL: one chunk */
-    struct swarm_tally *tally;              /* NULL: nothing to tell */
-    struct swarm_import *import;            /* NULL: no location of the content is known */
-    struct swarm_link requests, waiters;
+    struct replica_list holders;
+    struct swarm_holder *current; /* the one asked for a small content */
+    struct swarm_large *large;    /* NULL: one chunk */
+    struct swarm_tally *tally;    /* NULL: nothing to tell */
+    struct swarm_import *import;  /* NULL: no location of the content is known */
+    struct replica_list requests, waiters;
     uint64_t progress_ms;
-    uint32_t wants;  /* WANTs without token */
-    uint16_t volume; /* of the first WANT; holders may know it under another */
-    uint8_t holders_n;
-    uint16_t requests_n;
+    uint32_t wants;       /* WANTs without token */
+    uint16_t volume;      /* of the first WANT; holders may know it under another */
     uint8_t level;        /* of back-off */
     bool searched;        /* the directory's holders are in … */
     bool searched_former; /* … and the former ones */
@@ -310,7 +323,7 @@ struct swarm_fetch {
 };
 
 struct swarm_upload {
-    struct swarm_link link;
+    struct replica_link link;
     struct swarm_peer *peer;
     struct replica_content_id content;
     struct replica_piece piece;
@@ -402,38 +415,37 @@ struct gossip_swarm {
     uint64_t cache_bytes;          /* 0: unlimited */
     bool no_memory;                /* an allocation failed: the step returns NOMEM */
 
-    struct swarm_table fetches, peers, ledgers;
+    struct replica_table fetches, peers, ledgers;
     struct replica_id *volumes;
     size_t volumes_n, volumes_capacity;
-    size_t waiters_n;
 
     uint64_t credit_used;
     uint64_t wanted_chunks; /* the length of all large contents that are being fetched */
     uint64_t job_chunks;    /* its greatest value since it was 0 */
     struct swarm_lag lag;
     struct swarm_jumps jumps;
-    struct swarm_pace taking[2];             /* runs asked for in turns: of this zone, of others */
-    struct swarm_link dirty, active, unused; /* peers */
-    struct swarm_link dry, searching[SWARM_SEARCH_LEVELS], scanning, telling; /* fetches */
-    struct swarm_link progress;                                               /* waiters */
+    struct swarm_pace taking[2];               /* runs asked for in turns: of this zone, of others */
+    struct replica_list dirty, active, unused; /* peers */
+    struct replica_list dry, searching[SWARM_SEARCH_LEVELS], scanning, telling; /* fetches */
+    struct replica_list progress;                                               /* waiters */
     size_t searching_n;
     uint64_t tick_at_ms;
 
-    struct swarm_link wishes[2], turns_given; /* the former of this zone, and of others */
-    size_t wishes_n[2];                       /* with those whose turn it is */
-    struct swarm_link silent;                 /* wishes of silent peers */
+    struct replica_list wishes[2], turns_given; /* the former of this zone, and of others */
+    size_t wishes_n[2];                         /* with those whose turn it is */
+    struct replica_list silent;                 /* wishes of silent peers */
     size_t silent_n;
     uint64_t silent_ms;          /* when one of them is given a turn though others wait */
-    struct swarm_link unheard;   /* uploads that have left, and that their receivers have not told of */
+    struct replica_list unheard; /* uploads that have left, and that their receivers have not told of */
     struct swarm_pace giving[2]; /* runs that may be asked for, or were, until they are delivered */
     struct swarm_welcome welcome;
-    size_t giving_far_n;     /* those to other zones, with the slow ones */
-    struct swarm_link turns; /* peers that wait for an upload */
-    struct swarm_link uploading;
+    size_t giving_far_n;       /* those to other zones, with the slow ones */
+    struct replica_list turns; /* peers that wait for an upload */
+    struct replica_list uploading;
     size_t uploading_n, queued_n; /* single pieces */
     size_t slot_parts, runs_n;    /* as in swarm_peer */
     uint64_t queued_bytes;
-    struct swarm_link ledgers_used;
+    struct replica_list ledgers_used;
     struct swarm_group group;
 
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
@@ -468,6 +480,9 @@ bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch); /* present */
 void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                          struct gossip_update *update);
+/* swarm_table.c: volumes by number. Errors: NOSPACE, NOMEM. */
+int swarm_fetch_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
+                              uint16_t *ret_number);
 void swarm_fetch_on_unwant(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                            struct gossip_update *update);
 void swarm_fetch_cancel_token(struct gossip_swarm *swarm, uint64_t token, struct gossip_update *update);
@@ -610,8 +625,8 @@ struct swarm_peer *swarm_peer_find(const struct gossip_swarm *swarm, const struc
 /* Membership says so, or it did not answer, and has not since: that others name it does not bring it back. */
 bool swarm_peer_is_gone(const struct gossip_swarm *swarm, const struct replica_id *store);
 struct swarm_peer *swarm_peer_take(struct gossip_swarm *swarm,
-                                   const struct replica_id *store); /* a reference; NULL: no place */
-void swarm_peer_hold(struct swarm_peer *peer);                      /* a further reference */
+                                   const struct replica_id *store);        /* a reference; NULL: no place */
+void swarm_peer_hold(struct gossip_swarm *swarm, struct swarm_peer *peer); /* a further reference */
 void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer);
@@ -688,9 +703,6 @@ void swarm_news_forget(struct swarm_large *large);
 /* The fetch is about to end before the content is complete; its chunks stay, and are given to others. */
 void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                           struct gossip_update *update);
-/* Appends the news that the store has not heard to swarm->payload, as one field. They count as told. */
-void swarm_news_pack(struct gossip_swarm *swarm, const struct replica_id *store,
-                     const struct replica_content_id *content);
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update);
 
 /* swarm_pace.c: how many runs are in flight, and how long they are */
@@ -842,10 +854,6 @@ void swarm_report_forget(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 
 /* swarm_check.c: asserts what must hold between steps; walks everything. */
 void swarm_check_invariants(const struct gossip_swarm *swarm);
-
-/* swarm_table.c: volumes by number. Errors: NOSPACE, NOMEM. */
-int swarm_table_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
-                              uint16_t *ret_number);
 
 static inline bool swarm_bit(const uint64_t *bits, uint32_t index)
 {

@@ -74,9 +74,9 @@ static bool scan_slice(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 
 void swarm_arrival_scan_some(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    for (uint32_t slices = 0;
-         slices < SWARM_SCAN_MAX / REPLICA_PAGE_CHUNKS && !swarm_link_alone(&swarm->scanning); slices++) {
-        struct swarm_fetch *fetch = SWARM_ITEM(swarm->scanning.next, struct swarm_fetch, timer);
+    for (uint32_t slices = 0; slices < SWARM_SCAN_MAX / REPLICA_PAGE_CHUNKS && swarm->scanning.n > 0;
+         slices++) {
+        struct swarm_fetch *fetch = REPLICA_ITEM(swarm->scanning.first, struct swarm_fetch, timer);
         if (!scan_slice(swarm, fetch))
             continue;
         swarm_fetch_awake(swarm, fetch);
@@ -102,7 +102,7 @@ void swarm_arrival_scan(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     swarm_fetch_awake(swarm, fetch);
     fetch->large->scan = 0;
     fetch->scanning = true;
-    swarm_link_append(&swarm->scanning, &fetch->timer);
+    SWARM_MOVE(fetch, timer, &swarm->scanning);
 }
 
 void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
@@ -140,8 +140,8 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
 {
     if (replica_contents_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
         return false;
-    for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
-        answer_filled(swarm, SWARM_ITEM(link, struct swarm_waiter, in_fetch), update);
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        answer_filled(swarm, waiter, update);
     gossip_update_note(update, GOSSIP_NOTE_HAVE, &swarm->volumes[fetch->volume], NULL, &fetch->content);
     if (fetch->large != NULL)
         swarm_news_of_end(swarm, fetch, update);
@@ -165,10 +165,8 @@ bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, i
 {
     if (fetch->large != NULL)
         fetch->large->reads_until_ms = 0; /* nobody is there to get more from */
-    for (struct swarm_link *link = fetch->waiters.next, *next; link != &fetch->waiters; link = next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         uint64_t since = waiter->started_ms > fetch->progress_ms ? waiter->started_ms : fetch->progress_ms;
-        next = link->next;
         if (swarm->now_ms < since + patience_ms)
             continue;
         answer_failed(swarm, waiter, code, update);
@@ -187,9 +185,7 @@ void swarm_arrival_note_room(const struct swarm_fetch *fetch, int code, struct g
 void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                  struct gossip_update *update)
 {
-    for (struct swarm_link *link = fetch->waiters.next, *next; link != &fetch->waiters; link = next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         if (!waiter->range)
             continue;
         while (waiter->cursor < waiter->end && swarm_bit(fetch->large->have, waiter->cursor))
@@ -217,12 +213,9 @@ static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint
 
 static void cancel_others(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run)
 {
-    for (struct swarm_link *link = fetch->requests.next, *next; link != &fetch->requests; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch)
         if (swarm_peer_request_fill(request, run))
             swarm_peer_request_release(swarm, request, true);
-    }
 }
 
 static void take_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run run,
@@ -251,9 +244,8 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     fetch->progress_ms = swarm->now_ms;
     fetch->level = 0;
     fetch->has_retried = false;
-    for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
-        SWARM_ITEM(link, struct swarm_waiter, in_fetch)->received_bytes +=
-            run.kind == REPLICA_PIECE_CHUNK ? bytes : 0;
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        waiter->received_bytes += run.kind == REPLICA_PIECE_CHUNK ? bytes : 0;
     if (fetch->wants > 0)
         gossip_update_note_piece(update, &fetch->content, bytes);
     if (fetch->searching) {

@@ -23,17 +23,16 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
     assert(large->page_low <= large->ids_low); /* a page is complete only if its ids are known */
     assert(fetch->scanning || large->ids_low == large->pages ||
            !swarm_bit(large->pages_have, large->ids_low));
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch) {
         assert(request->missing != 0);
         for (uint32_t i = 0; i <= request->following && request->kind == REPLICA_PIECE_CHUNK; i++)
             assert((request->missing >> i & 1) == 0 || swarm_bit(large->asked, request->index + i));
     }
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
         assert(holder->news_told <= large->news_n);
         assert(holder->present == (holder->bits == NULL ? 0 : swarm_bit_count(holder->bits, large->chunks)));
     }
-    assert(large->news_n == 0 || !swarm_link_alone(&large->telling));
+    assert(large->news_n == 0 || replica_list_is_linked(&large->telling));
     if (large->has_lost)
         check_evicted(swarm, fetch);
 }
@@ -42,26 +41,19 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
 static uint64_t check_fetch(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint64_t bytes = 0;
-    size_t requests = 0, holders = 0;
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch) {
         assert(request->sent);
         assert(request->holder->fetch == fetch);
         assert(request->holder->state != SWARM_BAD || request->kind == SWARM_PIECE_CONNECT);
         bytes += request->bytes;
-        requests++;
     }
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        holders++;
-    assert(requests == fetch->requests_n);
-    assert(holders == fetch->holders_n);
-    assert(holders <= GOSSIP_SWARM_SOURCES_MAX);
-    assert(fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || fetch->large->reads_until_ms > 0);
+    assert(fetch->holders.n <= GOSSIP_SWARM_SOURCES_MAX);
+    assert(fetch->wants > 0 || fetch->waiters.n > 0 || fetch->large->reads_until_ms > 0);
     /* Somebody will come back to it: an answer, a turn, or time. */
-    if (requests == 0 && swarm_link_alone(&fetch->timer)) {
+    if (fetch->requests.n == 0 && !replica_list_is_linked(&fetch->timer)) {
         bool queued = swarm_route_is_queued(fetch);
-        for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-            queued = queued || !swarm_link_alone(&holder->ready);
+        REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+            queued = queued || replica_list_is_linked(&holder->ready);
         assert(queued);
     }
     if (fetch->large != NULL)
@@ -75,10 +67,9 @@ struct passing {
     size_t giving_far;             /* with the slow ones */
 };
 
-static void count_uploads(const struct swarm_link *list, struct passing *passing)
+static void count_uploads(const struct replica_list *list, struct passing *passing)
 {
-    for (const struct swarm_link *link = list->next; link != list; link = link->next) {
-        const struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+    REPLICA_LIST_EACH (const struct swarm_upload, upload, list, link) {
         passing->giving[upload->far] += upload->turn && !upload->slow;
         passing->giving_far += upload->far;
     }
@@ -86,12 +77,9 @@ static void count_uploads(const struct swarm_link *list, struct passing *passing
 
 static void count_of_peer(const struct swarm_peer *peer, struct passing *passing)
 {
-    for (const struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &peer->requests, in_peer)
         passing->taking[request->far] += request->turn && !request->slow;
-    }
-    for (const struct swarm_link *link = peer->wishes.next; link != &peer->wishes; link = link->next) {
-        const struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
+    REPLICA_LIST_EACH (const struct swarm_wish, wish, &peer->wishes, in_peer) {
         passing->giving[wish->far] += wish->given;
         passing->giving_far += wish->far ? wish->given : 0;
     }
@@ -112,23 +100,20 @@ static void check_passing(const struct gossip_swarm *swarm, struct passing passi
 static void check_peer(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
 {
     uint64_t bytes = 0;
-    uint32_t asked = 0, queued = 0, through = 0;
-    assert(swarm_link_alone(&peer->outgoing));
-    for (const struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
-        bytes += SWARM_ITEM(link, struct swarm_request, in_peer)->bytes;
-        through += SWARM_ITEM(link, struct swarm_request, in_peer)->holder->reads_through;
-        asked++;
+    uint32_t through = 0;
+    assert(peer->outgoing.n == 0);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &peer->requests, in_peer) {
+        bytes += request->bytes;
+        through += request->holder->reads_through;
     }
-    for (const struct swarm_link *link = peer->queue.next; link != &peer->queue; link = link->next)
-        queued++;
     assert(bytes == peer->asked_bytes);
-    assert(asked == peer->asked);
+    assert(peer->requests.n == peer->asked);
     assert(through == peer->group.asked);
-    assert(peer->group.relays_n <= SWARM_PEER_RELAYS_MAX);
-    assert(queued == peer->queue_n && queued <= SWARM_QUEUE_MAX);
-    assert((asked > 0) == !swarm_link_alone(&peer->active));
-    assert((queued > 0) == !swarm_link_alone(&peer->turn));
-    assert((peer->refs == 0) == !swarm_link_alone(&peer->unused));
+    assert(peer->group.relays.n <= SWARM_PEER_RELAYS_MAX);
+    assert(peer->queue.n <= SWARM_QUEUE_MAX);
+    assert((peer->requests.n > 0) == replica_list_is_linked(&peer->active));
+    assert((peer->queue.n > 0) == replica_list_is_linked(&peer->turn));
+    assert((peer->refs == 0) == replica_list_is_linked(&peer->unused));
     assert(peer->window >= 1 && peer->window <= swarm->options.outstanding);
 }
 
@@ -136,14 +121,12 @@ void swarm_check_invariants(const struct gossip_swarm *swarm)
 {
     struct passing passing = {.giving_far = 0};
     uint64_t bytes = 0;
-    for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
-        for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next)
-            bytes += check_fetch(swarm, SWARM_ITEM(node, struct swarm_fetch, node));
-    for (size_t i = 0; i < swarm->peers.buckets_n; i++)
-        for (const struct swarm_node *node = swarm->peers.buckets[i]; node != NULL; node = node->next) {
-            check_peer(swarm, SWARM_ITEM(node, struct swarm_peer, node));
-            count_of_peer(SWARM_ITEM(node, struct swarm_peer, node), &passing);
-        }
+    REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node)
+        bytes += check_fetch(swarm, fetch);
+    REPLICA_TABLE_EACH (const struct swarm_peer, peer, &swarm->peers, node) {
+        check_peer(swarm, peer);
+        count_of_peer(peer, &passing);
+    }
     check_passing(swarm, passing);
     assert(bytes == swarm->credit_used);
     assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);

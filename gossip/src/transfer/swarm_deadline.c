@@ -58,8 +58,7 @@ static void expire(struct gossip_swarm *swarm, struct swarm_request *request, st
 
 static struct swarm_request *oldest(const struct swarm_peer *peer)
 {
-    return swarm_link_alone(&peer->requests) ? NULL
-                                             : SWARM_ITEM(peer->requests.next, struct swarm_request, in_peer);
+    return REPLICA_ITEM(peer->requests.first, struct swarm_request, in_peer);
 }
 
 static void expire_some(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
@@ -85,25 +84,20 @@ static void expire_some(struct gossip_swarm *swarm, struct swarm_peer *peer, str
 
 void swarm_deadline_tick(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    struct swarm_link looked;
+    struct replica_list looked = {0};
     if (swarm->now_ms < swarm->tick_at_ms)
         return;
     swarm->tick_at_ms = swarm->now_ms + SWARM_TICK_MS;
     swarm_turn_pass_slow(swarm);
-    swarm_link_init(&looked);
-    while (!swarm_link_alone(&swarm->active)) {
-        struct swarm_peer *peer = SWARM_ITEM(swarm->active.next, struct swarm_peer, active);
-        swarm_link_remove(&peer->active);
-        swarm_link_append(&looked, &peer->active);
-        swarm_peer_hold(peer);
+    while (swarm->active.n > 0) {
+        struct swarm_peer *peer = REPLICA_ITEM(swarm->active.first, struct swarm_peer, active);
+        SWARM_MOVE(peer, active, &looked);
+        swarm_peer_hold(swarm, peer);
         expire_some(swarm, peer, update);
         swarm_peer_drop(swarm, peer);
     }
-    while (!swarm_link_alone(&looked)) {
-        struct swarm_link *link = looked.next;
-        swarm_link_remove(link);
-        swarm_link_append(&swarm->active, link);
-    }
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &looked, active)
+        SWARM_MOVE(peer, active, &swarm->active);
 }
 
 /* Its bytes are probably not on their way any more. */
@@ -117,11 +111,9 @@ static bool is_suspect(const struct gossip_swarm *swarm, const struct swarm_peer
 /* A reader waits for one of the request's chunks. */
 static bool is_awaited(const struct swarm_fetch *fetch, const struct swarm_request *request)
 {
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range && waiter->cursor - request->index <= request->following)
             return true;
-    }
     return false;
 }
 
@@ -157,7 +149,7 @@ static struct swarm_holder *quicker(const struct gossip_swarm *swarm, const stru
     if (request->turn && !suspect &&
         (!request->slow || (!is_all_asked(fetch->large) && !is_awaited(fetch, request))))
         return NULL; /* its bytes are on their way, and nobody waits for them */
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         uint64_t patience = (uint64_t)TAKE_OVER_FACTOR * holder->peer->srtt_ms;
         if (patience < swarm->options.request_ms_min / 2)
             patience = swarm->options.request_ms_min / 2;
@@ -171,8 +163,7 @@ static struct swarm_holder *quicker(const struct gossip_swarm *swarm, const stru
 
 void swarm_deadline_take_over(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch) {
         struct swarm_run run;
         struct swarm_holder *holder = request->kind == REPLICA_PIECE_CHUNK && !request->holder->is_member
                                           ? quicker(swarm, fetch, request, &run)
@@ -196,12 +187,10 @@ void swarm_deadline_member_dead(struct gossip_swarm *swarm, const struct replica
         return;
     peer->dead = true;
     peer->dead_ms = swarm->now_ms;
-    swarm_peer_hold(peer);
+    swarm_peer_hold(swarm, peer);
     swarm_serve_forget(swarm, peer);
-    for (struct swarm_link *link = peer->requests.next, *next; link != &peer->requests; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
+    REPLICA_LIST_EACH (struct swarm_request, request, &peer->requests, in_peer) {
         struct swarm_holder *holder = request->holder;
-        next = link->next;
         if (request->turn) { /* it may have left already, and would come twice */
             request->lost_ms = request->asked_ms + swarm_turn_patience_ms(swarm, swarm->taking, request->far);
             continue;

@@ -15,12 +15,9 @@ static uint64_t content_hash(const struct replica_content_id *content)
 struct swarm_fetch *swarm_fetch_find(const struct gossip_swarm *swarm,
                                      const struct replica_content_id *content)
 {
-    for (struct swarm_node *node = swarm_table_chain(&swarm->fetches, content_hash(content)); node != NULL;
-         node = node->next) {
-        struct swarm_fetch *fetch = SWARM_ITEM(node, struct swarm_fetch, node);
+    REPLICA_TABLE_MATCHES (struct swarm_fetch, fetch, &swarm->fetches, node, content_hash(content))
         if (replica_content_id_equal(&fetch->content, content))
             return fetch;
-    }
     return NULL;
 }
 
@@ -34,7 +31,7 @@ bool swarm_fetch_wants(const struct gossip_swarm *swarm, const struct swarm_fetc
 {
     if (replica_id_equal(&swarm->volumes[fetch->volume], volume))
         return true;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (replica_id_equal(&swarm->volumes[holder->volume], volume))
             return true;
     return false;
@@ -44,8 +41,8 @@ bool swarm_fetch_is_wanted_whole(const struct swarm_fetch *fetch)
 {
     if (fetch->wants > 0)
         return true;
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next)
-        if (!SWARM_ITEM(link, struct swarm_waiter, in_fetch)->range)
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (!waiter->range)
             return true;
     return false;
 }
@@ -82,7 +79,6 @@ static void free_large(struct swarm_large *large)
 {
     if (large == NULL)
         return;
-    swarm_link_remove(&large->telling);
     free(large->have);
     free(large->asked);
     free(large->pages_have);
@@ -97,7 +93,6 @@ static struct swarm_large *make_large(const struct gossip_swarm_event *event)
     struct swarm_large *large = calloc(1, sizeof *large);
     if (large == NULL)
         return NULL;
-    swarm_link_init(&large->telling);
     large->chunks = replica_merkle_chunks(content->length);
     large->pages = replica_merkle_pages(content->length);
     large->have = calloc(swarm_bit_words(large->chunks), sizeof(uint64_t));
@@ -120,9 +115,6 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
     struct swarm_fetch *fetch = calloc(1, sizeof *fetch);
     if (fetch == NULL)
         return NULL;
-    swarm_link_init(&fetch->timer);
-    swarm_link_init(&fetch->requests);
-    swarm_link_init(&fetch->waiters);
     fetch->content = *content;
     fetch->volume = volume;
     fetch->progress_ms = swarm->now_ms;
@@ -132,7 +124,7 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
     }
     if (fetch->large != NULL)
         fetch->large->fetch = fetch;
-    if (swarm_table_add(&swarm->fetches, &fetch->node, content_hash(content)) != 0) {
+    if (replica_table_add(&swarm->fetches, &fetch->node, content_hash(content)) != 0) {
         free_large(fetch->large);
         free(fetch);
         return NULL;
@@ -149,39 +141,37 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
 
 void swarm_fetch_waiter_free(struct gossip_swarm *swarm, struct swarm_waiter *waiter)
 {
-    assert(swarm->waiters_n > 0);
-    swarm_link_remove(&waiter->in_fetch);
-    swarm_link_remove(&waiter->in_progress);
-    swarm->waiters_n--;
+    assert(swarm->progress.n > 0);
+    replica_list_remove(&waiter->fetch->waiters, &waiter->in_fetch);
+    replica_list_remove(&swarm->progress, &waiter->in_progress);
     free(waiter);
 }
 
 void swarm_fetch_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    while (!swarm_link_alone(&fetch->requests))
-        swarm_peer_request_release(swarm, SWARM_ITEM(fetch->requests.next, struct swarm_request, in_fetch),
+    while (fetch->requests.n > 0)
+        swarm_peer_request_release(swarm, REPLICA_ITEM(fetch->requests.first, struct swarm_request, in_fetch),
                                    true);
 }
 
 void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     swarm_fetch_release(swarm, fetch);
-    assert(fetch->requests_n == 0);
-    while (!swarm_link_alone(&fetch->waiters))
-        swarm_fetch_waiter_free(swarm, SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch));
+    assert(fetch->requests.n == 0);
+    while (fetch->waiters.n > 0)
+        swarm_fetch_waiter_free(swarm, REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch));
     swarm_route_close(swarm, fetch);
     swarm_import_end(swarm, fetch);
-    while (fetch->holders != NULL) {
-        struct swarm_holder *holder = fetch->holders;
-        fetch->holders = holder->next;
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         swarm_holder_free(swarm, holder);
-    }
     swarm_fetch_awake(swarm, fetch);
     replica_contents_end(swarm->contents, &fetch->content);
-    swarm_table_remove(&swarm->fetches, &fetch->node);
+    replica_table_remove(&swarm->fetches, &fetch->node);
     swarm_report_forget(swarm, fetch);
-    if (fetch->large != NULL)
+    if (fetch->large != NULL) {
         swarm->wanted_chunks -= fetch->large->chunks;
+        replica_list_remove(&swarm->telling, &fetch->large->telling);
+    }
     free_large(fetch->large);
     free(fetch);
 }
@@ -189,7 +179,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                   struct gossip_update *update)
 {
-    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || swarm_reader_keeps(swarm, fetch))
+    if (fetch->wants > 0 || fetch->waiters.n > 0 || swarm_reader_keeps(swarm, fetch))
         return false;
     if (fetch->large != NULL)
         swarm_news_tell_rest(swarm, fetch, update);
@@ -211,10 +201,10 @@ static void answer_at_once(const struct gossip_swarm_event *event, int code, str
 /* Ranges first: a reader waits for them. */
 static void insert_waiter(struct swarm_fetch *fetch, struct swarm_waiter *waiter)
 {
-    struct swarm_link *at = fetch->waiters.next;
-    while (waiter->range && at != &fetch->waiters && SWARM_ITEM(at, struct swarm_waiter, in_fetch)->range)
-        at = at->next;
-    swarm_link_append(waiter->range ? at : &fetch->waiters, &waiter->in_fetch);
+    struct replica_link *before = waiter->range ? fetch->waiters.first : NULL;
+    while (before != NULL && REPLICA_ITEM(before, struct swarm_waiter, in_fetch)->range)
+        before = before->next;
+    replica_list_insert(&fetch->waiters, before, &waiter->in_fetch);
 }
 
 /* What follows is brought, if he reads in order. */
@@ -233,12 +223,11 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                       const struct gossip_swarm_event *event)
 {
     struct swarm_waiter *waiter;
-    if (swarm->waiters_n == SWARM_WAITERS_MAX)
+    if (swarm->progress.n == SWARM_WAITERS_MAX)
         return REPLICA_E_BUSY;
     waiter = calloc(1, sizeof *waiter);
     if (waiter == NULL)
         return REPLICA_E_NOMEM;
-    swarm->waiters_n++;
     waiter->fetch = fetch;
     waiter->token = event->token;
     waiter->started_ms = swarm->now_ms;
@@ -259,7 +248,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
             swarm_reader_follow(swarm, fetch, waiter->cursor, true);
     }
     insert_waiter(fetch, waiter);
-    swarm_link_append(&swarm->progress, &waiter->in_progress);
+    replica_list_append(&swarm->progress, &waiter->in_progress);
     return 0;
 }
 
@@ -311,8 +300,7 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                          struct gossip_update *update)
 {
     struct swarm_holder *holder = NULL;
-    assert(fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) ||
-           event->kind == GOSSIP_SWARM_EVENT_WAS_READ);
+    assert(fetch->wants > 0 || fetch->waiters.n > 0 || event->kind == GOSSIP_SWARM_EVENT_WAS_READ);
     if (!replica_id_is_zero(&event->source) && !replica_id_equal(&event->source, &swarm->self))
         holder = swarm_holder_add(swarm, fetch, &event->source, volume, SWARM_WHOLE);
     if (made && fetch->large != NULL &&
@@ -334,6 +322,48 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
 }
 
+/* Numbers that no fetch has any more are free again; returns one, or SIZE_MAX. */
+static size_t free_numbers(struct gossip_swarm *swarm)
+{
+    bool used[SWARM_VOLUMES_MAX] = {false};
+    size_t free_one = SIZE_MAX;
+    REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node) {
+        used[fetch->volume] = true;
+        REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+            used[holder->volume] = true;
+    }
+    for (size_t i = 0; i < swarm->volumes_n; i++)
+        if (!used[i]) {
+            memset(&swarm->volumes[i], 0, sizeof swarm->volumes[i]);
+            free_one = i;
+        }
+    return free_one;
+}
+
+int swarm_fetch_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
+                              uint16_t *ret_number)
+{
+    size_t at = SIZE_MAX;
+    for (size_t i = swarm->volumes_n; i > 0; i--) /* what was added last is what is asked for most */
+        if (replica_id_equal(&swarm->volumes[i - 1], volume)) {
+            *ret_number = (uint16_t)(i - 1);
+            return 0;
+        } else if (replica_id_is_zero(&swarm->volumes[i - 1])) {
+            at = i - 1;
+        }
+    if (at == SIZE_MAX && swarm->volumes_n == SWARM_VOLUMES_MAX)
+        at = free_numbers(swarm);
+    else if (at == SIZE_MAX && replica_grow(&swarm->volumes, swarm->volumes_n, &swarm->volumes_capacity,
+                                            sizeof *swarm->volumes) == 0)
+        at = swarm->volumes_n++;
+    else if (at == SIZE_MAX)
+        return REPLICA_E_NOMEM;
+    if (at == SIZE_MAX)
+        return REPLICA_E_NOSPACE;
+    swarm->volumes[at] = *volume;
+    *ret_number = (uint16_t)at;
+    return 0;
+}
 void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                          struct gossip_update *update)
 {
@@ -345,7 +375,7 @@ void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_e
         answer_at_once(event, rv, update);
         return;
     }
-    rv = swarm_table_volume_number(swarm, &event->volume, &volume);
+    rv = swarm_fetch_volume_number(swarm, &event->volume, &volume);
     if (rv == REPLICA_E_NOSPACE)
         rv = REPLICA_E_BUSY;
     if (rv == 0)
@@ -381,8 +411,7 @@ void swarm_fetch_on_unwant(struct gossip_swarm *swarm, const struct gossip_swarm
 
 void swarm_fetch_cancel_token(struct gossip_swarm *swarm, uint64_t token, struct gossip_update *update)
 {
-    for (struct swarm_link *link = swarm->progress.next; link != &swarm->progress; link = link->next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_progress);
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &swarm->progress, in_progress) {
         struct swarm_fetch *fetch = waiter->fetch;
         if (waiter->token != token)
             continue;
@@ -394,8 +423,8 @@ void swarm_fetch_cancel_token(struct gossip_swarm *swarm, uint64_t token, struct
 
 void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&swarm->progress); n++) {
-        struct swarm_waiter *waiter = SWARM_ITEM(swarm->progress.next, struct swarm_waiter, in_progress);
+    for (size_t n = 0; n < SWARM_WORK_MAX && swarm->progress.n > 0; n++) {
+        struct swarm_waiter *waiter = REPLICA_ITEM(swarm->progress.first, struct swarm_waiter, in_progress);
         if (waiter->due_ms > swarm->now_ms)
             return;
         if (swarm_import_expire(swarm, waiter->fetch, update))
@@ -407,7 +436,7 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
         replica_pack_uint(&swarm->payload, waiter->received_bytes);
         gossip_update_progress(update, waiter->token, &swarm->payload);
         waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
-        swarm_link_remove(&waiter->in_progress);
-        swarm_link_append(&swarm->progress, &waiter->in_progress);
+        replica_list_remove(&swarm->progress, &waiter->in_progress);
+        replica_list_append(&swarm->progress, &waiter->in_progress);
     }
 }

@@ -30,7 +30,7 @@ static bool waits_for_first(const struct swarm_fetch *fetch)
 static bool would_welcome(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     const struct swarm_waiter *waiter =
-        SWARM_ITEM(holder->fetch->waiters.next, struct swarm_waiter, in_fetch);
+        REPLICA_ITEM(holder->fetch->waiters.first, struct swarm_waiter, in_fetch);
     return swarm_holder_is_neighbour(holder) && swarm_holder_usable(swarm, holder) &&
            holder->present >= SWARM_LEAD_CHUNKS && swarm_holder_has(holder, waiter->cursor);
 }
@@ -41,7 +41,7 @@ bool swarm_first_passes_over(const struct gossip_swarm *swarm, const struct swar
     const struct swarm_fetch *fetch = holder->fetch;
     if (!waits_for_first(fetch) || fetch->large->looks >= LOOKS || would_welcome(swarm, holder))
         return false;
-    for (const struct swarm_holder *other = fetch->holders; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, other, &fetch->holders, in_fetch)
         if (other != holder && !other->far &&
             ((other->connecting && fetch->large->others_named) || would_welcome(swarm, other)))
             return true;

@@ -12,7 +12,7 @@
 
 #include "gossip/group.h"
 #include "gossip/swarm.h"
-#include "transfer/swarm_table.h"
+#include "replica/list.h"
 
 /* Chunks that an owner fetches for others at once: in all, and for one peer. A peer of this version stays below its limits. */
 #define SWARM_RELAYS_MAX           4096
@@ -33,7 +33,7 @@ struct swarm_run;
 struct swarm_group_peer {
     /* As an owner. Read-through requests have their own queues, window and credit. Otherwise two members could fill their windows
      * with requests that the other one cannot serve until its own window has space. */
-    struct swarm_link ready[2]; /* holders, as in swarm_peer */
+    struct replica_list ready[2]; /* holders, as in swarm_peer */
     uint32_t asked;
     uint64_t asked_bytes;
     bool is_full;
@@ -41,8 +41,7 @@ struct swarm_group_peer {
     uint32_t timeouts;      /* in a row */
     uint64_t skipped_until_ms;
     /* As a reader. */
-    struct swarm_link relays;
-    uint32_t relays_n;
+    struct replica_list relays;
     uint64_t relay_bytes;
     uint64_t wait_sent_ms;
 };

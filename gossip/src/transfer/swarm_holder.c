@@ -18,7 +18,7 @@ bool swarm_holder_is_alive(const struct gossip_swarm *swarm, const struct replic
 
 struct swarm_holder *swarm_holder_find(const struct swarm_fetch *fetch, const struct replica_id *store)
 {
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (replica_id_equal(&holder->peer->store, store))
             return holder;
     return NULL;
@@ -60,7 +60,7 @@ static bool is_connected(const struct swarm_holder *holder)
 static bool may_open(const struct swarm_fetch *fetch, uint64_t zone)
 {
     size_t receivers = 0, opened = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->zone == zone && holder->state != SWARM_WHOLE) {
             receivers++;
             opened += holder->opened && is_connected(holder);
@@ -78,7 +78,7 @@ bool swarm_holder_needs_connect(const struct swarm_holder *holder)
         return false;
     if (holder->is_lessee)
         return true;
-    for (const struct swarm_holder *other = holder->fetch->holders; other != NULL; other = other->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, other, &holder->fetch->holders, in_fetch) {
         near = near || !other->far;
         connected += other->zone == holder->zone && is_connected(other);
     }
@@ -112,7 +112,8 @@ void swarm_holder_free(struct gossip_swarm *swarm, struct swarm_holder *holder)
 {
     assert(!holder->connecting); /* a request would go on naming it */
     swarm_holder_set_wished(swarm, holder, false);
-    swarm_link_remove(&holder->ready);
+    SWARM_MOVE(holder, ready, NULL);
+    replica_list_remove(&holder->fetch->holders, &holder->in_fetch);
     swarm_peer_drop(swarm, holder->peer);
     free(holder->bits);
     free(holder);
@@ -120,9 +121,8 @@ void swarm_holder_free(struct gossip_swarm *swarm, struct swarm_holder *holder)
 
 bool swarm_holder_is_asked(const struct swarm_holder *holder)
 {
-    for (const struct swarm_link *link = holder->fetch->requests.next; link != &holder->fetch->requests;
-         link = link->next)
-        if (SWARM_ITEM(link, struct swarm_request, in_fetch)->holder == holder)
+    REPLICA_LIST_EACH (const struct swarm_request, request, &holder->fetch->requests, in_fetch)
+        if (request->holder == holder)
             return true;
     return false;
 }
@@ -130,7 +130,7 @@ bool swarm_holder_is_asked(const struct swarm_holder *holder)
 static uint32_t count_far(const struct swarm_fetch *fetch)
 {
     uint32_t n = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         n += holder->far;
     return n;
 }
@@ -152,7 +152,7 @@ static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_hold
         return false;
     return holder->peer->dead ||
            (holder->present + swarm_lead(holder->fetch->large) <= holder->fetch->large->present &&
-            holder->peer->wishes_n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS &&
+            holder->peer->wishes.n == 0 && swarm->now_ms >= holder->heard_ms + QUIET_MS &&
             !has_what_lacks_here(holder));
 }
 
@@ -162,19 +162,16 @@ static bool has_ceased(const struct gossip_swarm *swarm, const struct swarm_hold
 static bool make_place(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool far, bool known)
 {
     uint32_t far_n = count_far(fetch);
-    bool crowded = !far && far_n > 0 && fetch->holders_n - far_n >= GOSSIP_SWARM_SOURCES_MAX - PLACES_FAR;
-    if (!crowded && fetch->holders_n < GOSSIP_SWARM_SOURCES_MAX)
+    bool crowded = !far && far_n > 0 && fetch->holders.n - far_n >= GOSSIP_SWARM_SOURCES_MAX - PLACES_FAR;
+    if (!crowded && fetch->holders.n < GOSSIP_SWARM_SOURCES_MAX)
         return true;
-    for (struct swarm_holder **at = &fetch->holders; *at != NULL; at = &(*at)->next) {
-        struct swarm_holder *holder = *at;
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         bool idle = holder->state == SWARM_UNKNOWN ? (holder->far == far ? known : !far || far_n < PLACES_FAR)
                                                    : known && has_ceased(swarm, holder);
         if ((will_help(holder) && !idle) || (crowded && holder->far) || holder == fetch->current ||
             swarm_holder_is_asked(holder))
             continue;
-        *at = holder->next;
         swarm_holder_free(swarm, holder);
-        fetch->holders_n--;
         return true;
     }
     return false;
@@ -199,19 +196,16 @@ struct swarm_holder *swarm_holder_new(struct gossip_swarm *swarm, struct swarm_f
     holder->state = (uint8_t)state;
     holder->far = swarm_zone_is_far(swarm, store);
     holder->zone = swarm_zone_of(swarm, store);
-    swarm_link_init(&holder->ready);
     return holder;
 }
 
 static void insert_holder(struct swarm_fetch *fetch, struct swarm_holder *holder)
 {
-    struct swarm_holder **at = &fetch->holders;
-    assert(fetch->holders_n < GOSSIP_SWARM_SOURCES_MAX);
-    while (holder->state != SWARM_WHOLE && *at != NULL) /* a sure one goes first */
-        at = &(*at)->next;
-    holder->next = *at;
-    *at = holder;
-    fetch->holders_n++;
+    assert(fetch->holders.n < GOSSIP_SWARM_SOURCES_MAX);
+    if (holder->state == SWARM_WHOLE) /* a sure one goes first */
+        replica_list_prepend(&fetch->holders, &holder->in_fetch);
+    else
+        replica_list_append(&fetch->holders, &holder->in_fetch);
 }
 
 struct swarm_holder *swarm_holder_add(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
@@ -270,8 +264,7 @@ void swarm_holder_set_chunk(struct swarm_holder *holder, uint32_t chunk, bool ha
 
 bool swarm_fetch_is_urgent(const struct swarm_fetch *fetch)
 {
-    return !swarm_link_alone(&fetch->waiters) &&
-           SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch)->range;
+    return fetch->waiters.n > 0 && REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch)->range;
 }
 
 void swarm_holder_ready(struct gossip_swarm *swarm, struct swarm_holder *holder)
@@ -281,10 +274,9 @@ void swarm_holder_ready(struct gossip_swarm *swarm, struct swarm_holder *holder)
         return;
     if (!swarm_holder_usable(swarm, holder) && !swarm_holder_needs_connect(holder))
         return;
-    if (is_urgent || swarm_link_alone(&holder->ready)) {
-        struct swarm_link *queues = holder->reads_through ? holder->peer->group.ready : holder->peer->ready;
-        swarm_link_remove(&holder->ready);
-        swarm_link_append(&queues[is_urgent ? 0 : 1], &holder->ready);
+    if (is_urgent || !replica_list_is_linked(&holder->ready)) {
+        struct replica_list *queues = holder->reads_through ? holder->peer->group.ready : holder->peer->ready;
+        SWARM_MOVE(holder, ready, &queues[is_urgent ? 0 : 1]);
     }
     swarm_peer_dirty(swarm, holder->peer);
 }
@@ -294,12 +286,11 @@ void swarm_holder_ready_all(struct gossip_swarm *swarm, struct swarm_fetch *fetc
     if (fetch->large != NULL) {
         swarm_route_plan(swarm, fetch);
         swarm_import_reconsider(swarm, fetch);
+        REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
+            swarm_holder_ready(swarm, holder);
     } else if (fetch->current != NULL) {
         swarm_holder_ready(swarm, fetch->current);
     }
-    for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
-         holder = holder->next)
-        swarm_holder_ready(swarm, holder);
 }
 
 /* Beginning */
@@ -353,7 +344,7 @@ static struct swarm_holder *first_choice(struct gossip_swarm *swarm, const struc
 {
     struct swarm_holder *chosen = NULL;
     size_t n = 0;
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         if (!swarm_holder_usable(swarm, holder))
             continue;
         if (holder->state == SWARM_WHOLE)
@@ -376,7 +367,7 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
         swarm_holder_begin_asking(swarm, fetch, update);
         return;
     }
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
         bool unreached = holder->state == SWARM_SILENT ||
                          (holder->state != SWARM_LACKS && holder->state != SWARM_BAD && holder->peer->dead);
         silent = silent || unreached;
@@ -401,7 +392,7 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
 
 static void start_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
-    if (!swarm_link_alone(&fetch->requests))
+    if (fetch->requests.n > 0)
         return;
     swarm_route_small(swarm, fetch);
     fetch->current = first_choice(swarm, fetch);
@@ -458,10 +449,11 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
 static void advance_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
     struct swarm_holder *holder = fetch->current;
-    if (!swarm_link_alone(&fetch->requests))
+    if (fetch->requests.n > 0)
         return;
-    for (size_t i = 0; holder != NULL && i < fetch->holders_n; i++) {
-        holder = holder->next != NULL ? holder->next : fetch->holders;
+    for (size_t i = 0; holder != NULL && i < fetch->holders.n; i++) {
+        holder = REPLICA_ITEM(holder->in_fetch.next != NULL ? holder->in_fetch.next : fetch->holders.first,
+                              struct swarm_holder, in_fetch);
         if (swarm_holder_usable(swarm, holder)) {
             fetch->current = holder;
             swarm_holder_ready(swarm, holder);
@@ -492,17 +484,17 @@ void swarm_fetch_awake(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     if (fetch->searching)
         swarm->searching_n--;
     fetch->searching = fetch->scanning = false;
-    swarm_link_remove(&fetch->timer);
+    SWARM_MOVE(fetch, timer, NULL);
 }
 
 void swarm_holder_search_later(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     static const uint8_t factors[SWARM_SEARCH_LEVELS] = {1, 2, 4, 8, 10};
-    uint8_t level = swarm_link_alone(&fetch->waiters) ? fetch->level : 0; /* callers are told soon */
+    uint8_t level = fetch->waiters.n == 0 ? fetch->level : 0; /* callers are told soon */
     swarm_fetch_awake(swarm, fetch);
     fetch->searching = true;
     fetch->due_ms = swarm->now_ms + (uint64_t)swarm->options.search_ms * factors[level];
-    swarm_link_append(&swarm->searching[level], &fetch->timer);
+    SWARM_MOVE(fetch, timer, &swarm->searching[level]);
     swarm->searching_n++;
     if (fetch->level + 1 < SWARM_SEARCH_LEVELS)
         fetch->level++;
@@ -512,7 +504,7 @@ void swarm_holder_search(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 {
     if (swarm_arrival_finish_if_filled(swarm, fetch, update))
         return;
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         if (holder->state == SWARM_LACKS || holder->state == SWARM_SILENT)
             holder->state = swarm_holder_is_alive(swarm, &holder->peer->store) ? SWARM_UNKNOWN : SWARM_SILENT;
         if (holder->state != SWARM_SILENT && swarm_holder_is_alive(swarm, &holder->peer->store))
@@ -529,7 +521,7 @@ void swarm_holder_search(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 /* Whoever wanted it may have gone without taking that back: its delta was overtaken, or never came to be. */
 static bool is_needed(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    return !swarm_link_alone(&fetch->waiters) || swarm->directory.needed == NULL ||
+    return fetch->waiters.n > 0 || swarm->directory.needed == NULL ||
            swarm->directory.needed(swarm->directory.context, &fetch->content);
 }
 
@@ -537,8 +529,9 @@ void swarm_holder_search_due(struct gossip_swarm *swarm, struct gossip_update *u
 {
     size_t n = 0;
     for (size_t level = 0; level < SWARM_SEARCH_LEVELS; level++)
-        while (!swarm_link_alone(&swarm->searching[level])) {
-            struct swarm_fetch *fetch = SWARM_ITEM(swarm->searching[level].next, struct swarm_fetch, timer);
+        while (swarm->searching[level].n > 0) {
+            struct swarm_fetch *fetch =
+                REPLICA_ITEM(swarm->searching[level].first, struct swarm_fetch, timer);
             if (fetch->due_ms > swarm->now_ms)
                 break;
             if (n++ == SWARM_WORK_MAX) {
@@ -554,15 +547,15 @@ void swarm_holder_search_due(struct gossip_swarm *swarm, struct gossip_update *u
 
 void swarm_holder_look_later(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    if (fetch->large == NULL || fetch->searching || fetch->scanning || !swarm_link_alone(&fetch->timer))
+    if (fetch->large == NULL || fetch->searching || fetch->scanning || replica_list_is_linked(&fetch->timer))
         return;
     fetch->due_ms = swarm->now_ms + SWARM_DRY_MS;
-    swarm_link_append(&swarm->dry, &fetch->timer);
+    SWARM_MOVE(fetch, timer, &swarm->dry);
 }
 
 static bool is_connecting(const struct swarm_fetch *fetch)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->connecting)
             return true;
     return false;
@@ -571,7 +564,7 @@ static bool is_connecting(const struct swarm_fetch *fetch)
 /* A live holder knows that this node would take chunks, and will say when. */
 static bool is_wishing(const struct swarm_fetch *fetch)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->wished && !holder->peer->dead &&
             (holder->state == SWARM_PARTIAL || holder->state == SWARM_WHOLE))
             return true;
@@ -582,7 +575,7 @@ static bool is_wishing(const struct swarm_fetch *fetch)
  * they have, and who else is there. */
 static void doubt_wishes(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->wished && swarm->now_ms >= holder->wished_ms + SWARM_WISH_MS) {
             swarm_holder_set_wished(swarm, holder, false);
             holder->connected = false;
@@ -592,8 +585,8 @@ static void doubt_wishes(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 /* It will have its turn at a peer that is busy with others. */
 static bool is_queued(const struct swarm_fetch *fetch)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-        if (!swarm_link_alone(&holder->ready) && !holder->peer->dead)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (replica_list_is_linked(&holder->ready) && !holder->peer->dead)
             return true;
     return false;
 }
@@ -601,9 +594,9 @@ static bool is_queued(const struct swarm_fetch *fetch)
 static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
     struct swarm_large *large = fetch->large;
-    bool asked = !swarm_link_alone(&fetch->requests);
+    bool asked = fetch->requests.n > 0;
     assert(large != NULL);
-    swarm_link_remove(&fetch->timer);
+    SWARM_MOVE(fetch, timer, NULL);
     large->looks++;
     if (swarm_follow_look(swarm, fetch, update) || swarm_space_report(swarm, fetch, update) ||
         swarm_fetch_destroy_unwanted(swarm, fetch, update))
@@ -639,8 +632,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
 
 void swarm_holder_look_due(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&swarm->dry); n++) {
-        struct swarm_fetch *fetch = SWARM_ITEM(swarm->dry.next, struct swarm_fetch, timer);
+    for (size_t n = 0; n < SWARM_WORK_MAX && swarm->dry.n > 0; n++) {
+        struct swarm_fetch *fetch = REPLICA_ITEM(swarm->dry.first, struct swarm_fetch, timer);
         if (fetch->due_ms > swarm->now_ms)
             return;
         look_again(swarm, fetch, update);

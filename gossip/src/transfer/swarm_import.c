@@ -30,21 +30,15 @@ static bool open_imports(struct gossip_swarm *swarm, const struct replica_id *vo
         free(imports);
         return swarm_import_check(swarm, REPLICA_E_NOMEM);
     }
-    swarm_link_init(&imports->jobs);
-    swarm_link_init(&imports->queued);
-    swarm_link_init(&imports->large);
-    swarm_link_init(&imports->small);
     swarm->imports = imports;
     swarm_import_pace_init(swarm);
     return true;
 }
 
-static void free_jobs(struct swarm_link *jobs)
+static void free_jobs(struct replica_list *jobs)
 {
-    for (struct swarm_link *link = jobs->next, *next; link != jobs; link = next) {
-        next = link->next;
-        swarm_import_free_job(SWARM_ITEM(link, struct swarm_job, link));
-    }
+    REPLICA_LIST_EACH (struct swarm_job, job, jobs, link)
+        swarm_import_free_job(job);
 }
 
 void swarm_import_close(struct gossip_swarm *swarm)
@@ -54,7 +48,7 @@ void swarm_import_close(struct gossip_swarm *swarm)
         return;
     free_jobs(&imports->jobs);
     free_jobs(&imports->queued);
-    swarm_table_close(&imports->blocks);
+    replica_table_close(&imports->blocks);
     for (size_t i = 0; i < SWARM_INDEXES_MAX; i++)
         free(imports->indexes[i].extents);
     swarm->bucket_ops->locate_close(&imports->locator);
@@ -92,18 +86,16 @@ struct swarm_job *swarm_import_new_job(struct gossip_swarm *swarm, const struct 
     job->is_small = fetch->large == NULL;
     job->content = fetch->content;
     job->download.volume = *swarm_import_volume(swarm, fetch);
-    swarm_link_init(&job->fetches);
-    swarm_link_append(state == SWARM_JOB_QUEUED ? &swarm->imports->queued : &swarm->imports->jobs,
-                      &job->link);
+    SWARM_MOVE(job, link, state == SWARM_JOB_QUEUED ? &swarm->imports->queued : &swarm->imports->jobs);
     return job;
 }
 
 void swarm_import_free_job(struct swarm_job *job)
 {
-    assert(swarm_link_alone(&job->fetches));
+    assert(job->fetches.n == 0);
     if (job->is_listed)
-        swarm_table_remove(&job->swarm->imports->blocks, &job->node);
-    swarm_link_remove(&job->link);
+        replica_table_remove(&job->swarm->imports->blocks, &job->node);
+    SWARM_MOVE(job, link, NULL);
     free(job->extents);
     free(job->listed);
     free(job->request);
@@ -250,7 +242,6 @@ bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (import->is_skipped && swarm->now_ms >= swarm->imports->probe_ms)
         probe(swarm, fetch, &location->object);
     import->is_active = !import->is_skipped;
-    swarm_link_init(&import->due);
     fetch->import = import;
     return true;
 }
@@ -288,12 +279,12 @@ bool swarm_import_add_writer(struct gossip_swarm *swarm, struct swarm_fetch *fet
 
 static void detach_jobs(struct gossip_swarm *swarm, struct swarm_import *import)
 {
-    struct swarm_link *jobs = &swarm->imports->jobs;
-    swarm_link_remove(&import->due);
-    for (struct swarm_link *link = jobs->next; import->fetch->large != NULL && link != jobs;
-         link = link->next)
-        if (SWARM_ITEM(link, struct swarm_job, link)->import == import)
-            swarm_import_large_detach(SWARM_ITEM(link, struct swarm_job, link));
+    replica_list_remove(&swarm->imports->large, &import->due);
+    if (import->fetch->large == NULL)
+        return;
+    REPLICA_LIST_EACH (struct swarm_job, job, &swarm->imports->jobs, link)
+        if (job->import == import)
+            swarm_import_large_detach(job);
 }
 
 void swarm_import_end(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
@@ -321,8 +312,9 @@ void swarm_import_reset(struct swarm_fetch *fetch)
 /* A CONNECT says whether this node imports, and voters offer to relay only if it does not. */
 static void reconnect(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    for (struct swarm_holder *holder = fetch->holders; fetch->large != NULL && holder != NULL;
-         holder = holder->next) {
+    if (fetch->large == NULL)
+        return;
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         struct swarm_request *connect =
             swarm_peer_request_find(fetch, &holder->peer->store, SWARM_PIECE_CONNECT, 0);
         if (connect != NULL)
@@ -456,8 +448,7 @@ static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
 static void abandon_stalled(struct gossip_swarm *swarm, struct gossip_update *update)
 {
     struct swarm_imports *imports = swarm->imports;
-    for (struct swarm_link *link = imports->jobs.next; link != &imports->jobs; link = link->next) {
-        struct swarm_job *job = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (struct swarm_job, job, &imports->jobs, link) {
         const uint64_t since_ms =
             job->began_ms > imports->pace.arrival_ms ? job->began_ms : imports->pace.arrival_ms;
         if (job->is_abandoned || (job->state != SWARM_JOB_LOADING && job->state != SWARM_JOB_INDEXING))
@@ -481,7 +472,7 @@ void swarm_import_pump(struct gossip_swarm *swarm, bool is_timer, struct gossip_
 
 bool swarm_import_is_due(const struct gossip_swarm *swarm)
 {
-    return swarm->imports != NULL && !swarm_link_alone(&swarm->imports->small);
+    return swarm->imports != NULL && swarm->imports->small.n > 0;
 }
 
 /* A voter does not relay for a node from which it has requested the same content, or both would wait. */

@@ -24,7 +24,7 @@ struct swarm_import {
     char *reason; /* of the last failure; NULL: there was none */
     uint64_t failed_ms;
     /* Large contents */
-    struct swarm_link due;     /* in imports->large */
+    struct replica_link due;   /* in imports->large */
     struct swarm_job *awaited; /* a lease or a reload; NULL: none */
     uint64_t *referred;        /* a bit for each slot that another node has leased */
     uint64_t referred_ms;      /* when the first of these bits was set */
@@ -49,8 +49,9 @@ enum swarm_job_state {
 
 /* A call to the module bucket, or a chain of calls. A job is never cancelled, because other nodes count on its lease. */
 struct swarm_job {
-    struct swarm_link link; /* in imports->jobs, or in imports->queued */
-    struct swarm_node node; /* in imports->blocks, if is_listed */
+    struct replica_link link; /* in imports->jobs, or in imports->queued */
+    struct replica_list *link_list;
+    struct replica_slot node; /* in imports->blocks, if is_listed */
     struct gossip_swarm *swarm;
     enum swarm_job_state state;
     bool is_small, is_listed;
@@ -63,7 +64,7 @@ struct swarm_job {
     struct swarm_import *import; /* NULL: the fetch has ended, or no longer waits */
     struct bucket_lease_request *request;
     /* Small contents */
-    struct swarm_link fetches; /* by their `timer` */
+    struct replica_list fetches; /* by their `timer` */
     struct replica_content_id content;
     size_t asked_n; /* the fetches that waited when the lease was requested */
     bool is_block;
@@ -107,10 +108,10 @@ struct swarm_import_pace {
 struct swarm_imports {
     struct bucket_reader *reader;
     struct bucket_locator locator;
-    struct swarm_link jobs, queued; /* jobs */
-    struct swarm_link large;        /* imports that may have something to start */
-    struct swarm_link small;        /* fetches, by their `timer`, that have not chosen a source yet */
-    struct swarm_table blocks;      /* the jobs of small contents that further fetches may join */
+    struct replica_list jobs, queued; /* jobs */
+    struct replica_list large;        /* imports that may have something to start */
+    struct replica_list small;        /* fetches, by their `timer`, that have not chosen a source yet */
+    struct replica_table blocks;      /* the jobs of small contents that further fetches may join */
     struct swarm_index indexes[SWARM_INDEXES_MAX];
     struct swarm_referral referrals[SWARM_REFERRALS_MAX]; /* by the hash of their block */
     struct swarm_import_pace pace;

@@ -70,9 +70,7 @@ uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const st
     uint64_t bytes = 0;
     if (fetch->import == NULL)
         return 0;
-    for (const struct swarm_link *link = swarm->imports->jobs.next; link != &swarm->imports->jobs;
-         link = link->next) {
-        const struct swarm_job *job = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (const struct swarm_job, job, &swarm->imports->jobs, link) {
         for (uint32_t i = 0; job->import == fetch->import && job->extents_n > 0 && i < job->extents->count;
              i++) {
             const struct replica_piece piece =
@@ -86,8 +84,8 @@ uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const st
 
 void swarm_import_reconsider(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    if (swarm_import_is_active(fetch) && swarm_link_alone(&fetch->import->due))
-        swarm_link_append(&swarm->imports->large, &fetch->import->due);
+    if (swarm_import_is_active(fetch) && !replica_list_is_linked(&fetch->import->due))
+        replica_list_append(&swarm->imports->large, &fetch->import->due);
 }
 
 /* Candidates */
@@ -112,14 +110,16 @@ static uint64_t leave_to_peers(struct plan *plan, size_t word, uint64_t chunks)
 {
     uint64_t left = 0;
     uint32_t i = 0;
-    for (const struct swarm_holder *holder = plan->fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &plan->fetch->holders, in_fetch)
         if (is_source(plan, holder) && is_importer(holder))
             chunks &= ~offered(holder, word);
-    for (const struct swarm_holder *holder = plan->fetch->holders; holder != NULL; holder = holder->next, i++)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &plan->fetch->holders, in_fetch) {
         if (is_source(plan, holder) && (chunks & offered(holder, word)) != 0) {
             plan->relied |= 1u << i;
             left |= offered(holder, word);
         }
+        i++;
+    }
     return plan->reliance == ON_ALL_PEERS ? chunks & ~left : chunks;
 }
 
@@ -142,7 +142,7 @@ static void add_ids(struct plan *plan, uint32_t page)
                                                    : (struct replica_piece){REPLICA_PIECE_ROOT, 0};
     if (!is_open(large, piece))
         return;
-    for (const struct swarm_holder *holder = plan->fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &plan->fetch->holders, in_fetch)
         if (is_source(plan, holder) && swarm_pick_has_page(holder, page))
             return;
     add_slot(plan, slot_of(plan->fetch, piece.kind, piece.index));
@@ -175,11 +175,9 @@ static void add_candidates(struct plan *plan)
     uint32_t ahead_to = swarm_reader_ahead_to(plan->swarm, fetch);
     const uint32_t pages_end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     plan->request.units_n = 0;
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range)
             add_range(plan, waiter->cursor, waiter->end);
-    }
     /* The window moves by one chunk at a time, and each would become a request of its own. */
     if (ahead_to < large->chunks && ahead_to >= large->read_at + 2 * SWARM_IMPORT_CHUNKS)
         ahead_to -= ahead_to % SWARM_IMPORT_CHUNKS;
@@ -429,11 +427,11 @@ static void request_lease(struct plan *plan, uint32_t jobs, uint32_t patience_ms
     request->most = most < request->units_n ? most : (uint32_t)request->units_n;
     request->interest = BUCKET_LEASE_DEMANDED;
     request->age_ms = plan->reliance == ON_NOBODY ? patience_ms : BUCKET_LEASE_NEVER;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL && plan->reliance != ON_NOBODY;
-         holder = holder->next) {
-        request->known[request->known_n].store = holder->peer->store;
-        request->known[request->known_n++].age_ms = tolerated_ms(swarm, holder, patience_ms);
-    }
+    if (plan->reliance != ON_NOBODY)
+        REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
+            request->known[request->known_n].store = holder->peer->store;
+            request->known[request->known_n++].age_ms = tolerated_ms(swarm, holder, patience_ms);
+        }
     job->request = malloc(sizeof *request);
     if (job->request == NULL || !swarm_import_lease(job, request, swarm->options.request_ms_min, on_leased)) {
         swarm->no_memory = swarm->no_memory || job->request == NULL;
@@ -452,9 +450,9 @@ static bool awaits_maps(const struct gossip_swarm *swarm, const struct swarm_fet
 {
     if (swarm->now_ms >= fetch->import->began_ms + swarm->options.request_ms_min / 2)
         return false;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (!holder->far && !holder->is_lessee && holder->heard_ms == 0 && !holder->peer->dead &&
-            (holder->connecting || !swarm_link_alone(&holder->ready)))
+            (holder->connecting || replica_list_is_linked(&holder->ready)))
             return true;
     return false;
 }
@@ -465,7 +463,7 @@ static bool is_stalled(const struct gossip_swarm *swarm, const struct swarm_fetc
 {
     const uint64_t limit_ms = (uint64_t)SWARM_PATIENCE * patience_ms;
     if (swarm_fetch_is_urgent(fetch)) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch);
+        const struct swarm_waiter *waiter = REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch);
         if (swarm->now_ms < waiter->started_ms + limit_ms)
             return false;
         if (waiter->end - waiter->cursor == 1)
@@ -480,13 +478,10 @@ static bool is_stalled(const struct gossip_swarm *swarm, const struct swarm_fetc
 /* Takes back the pieces that complete peers, or with is_any all peers, have held for long. */
 static void cancel_slow_requests(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool is_any)
 {
-    for (struct swarm_link *link = fetch->requests.next, *next; link != &fetch->requests; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->kind != SWARM_PIECE_CONNECT && !request->holder->is_member &&
             (is_any || !is_importer(request->holder)) && swarm->now_ms >= request->asked_ms + REFERRED_MS)
             swarm_peer_request_release(swarm, request, true);
-    }
 }
 
 /* All that the fetch wants is at peers. Returns the window for importing it anyway, with new candidates, or 0. */
@@ -550,21 +545,21 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 /* Fetches take turns, and those that a reader waits for go first. */
 void swarm_import_large_pump(struct gossip_swarm *swarm)
 {
-    struct swarm_link *due = &swarm->imports->large;
+    struct replica_list *due = &swarm->imports->large;
     const uint32_t window = swarm->imports->pace.window;
     for (uint32_t pass = 0; pass < 2; pass++) {
         const bool is_urgent = pass == 0;
         size_t n = 0;
-        for (struct swarm_link *link = due->next, *next; link != due && n < SWARM_WORK_MAX;
-             link = next, n++) {
-            struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_import, due)->fetch;
-            next = link->next;
+        REPLICA_LIST_EACH (struct swarm_import, import, due, due) {
+            struct swarm_fetch *fetch = import->fetch;
+            if (n++ == SWARM_WORK_MAX)
+                break;
             if (swarm_fetch_is_urgent(fetch) != is_urgent)
                 continue;
             if (swarm_import_pace_free(swarm, window + (is_urgent ? URGENT_EXTRA : 0)) == 0)
                 break;
             if (plan_fetch(swarm, fetch))
-                swarm_link_remove(link);
+                replica_list_remove(due, &import->due);
         }
     }
 }

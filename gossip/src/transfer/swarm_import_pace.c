@@ -33,15 +33,13 @@ void swarm_import_pace_init(struct gossip_swarm *swarm)
 /* A request for a lease counts with all that it may be granted. */
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window)
 {
-    const struct swarm_link *jobs = &swarm->imports->jobs;
+    const struct replica_list *jobs = &swarm->imports->jobs;
     uint32_t used = 0;
-    for (const struct swarm_link *link = jobs->next; link != jobs; link = link->next) {
-        const struct swarm_job *job = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (const struct swarm_job, job, jobs, link)
         if (job->request != NULL)
             used += (job->request->most + SWARM_IMPORT_CHUNKS - 1) / SWARM_IMPORT_CHUNKS;
         else
             used += !job->is_abandoned;
-    }
     if (window > window_max(swarm))
         window = window_max(swarm);
     return used < window ? window - used : 0;
@@ -61,13 +59,11 @@ void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_jo
 /* If this node's own downloads are slow, the bucket is probably as slow for the others. */
 uint32_t swarm_import_pace_patience_ms(const struct gossip_swarm *swarm)
 {
-    const struct swarm_link *jobs = &swarm->imports->jobs;
+    const struct replica_list *jobs = &swarm->imports->jobs;
     uint64_t usual_ms = swarm->imports->pace.job_ms;
-    for (const struct swarm_link *link = jobs->next; link != jobs; link = link->next) {
-        const struct swarm_job *job = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (const struct swarm_job, job, jobs, link)
         if (job->state == SWARM_JOB_LOADING && !job->is_abandoned && swarm->now_ms - job->began_ms > usual_ms)
             usual_ms = swarm->now_ms - job->began_ms;
-    }
     usual_ms = usual_ms < swarm->options.stalled_ms ? usual_ms : swarm->options.stalled_ms;
     return SWARM_PATIENCE * usual_ms > swarm->options.request_ms_min ? (uint32_t)(SWARM_PATIENCE * usual_ms)
                                                                      : swarm->options.request_ms_min;

@@ -35,15 +35,15 @@ static uint64_t hash_block(const struct replica_location *location)
     return gossip_mix(replica_u64_decode(location->object.bytes) + block_of(&location->extent));
 }
 
-static struct swarm_fetch *first_fetch(const struct swarm_link *list)
+static struct swarm_fetch *first_fetch(const struct replica_list *list)
 {
-    return swarm_link_alone(list) ? NULL : SWARM_ITEM(list->next, struct swarm_fetch, timer);
+    return REPLICA_ITEM(list->first, struct swarm_fetch, timer);
 }
 
 void swarm_import_small_queue(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     swarm_fetch_awake(swarm, fetch);
-    swarm_link_append(&swarm->imports->small, &fetch->timer);
+    SWARM_MOVE(fetch, timer, &swarm->imports->small);
 }
 
 bool swarm_import_bypasses(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
@@ -64,13 +64,10 @@ bool swarm_import_bypasses(const struct gossip_swarm *swarm, const struct swarm_
 
 static struct swarm_job *find_block(const struct gossip_swarm *swarm, const struct replica_location *location)
 {
-    for (struct swarm_node *node = swarm_table_chain(&swarm->imports->blocks, hash_block(location));
-         node != NULL; node = node->next) {
-        struct swarm_job *job = SWARM_ITEM(node, struct swarm_job, node);
+    REPLICA_TABLE_MATCHES (struct swarm_job, job, &swarm->imports->blocks, node, hash_block(location))
         if (!job->is_abandoned && job->block == block_of(&location->extent) &&
             replica_id_equal(&job->download.object, &location->object))
             return job;
-    }
     return NULL;
 }
 
@@ -86,14 +83,15 @@ static void join_job(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
         job->block = block_of(&import->location.extent);
         job->is_block = !import->is_alone;
         job->is_listed =
-            job->is_block && swarm_import_check(swarm, swarm_table_add(&swarm->imports->blocks, &job->node,
-                                                                       hash_block(&import->location)));
+            job->is_block && swarm_import_check(swarm, replica_table_add(&swarm->imports->blocks, &job->node,
+                                                                         hash_block(&import->location)));
     }
-    swarm_link_append(&job->fetches, &fetch->timer);
+    SWARM_MOVE(fetch, timer, &job->fetches);
     /* A file that is alone in its job is small, and may start while blocks wait for the window. */
     if (job->state == SWARM_JOB_QUEUED && (fetch->is_awaited || !job->is_block)) {
-        swarm_link_remove(&job->link);
-        swarm_link_append(swarm->imports->queued.next, &job->link);
+        replica_list_remove(job->link_list, &job->link);
+        job->link_list = &swarm->imports->queued;
+        replica_list_prepend(job->link_list, &job->link);
     }
 }
 
@@ -186,10 +184,7 @@ static int on_index(struct gossip_bucket *bucket, void *context, const struct bu
     struct gossip_swarm *swarm = swarm_import_enter(bucket, loader, answer);
     const struct replica_id object = loader->download.object;
     struct swarm_index *index = answer->code == 0 ? add_index(loader, answer) : NULL;
-    for (struct swarm_link *link = swarm->imports->jobs.next, *next; link != &swarm->imports->jobs;
-         link = next) {
-        struct swarm_job *job = SWARM_ITEM(link, struct swarm_job, link);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_job, job, &swarm->imports->jobs, link) {
         if (!awaits_index(job, &object) || (job != loader && job->download.done != NULL))
             continue;
         if (index != NULL && !job->is_abandoned) {
@@ -204,13 +199,11 @@ static int on_index(struct gossip_bucket *bucket, void *context, const struct bu
 
 static bool is_index_coming(const struct swarm_job *job)
 {
-    const struct swarm_link *jobs = &job->swarm->imports->jobs;
-    for (const struct swarm_link *link = jobs->next; link != jobs; link = link->next) {
-        const struct swarm_job *other = SWARM_ITEM(link, struct swarm_job, link);
+    const struct replica_list *jobs = &job->swarm->imports->jobs;
+    REPLICA_LIST_EACH (const struct swarm_job, other, jobs, link)
         if (awaits_index(other, &job->download.object) && other->download.done != NULL &&
             !other->is_abandoned)
             return true;
-    }
     return false;
 }
 
@@ -245,12 +238,9 @@ static bool has_space(const struct swarm_job *job)
     uint64_t needed = 0;
     if (swarm->cache_bytes == 0)
         return true;
-    for (const struct swarm_link *link = swarm->imports->jobs.next; link != &swarm->imports->jobs;
-         link = link->next) {
-        const struct swarm_job *other = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (const struct swarm_job, other, &swarm->imports->jobs, link)
         if (other->is_block && other->extents_n > 0 && (other == job || other->state == SWARM_JOB_LOADING))
             needed += other->extents[other->extents_n - 1].offset - other->extents[0].offset;
-    }
     replica_contents_totals(swarm->contents, &totals);
     return totals.bytes + needed <= swarm->cache_bytes ||
            swarm->directory.make_space(swarm->directory.context, totals.bytes + needed - swarm->cache_bytes,
@@ -334,7 +324,7 @@ static bool follow_referral(struct gossip_swarm *swarm, struct swarm_fetch *fetc
 
 static bool ask_lessee_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->is_lessee && revive_lessee(swarm, holder)) {
             swarm_holder_begin_asking(swarm, fetch, swarm->update);
             return true;
@@ -356,14 +346,6 @@ static void refer_fetches(struct swarm_job *job, const struct replica_id *store)
     }
 }
 
-static size_t count_fetches(const struct swarm_job *job)
-{
-    size_t n = 0;
-    for (const struct swarm_link *link = job->fetches.next; link != &job->fetches; link = link->next)
-        n++;
-    return n;
-}
-
 static bool start_alone(struct swarm_job *job)
 {
     const struct swarm_fetch *fetch = first_fetch(&job->fetches);
@@ -379,14 +361,13 @@ static int on_leased(struct gossip_bucket *bucket, void *context, const struct b
     bool is_granted;
     swarm->bucket_ops->lease_read_answer(answer, 1, 1, &verdicts);
     /* Without a tracker, only the node's own interest can justify a block. */
-    is_granted =
-        verdicts.verdicts[0] == BUCKET_LEASE_GRANTED && (answer->code == 0 || count_fetches(job) > 1);
+    is_granted = verdicts.verdicts[0] == BUCKET_LEASE_GRANTED && (answer->code == 0 || job->fetches.n > 1);
     if (verdicts.verdicts[0] >= BUCKET_LEASE_REFERRED)
         refer_fetches(job, &verdicts.stores[verdicts.verdicts[0] - BUCKET_LEASE_REFERRED]);
     else if (job->is_block ? is_granted && start_block(job) : start_alone(job))
         return swarm_import_leave(swarm);
     else if (job->is_block &&
-             (is_granted || count_fetches(job) <= job->asked_n)) /* Otherwise the interest has grown. */
+             (is_granted || job->fetches.n <= job->asked_n)) /* Otherwise the interest has grown. */
         swarm_import_small_release(job, &(struct bucket_answer){.code = 0});
     end_job(job);
     return swarm_import_leave(swarm);
@@ -407,8 +388,7 @@ static bool request_lease(struct swarm_job *job)
     const struct swarm_index *index = find_index(swarm, &job->download.object);
     struct bucket_lease_request request = {.units_n = 1, .most = 1, .age_ms = BUCKET_LEASE_NEVER};
     uint32_t silence_ms = swarm->options.stalled_ms;
-    for (const struct swarm_link *link = job->fetches.next; link != &job->fetches; link = link->next) {
-        const struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_fetch, timer);
+    REPLICA_LIST_EACH (const struct swarm_fetch, fetch, &job->fetches, timer) {
         const uint32_t age_ms = tolerated_ms(swarm, fetch->import);
         if (fetch->is_awaited)
             silence_ms = swarm->options.request_ms_min;
@@ -417,7 +397,7 @@ static bool request_lease(struct swarm_job *job)
         request.interest |= (uint64_t)1 << fetch->content.root[REPLICA_HASH_SIZE - 1] % 64;
         request.age_ms = age_ms < request.age_ms ? age_ms : request.age_ms;
     }
-    job->asked_n = count_fetches(job);
+    job->asked_n = job->fetches.n;
     if (!job->is_block || (swarm->fetches.n >= BULK_FETCHES && !first_fetch(&job->fetches)->is_awaited) ||
         (index != NULL && swarm->now_ms < index->used_ms + SCAN_MS))
         request.interest = BUCKET_LEASE_DEMANDED;
@@ -433,13 +413,10 @@ static bool request_lease(struct swarm_job *job)
 static bool join_reload(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct swarm_job *job = NULL;
-    for (struct swarm_link *link = swarm->imports->jobs.next; link != &swarm->imports->jobs;
-         link = link->next) {
-        struct swarm_job *other = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (struct swarm_job, other, &swarm->imports->jobs, link)
         if (other->is_small && other->state == SWARM_JOB_RELOADING &&
             replica_id_equal(&other->download.volume, swarm_import_volume(swarm, fetch)))
             job = other;
-    }
     if (job == NULL) {
         job = swarm_import_new_job(swarm, fetch, SWARM_JOB_RELOADING);
         if (job == NULL)
@@ -449,7 +426,7 @@ static bool join_reload(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
             return false;
         }
     }
-    swarm_link_append(&job->fetches, &fetch->timer);
+    SWARM_MOVE(fetch, timer, &job->fetches);
     return true;
 }
 
@@ -491,14 +468,13 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 static void start_queued(struct gossip_swarm *swarm)
 {
     struct swarm_imports *imports = swarm->imports;
-    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&imports->queued); n++) {
-        struct swarm_job *job = SWARM_ITEM(imports->queued.next, struct swarm_job, link);
+    for (size_t n = 0; n < SWARM_WORK_MAX && imports->queued.n > 0; n++) {
+        struct swarm_job *job = REPLICA_ITEM(imports->queued.first, struct swarm_job, link);
         const struct swarm_fetch *fetch = first_fetch(&job->fetches);
         const bool is_bulk = job->is_block && fetch != NULL && !fetch->is_awaited;
         if (swarm_import_pace_free(swarm, is_bulk ? imports->pace.window : UINT32_MAX) == 0)
             return;
-        swarm_link_remove(&job->link);
-        swarm_link_append(&imports->jobs, &job->link);
+        SWARM_MOVE(job, link, &imports->jobs);
         if (fetch == NULL || !request_lease(job))
             end_job(job);
     }
@@ -508,15 +484,13 @@ void swarm_import_small_pump(struct gossip_swarm *swarm, bool is_timer)
 {
     struct swarm_imports *imports = swarm->imports;
     struct swarm_fetch *fetch;
-    for (struct swarm_link *link = imports->jobs.next, *next; link != &imports->jobs; link = next) {
-        next = link->next;
-        if (SWARM_ITEM(link, struct swarm_job, link)->state == SWARM_JOB_CHOOSING)
-            choose_files(SWARM_ITEM(link, struct swarm_job, link));
-    }
+    REPLICA_LIST_EACH (struct swarm_job, job, &imports->jobs, link)
+        if (job->state == SWARM_JOB_CHOOSING)
+            choose_files(job);
     for (size_t n = 0; is_timer && n < SWARM_WORK_MAX && swarm->update->reads < GOSSIP_STEP_READS_MAX &&
                        (fetch = first_fetch(&imports->small)) != NULL;
          n++) {
-        swarm_link_remove(&fetch->timer);
+        SWARM_MOVE(fetch, timer, NULL);
         choose_source(swarm, fetch);
     }
     start_queued(swarm);
@@ -534,19 +508,17 @@ bool swarm_import_is_coming(struct gossip_swarm *swarm, const struct replica_id 
                             const struct replica_content_id *content)
 {
     struct swarm_imports *imports = swarm->imports;
-    const struct swarm_job *job;
+    const struct swarm_job *block;
     struct replica_location location;
-    if (imports == NULL || swarm_link_alone(&imports->jobs) || content->length > REPLICA_CHUNK_SIZE)
+    if (imports == NULL || imports->jobs.n == 0 || content->length > REPLICA_CHUNK_SIZE)
         return false;
-    for (const struct swarm_link *link = imports->jobs.next; link != &imports->jobs; link = link->next) {
-        job = SWARM_ITEM(link, struct swarm_job, link);
+    REPLICA_LIST_EACH (const struct swarm_job, job, &imports->jobs, link)
         if (!job->is_block && is_in_progress(swarm, job) && replica_content_id_equal(&job->content, content))
             return true;
-    }
     if (imports->blocks.n == 0 ||
         !swarm_import_check(swarm, swarm->bucket_ops->locate(swarm->bucket, &imports->locator, volume,
                                                              content, 0, NULL, &location)))
         return false;
-    job = find_block(swarm, &location);
-    return job != NULL && is_in_progress(swarm, job);
+    block = find_block(swarm, &location);
+    return block != NULL && is_in_progress(swarm, block);
 }

@@ -28,8 +28,8 @@ struct round {
 };
 
 struct swarm_ledger {
-    struct swarm_node node;
-    struct swarm_link used; /* longest unused first */
+    struct replica_slot node;
+    struct replica_link used; /* longest unused first */
     struct replica_content_id content;
     struct replica_id stores[SWARM_LEDGER_PEERS]; /* they will have it soon */
     bool fetches[SWARM_LEDGER_PEERS];             /* … all of it */
@@ -45,21 +45,19 @@ struct swarm_ledger {
 static struct swarm_ledger *find_ledger(const struct gossip_swarm *swarm,
                                         const struct replica_content_id *content)
 {
-    for (struct swarm_node *node = swarm_table_chain(&swarm->ledgers, replica_u64_decode(content->root));
-         node != NULL; node = node->next) {
-        struct swarm_ledger *ledger = SWARM_ITEM(node, struct swarm_ledger, node);
+    REPLICA_TABLE_MATCHES (struct swarm_ledger, ledger, &swarm->ledgers, node,
+                           replica_u64_decode(content->root))
         if (replica_content_id_equal(&ledger->content, content))
             return ledger;
-    }
     return NULL;
 }
 
 static void free_ledger(struct gossip_swarm *swarm, struct swarm_ledger *ledger)
 {
-    swarm_link_remove(&ledger->used);
+    replica_list_remove(&swarm->ledgers_used, &ledger->used);
     free(ledger->rounds[0].given);
     free(ledger->rounds[1].given);
-    swarm_table_remove(&swarm->ledgers, &ledger->node);
+    replica_table_remove(&swarm->ledgers, &ledger->node);
     free(ledger);
 }
 
@@ -67,16 +65,15 @@ static struct swarm_ledger *make_ledger(struct gossip_swarm *swarm, const struct
 {
     struct swarm_ledger *ledger;
     if (swarm->ledgers.n == SWARM_LEDGERS_MAX)
-        free_ledger(swarm, SWARM_ITEM(swarm->ledgers_used.next, struct swarm_ledger, used));
+        free_ledger(swarm, REPLICA_ITEM(swarm->ledgers_used.first, struct swarm_ledger, used));
     ledger = calloc(1, sizeof *ledger);
     if (ledger == NULL ||
-        swarm_table_add(&swarm->ledgers, &ledger->node, replica_u64_decode(content->root)) != 0) {
+        replica_table_add(&swarm->ledgers, &ledger->node, replica_u64_decode(content->root)) != 0) {
         free(ledger);
         swarm->no_memory = true;
         return NULL;
     }
     ledger->content = *content;
-    swarm_link_init(&ledger->used);
     return ledger;
 }
 
@@ -113,8 +110,8 @@ void swarm_ledger_remember(struct gossip_swarm *swarm, const struct replica_cont
         ledger = make_ledger(swarm, content);
     if (ledger == NULL)
         return;
-    swarm_link_remove(&ledger->used);
-    swarm_link_append(&swarm->ledgers_used, &ledger->used);
+    replica_list_remove(&swarm->ledgers_used, &ledger->used);
+    replica_list_append(&swarm->ledgers_used, &ledger->used);
     if (swarm->now_ms >= ledger->asked_ms + WAVE_MS) {
         ledger->asked = 0;
         ledger->rounds[0].repeats = ledger->rounds[1].repeats = false;
@@ -183,22 +180,17 @@ static bool seek(struct round *round, uint32_t chunks)
 /* Whether any of it is on its way in turns, and its receiver not too slow to wait for. */
 static bool is_under_way(const struct gossip_swarm *swarm, const struct swarm_ledger *ledger, bool far)
 {
-    const struct swarm_link *lists[] = {&swarm->uploading, &swarm->unheard};
+    const struct replica_list *lists[] = {&swarm->uploading, &swarm->unheard};
     uint64_t patience_ms = swarm_turn_patience_ms(swarm, swarm->giving, far);
     for (size_t i = 0; i < 2; i++)
-        for (const struct swarm_link *link = lists[i]->next; link != lists[i]; link = link->next) {
-            const struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+        REPLICA_LIST_EACH (const struct swarm_upload, upload, lists[i], link)
             if (upload->turn && !upload->slow && upload->far == far &&
                 replica_content_id_equal(&upload->content, &ledger->content))
                 return true;
-        }
-    for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
-         link = link->next) {
-        const struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_turns);
+    REPLICA_LIST_EACH (const struct swarm_wish, wish, &swarm->turns_given, in_turns)
         if (wish->far == far && swarm->now_ms < wish->given_ms + patience_ms &&
             replica_content_id_equal(&wish->content, &ledger->content))
             return true;
-    }
     return false;
 }
 
@@ -361,6 +353,6 @@ size_t swarm_ledger_others(struct gossip_swarm *swarm, const struct replica_cont
 
 void swarm_ledger_close_all(struct gossip_swarm *swarm)
 {
-    while (!swarm_link_alone(&swarm->ledgers_used))
-        free_ledger(swarm, SWARM_ITEM(swarm->ledgers_used.next, struct swarm_ledger, used));
+    while (swarm->ledgers_used.n > 0)
+        free_ledger(swarm, REPLICA_ITEM(swarm->ledgers_used.first, struct swarm_ledger, used));
 }

@@ -9,6 +9,7 @@
  * Invariant: each chunk that arrives while a holder hears news has been told to it, or is in large->news from
  * holder->news_told on. While there are any news, another round is due. */
 #include "transfer/swarm.h"
+#include "transfer/swarm_wire.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -104,17 +105,17 @@ static void drop_news(struct swarm_large *large, uint32_t first, uint32_t n)
         return;
     large->news_n -= n;
     memmove(&large->news[first], &large->news[first + n], (large->news_n - first) * sizeof large->news[0]);
-    for (struct swarm_holder *holder = large->fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &large->fetch->holders, in_fetch)
         if (holder->news_told > first)
             holder->news_told = holder->news_told > first + n ? holder->news_told - n : first;
 }
 
 static void tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
 {
-    if (!swarm_link_alone(&large->telling))
+    if (replica_list_is_linked(&large->telling))
         return;
     large->tell_at_ms = swarm->now_ms + round_ms(swarm);
-    swarm_link_append(&swarm->telling, &large->telling);
+    replica_list_append(&swarm->telling, &large->telling);
 }
 
 /* Tells those whose news cannot wait, and drops what all have been told. If many chunks have gone, everybody gets
@@ -123,7 +124,7 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
 {
     const bool maps = large->lost_n > large->chunks / 8 / LOSS_SHARE;
     uint32_t told = large->news_n;
-    for (struct swarm_holder *holder = large->fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &large->fetch->holders, in_fetch) {
         if (!hears_news(holder)) {
             holder->news_told = large->news_n;
         } else if (maps) {
@@ -140,7 +141,7 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
         large->lost_n = 0;
     drop_news(large, 0, told);
     large->told_ms = swarm->now_ms;
-    swarm_link_remove(&large->telling);
+    replica_list_remove(&swarm->telling, &large->telling);
     if (large->news_n > 0)
         tell_later(swarm, large);
 }
@@ -178,7 +179,7 @@ void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
 void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                        struct gossip_update *update)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (hears_news(holder))
             swarm_send_have(swarm, holder, true, NULL, 0, update);
 }
@@ -196,38 +197,37 @@ void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, u
 void swarm_news_forget(struct swarm_large *large)
 {
     drop_news(large, 0, large->news_n);
-    for (struct swarm_holder *holder = large->fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &large->fetch->holders, in_fetch)
         holder->ids_told = 0;
 }
 
 void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                           struct gossip_update *update)
 {
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (hears_news(holder) && count_untold(holder) > 0)
             tell(swarm, holder, update);
 }
 
-void swarm_news_pack(struct gossip_swarm *swarm, const struct replica_id *store,
-                     const struct replica_content_id *content)
+void swarm_news_take(struct gossip_swarm *swarm, const struct replica_id *store,
+                     const struct replica_content_id *content, struct swarm_news *ret_news)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     struct swarm_holder *holder =
         fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, store);
-    if (holder == NULL || !hears_news(holder)) {
-        replica_pack_array(&swarm->payload, 0);
+    ret_news->n = 0;
+    if (holder == NULL || !hears_news(holder))
         return;
-    }
-    replica_pack_array(&swarm->payload, fetch->large->news_n - holder->news_told);
+    assert(fetch->large->news_n - holder->news_told <= SWARM_HAVE_MAX);
     while (holder->news_told < fetch->large->news_n)
-        replica_pack_uint(&swarm->payload, fetch->large->news[holder->news_told++]);
+        ret_news->chunks[ret_news->n++] = fetch->large->news[holder->news_told++];
     holder->news_ms = swarm->now_ms;
 }
 
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    for (size_t n = 0; n < SWARM_WORK_MAX && !swarm_link_alone(&swarm->telling); n++) {
-        struct swarm_large *large = SWARM_ITEM(swarm->telling.next, struct swarm_large, telling);
+    for (size_t n = 0; n < SWARM_WORK_MAX && swarm->telling.n > 0; n++) {
+        struct swarm_large *large = REPLICA_ITEM(swarm->telling.first, struct swarm_large, telling);
         if (large->tell_at_ms > swarm->now_ms)
             return;
         tell_round(swarm, large, update);

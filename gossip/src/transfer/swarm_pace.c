@@ -128,7 +128,7 @@ static uint64_t chunks_within(const struct swarm_pace *pace, uint64_t ms)
 static uint32_t count_sources(const struct swarm_fetch *fetch)
 {
     uint32_t n = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         n += holder->state != SWARM_LACKS && holder->state != SWARM_SILENT;
     return n <= 1 ? 1 : (uint32_t)clamp(n, SOURCES_MIN, SOURCES_MAX);
 }
@@ -181,7 +181,7 @@ void swarm_pace_rescale(const struct gossip_swarm *swarm, struct swarm_fetch *fe
 static bool is_behind(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint64_t neighbours = 0, chunks = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (swarm_holder_is_neighbour(holder)) {
             neighbours++;
             chunks += holder->present;
@@ -195,20 +195,18 @@ static bool has_its_share(const struct gossip_swarm *swarm, const struct swarm_h
 {
     const struct swarm_fetch *fetch = holder->fetch;
     uint32_t holders = 0, given = 0;
-    for (const struct swarm_holder *other = fetch->holders; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, other, &fetch->holders, in_fetch)
         holders += other == holder ||
                    (other->wished && other->far == holder->far && swarm_holder_usable(swarm, other));
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch)
         given += request->holder == holder && request->turn && !request->slow;
-    }
     return given * holders >= swarm_pace_at_once(&swarm->taking[holder->far]);
 }
 
 uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far)
 {
     uint32_t holders = 0, share;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         holders += holder->turns && holder->far == far && swarm_holder_usable(swarm, holder);
     share = swarm_pace_at_once(&swarm->taking[far]) / (holders > 0 ? holders : 1);
     return share > 0 ? share : 1;
@@ -218,7 +216,7 @@ uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_f
 bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     uint32_t max = swarm_pace_at_once(&swarm->taking[holder->far]);
-    if (holder->fetch->requests_n == 0)
+    if (holder->fetch->requests.n == 0)
         return true;
     if (holder->far && !swarm_zone_has_place(swarm, holder, max))
         return false;
@@ -231,7 +229,7 @@ bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_ho
 static bool has_wished_enough(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint32_t expected = swarm->taking[0].n;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         expected += holder->wished && swarm_holder_is_neighbour(holder) &&
                     swarm->now_ms < holder->wished_ms + swarm->taking[0].ms;
     return expected >= swarm_pace_at_once(&swarm->taking[0]) + WISHES_SPARE;
@@ -243,7 +241,7 @@ bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_ho
     const struct swarm_fetch *fetch = holder->fetch;
     if (!swarm_pace_may_take(swarm, holder))
         return false;
-    return !swarm_holder_is_neighbour(holder) || fetch->requests_n == 0 ||
+    return !swarm_holder_is_neighbour(holder) || fetch->requests.n == 0 ||
            swarm_reader_is_particular(swarm, fetch) || is_behind(swarm, fetch) ||
            !has_wished_enough(swarm, fetch);
 }

@@ -11,12 +11,9 @@ static uint64_t store_hash(const struct replica_id *store)
 
 struct swarm_peer *swarm_peer_find(const struct gossip_swarm *swarm, const struct replica_id *store)
 {
-    for (struct swarm_node *node = swarm_table_chain(&swarm->peers, store_hash(store)); node != NULL;
-         node = node->next) {
-        struct swarm_peer *peer = SWARM_ITEM(node, struct swarm_peer, node);
+    REPLICA_TABLE_MATCHES (struct swarm_peer, peer, &swarm->peers, node, store_hash(store))
         if (replica_id_equal(&peer->store, store))
             return peer;
-    }
     return NULL;
 }
 
@@ -31,12 +28,12 @@ static struct swarm_peer *make_peer(struct gossip_swarm *swarm, const struct rep
 {
     struct swarm_peer *peer;
     if (swarm->peers.n >= SWARM_PEERS_MAX) {
-        if (swarm_link_alone(&swarm->unused))
+        if (swarm->unused.n == 0)
             return NULL;
-        swarm_peer_destroy(swarm, SWARM_ITEM(swarm->unused.next, struct swarm_peer, unused));
+        swarm_peer_destroy(swarm, REPLICA_ITEM(swarm->unused.first, struct swarm_peer, unused));
     }
     peer = calloc(1, sizeof *peer);
-    if (peer == NULL || swarm_table_add(&swarm->peers, &peer->node, store_hash(store)) != 0) {
+    if (peer == NULL || replica_table_add(&swarm->peers, &peer->node, store_hash(store)) != 0) {
         free(peer);
         swarm->no_memory = true;
         return NULL;
@@ -45,20 +42,6 @@ static struct swarm_peer *make_peer(struct gossip_swarm *swarm, const struct rep
     peer->window = swarm->options.outstanding;
     peer->run = 1;
     peer->round_trip_ms = UINT32_MAX;
-    swarm_link_init(&peer->unused);
-    swarm_link_init(&peer->outgoing);
-    swarm_link_init(&peer->requests);
-    swarm_link_init(&peer->ready[0]);
-    swarm_link_init(&peer->ready[1]);
-    swarm_link_init(&peer->waiting);
-    swarm_link_init(&peer->active);
-    swarm_link_init(&peer->dirty);
-    swarm_link_init(&peer->wishes);
-    swarm_link_init(&peer->queue);
-    swarm_link_init(&peer->turn);
-    swarm_link_init(&peer->group.ready[0]);
-    swarm_link_init(&peer->group.ready[1]);
-    swarm_link_init(&peer->group.relays);
     replica_buffer_init(&peer->cancels);
     return peer;
 }
@@ -70,14 +53,14 @@ struct swarm_peer *swarm_peer_take(struct gossip_swarm *swarm, const struct repl
         peer = make_peer(swarm, store);
     if (peer == NULL)
         return NULL;
-    swarm_peer_hold(peer);
+    swarm_peer_hold(swarm, peer);
     return peer;
 }
 
-void swarm_peer_hold(struct swarm_peer *peer)
+void swarm_peer_hold(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     peer->refs++;
-    swarm_link_remove(&peer->unused);
+    replica_list_remove(&swarm->unused, &peer->unused);
 }
 
 /* Kept while there are places: what was measured, and whether it sent bad pieces, stays known. */
@@ -85,25 +68,25 @@ void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     assert(peer->refs > 0);
     if (--peer->refs == 0)
-        swarm_link_append(&swarm->unused, &peer->unused);
+        replica_list_append(&swarm->unused, &peer->unused);
 }
 
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     assert(peer->refs == 0);
-    swarm_link_remove(&peer->unused);
-    swarm_link_remove(&peer->active);
-    swarm_link_remove(&peer->dirty);
-    swarm_link_remove(&peer->turn);
-    swarm_table_remove(&swarm->peers, &peer->node);
+    replica_list_remove(&swarm->unused, &peer->unused);
+    SWARM_MOVE(peer, active, NULL);
+    SWARM_MOVE(peer, dirty, NULL);
+    replica_list_remove(&swarm->turns, &peer->turn);
+    replica_table_remove(&swarm->peers, &peer->node);
     replica_buffer_close(&peer->cancels);
     free(peer);
 }
 
 void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
-    if (swarm_link_alone(&peer->dirty))
-        swarm_link_append(&swarm->dirty, &peer->dirty);
+    if (!replica_list_is_linked(&peer->dirty))
+        SWARM_MOVE(peer, dirty, &swarm->dirty);
 }
 
 /* A node that ends in order goes on answering for a moment after it has said so. */
@@ -167,11 +150,10 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
                          ? 0
                          : swarm_piece_size(&holder->fetch->content, run.kind, run.index);
     request->asked_ms = swarm->now_ms;
-    swarm_link_append(&peer->outgoing, &request->in_peer);
-    swarm_link_append(&holder->fetch->requests, &request->in_fetch);
-    if (swarm_link_alone(&peer->active))
-        swarm_link_append(&swarm->active, &peer->active);
-    holder->fetch->requests_n++;
+    replica_list_append(&peer->outgoing, &request->in_peer);
+    replica_list_append(&holder->fetch->requests, &request->in_fetch);
+    if (!replica_list_is_linked(&peer->active))
+        SWARM_MOVE(peer, active, &swarm->active);
     peer->asked++;
     if (run.kind == SWARM_PIECE_CONNECT)
         return request;
@@ -190,12 +172,10 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
 struct swarm_request *swarm_peer_request_find(const struct swarm_fetch *fetch, const struct replica_id *store,
                                               uint8_t kind, uint32_t index)
 {
-    for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->kind == kind && index - request->index <= request->following &&
             replica_id_equal(&request->holder->peer->store, store))
             return request;
-    }
     return NULL;
 }
 
@@ -218,13 +198,12 @@ void swarm_peer_request_release(struct gossip_swarm *swarm, struct swarm_request
     struct swarm_holder *holder = request->holder;
     struct swarm_peer *peer = holder->peer;
     assert(peer->asked > 0);
-    assert(holder->fetch->requests_n > 0);
+    assert(holder->fetch->requests.n > 0);
     assert(request->kind == SWARM_PIECE_CONNECT || swarm->credit_used >= request->bytes);
-    swarm_link_remove(&request->in_peer);
-    swarm_link_remove(&request->in_fetch);
-    holder->fetch->requests_n--;
+    replica_list_remove(request->sent ? &peer->requests : &peer->outgoing, &request->in_peer);
+    replica_list_remove(&holder->fetch->requests, &request->in_fetch);
     if (--peer->asked == 0)
-        swarm_link_remove(&peer->active);
+        SWARM_MOVE(peer, active, NULL);
     swarm_peer_dirty(swarm, peer);
     if (request->kind == SWARM_PIECE_CONNECT) {
         holder->connecting = false;

@@ -46,7 +46,7 @@ static uint64_t rarest(const struct swarm_holder *source, size_t word, uint64_t 
 {
     uint64_t counts[COUNT_BITS] = {0}; /* bit i of each chunk's number */
     *ret_copies = 0;
-    for (const struct swarm_holder *holder = source->fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &source->fetch->holders, in_fetch) {
         uint64_t carry =
             holder->state == SWARM_PARTIAL && holder->bits != NULL && (source->far || !holder->far)
                 ? holder->bits[word]
@@ -83,7 +83,7 @@ static uint64_t offered(const struct swarm_holder *holder, size_t word)
 static uint64_t coming(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, size_t word)
 {
     uint64_t patience_ms = swarm_turn_patience_ms(swarm, swarm->taking, false), chunks = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->state == SWARM_PARTIAL && holder->bits != NULL && holder->turns && !holder->far &&
             swarm_holder_usable(swarm, holder) &&
             (!holder->wished || swarm->now_ms < holder->wished_ms + patience_ms))
@@ -188,8 +188,7 @@ static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch
     struct span span = {.low = UINT32_MAX};
     const bool is_whole = swarm_fetch_whole(fetch);
     bool has_grown = true;
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         if (waiter->range && waiter->cursor >= from && waiter->cursor < span.low)
             span =
                 (struct span){waiter->cursor, waiter->end, swarm->now_ms >= waiter->started_ms + patience_ms};
@@ -198,11 +197,8 @@ static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch
         span = (struct span){.low = read_at, .end = ahead_to};
     while (has_grown && span.low < span.end) {
         has_grown = extend_span(&span, read_at, ahead_to, is_whole);
-        for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters;
-             link = link->next) {
-            const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+        REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
             has_grown |= waiter->range && extend_span(&span, waiter->cursor, waiter->end, is_whole);
-        }
     }
     *ret_span = span;
     return span.low < span.end;
@@ -269,7 +265,9 @@ static uint32_t count_spread(const struct swarm_fetch *fetch, uint32_t most)
 {
     const uint32_t present = fetch->large->present, lead = swarm_lead(fetch->large);
     uint32_t n = 0;
-    for (const struct swarm_holder *other = fetch->holders; other != NULL && present > 0; other = other->next)
+    if (present == 0)
+        return 0;
+    REPLICA_LIST_EACH (const struct swarm_holder, other, &fetch->holders, in_fetch)
         if (swarm_holder_is_neighbour(other) && other->present < present + lead &&
             present < other->present + lead)
             n += SPREAD_CHUNKS * fetch->large->scale;
@@ -381,7 +379,7 @@ bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_
     struct swarm_large *large = fetch->large;
     if (large == NULL) {
         *ret_run = (struct swarm_run){REPLICA_PIECE_CHUNK, 0, 0};
-        return fetch->current == holder && swarm_link_alone(&fetch->requests);
+        return fetch->current == holder && fetch->requests.n == 0;
     }
     if (holder->is_member)
         return swarm_route_pick(holder, ret_run) && swarm_space_admits(swarm, fetch, ret_run);

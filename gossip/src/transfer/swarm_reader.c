@@ -52,11 +52,11 @@ bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fe
     if (!swarm_fetch_is_urgent(fetch) || !fetch->large->is_read_all_over ||
         !swarm_fetch_is_wanted_whole(fetch))
         return false;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         is_shared = is_shared || (swarm_holder_is_neighbour(holder) && holder->fetches);
     return is_shared &&
            swarm->now_ms <
-               SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch)->started_ms + DEFER_MS;
+               REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch)->started_ms + DEFER_MS;
 }
 
 /* The chunks before `end` that are present without a gap, up to `most`. */
@@ -76,10 +76,10 @@ static bool is_volume_read_out_of_order(const struct gossip_swarm *swarm, const 
 
 static bool has_neighbour(const struct swarm_fetch *fetch)
 {
-    const struct swarm_holder *holder = fetch->holders;
-    while (holder != NULL && !swarm_holder_is_neighbour(holder))
-        holder = holder->next;
-    return holder != NULL;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (swarm_holder_is_neighbour(holder))
+            return true;
+    return false;
 }
 
 /* Nodes that load the same model need the large window from the start, to have chunks to pass on to each other. */
@@ -95,7 +95,7 @@ static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch
 uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    const uint32_t sources = fetch->holders_n < SWARM_DEGREE ? fetch->holders_n : SWARM_DEGREE;
+    const uint32_t sources = fetch->holders.n < SWARM_DEGREE ? (uint32_t)fetch->holders.n : SWARM_DEGREE;
     uint32_t n;
     if (!swarm_reader_is_in_order(swarm, fetch))
         return 0;
@@ -113,7 +113,7 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
 bool swarm_reader_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const uint32_t end = swarm_reader_ahead_to(swarm, fetch), at = fetch->large->read_at;
-    if (fetch->wants > 0 || !swarm_link_alone(&fetch->waiters) || !swarm_reader_is_in_order(swarm, fetch))
+    if (fetch->wants > 0 || fetch->waiters.n > 0 || !swarm_reader_is_in_order(swarm, fetch))
         return false;
     return end <= at || count_before(fetch->large, end, end - at) == end - at;
 }

@@ -21,7 +21,7 @@
 _Static_assert(SWARM_RELAYS_MAX <= GOSSIP_SWARM_OWN_TOKENS, "each slot has a token");
 
 struct swarm_relay {
-    struct swarm_link in_peer;
+    struct replica_link in_peer;
     struct swarm_peer *peer;
     struct swarm_item item;
     uint64_t began_ms;
@@ -59,7 +59,7 @@ static bool is_own_duty(const struct gossip_swarm *swarm, const struct swarm_pee
 static bool is_within_limits(const struct swarm_group *group, const struct swarm_peer *peer, uint32_t size)
 {
     return group->relays_n < SWARM_RELAYS_MAX && group->relay_bytes + size <= SWARM_RELAY_BYTES_MAX &&
-           peer->group.relays_n < SWARM_PEER_RELAYS_MAX &&
+           peer->group.relays.n < SWARM_PEER_RELAYS_MAX &&
            peer->group.relay_bytes + size <= SWARM_PEER_RELAY_BYTES_MAX;
 }
 
@@ -88,10 +88,9 @@ static int add_relay(struct gossip_swarm *swarm, struct swarm_peer *peer, const 
     group->relays[group->next_slot] = relay;
     group->relays_n++;
     group->relay_bytes += size_of(item);
-    swarm_link_append(&peer->group.relays, &relay->in_peer);
-    peer->group.relays_n++;
+    replica_list_append(&peer->group.relays, &relay->in_peer);
     peer->group.relay_bytes += size_of(item);
-    swarm_peer_hold(peer);
+    swarm_peer_hold(swarm, peer);
     *ret_slot = group->next_slot;
     return 0;
 }
@@ -102,8 +101,7 @@ static void free_relay(struct gossip_swarm *swarm, uint32_t slot)
     swarm->group.relays[slot] = NULL;
     swarm->group.relays_n--;
     swarm->group.relay_bytes -= size_of(&relay->item);
-    swarm_link_remove(&relay->in_peer);
-    relay->peer->group.relays_n--;
+    replica_list_remove(&relay->peer->group.relays, &relay->in_peer);
     relay->peer->group.relay_bytes -= size_of(&relay->item);
     swarm_peer_drop(swarm, relay->peer);
     free(relay);
@@ -196,10 +194,8 @@ void swarm_relay_take_answers(struct gossip_swarm *swarm, size_t first, struct g
 
 void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
-    for (struct swarm_link *link = fetch->waiters.next, *next; link != &fetch->waiters; link = next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         const uint64_t slot = waiter->token - GOSSIP_SWARM_OWN_TOKEN;
-        next = link->next;
         if (slot < SWARM_RELAYS_MAX && !swarm->group.relays[slot]->item.reads_through) {
             gossip_update_answer(update, waiter->token, REPLICA_E_ABSENT, NULL, false);
             swarm_fetch_waiter_free(swarm, waiter);
@@ -209,12 +205,10 @@ void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
 
 void swarm_relay_cancel(struct swarm_peer *peer, const struct swarm_item *item)
 {
-    for (struct swarm_link *link = peer->group.relays.next; link != &peer->group.relays; link = link->next) {
-        struct swarm_relay *relay = SWARM_ITEM(link, struct swarm_relay, in_peer);
+    REPLICA_LIST_EACH (struct swarm_relay, relay, &peer->group.relays, in_peer)
         if (item == NULL || (item->kind == relay->item.kind && item->index == relay->item.index &&
                              replica_content_id_equal(&item->content, &relay->item.content)))
             relay->is_cancelled = true;
-    }
 }
 
 void swarm_relay_close(struct gossip_swarm *swarm)

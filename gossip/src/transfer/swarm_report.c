@@ -153,7 +153,7 @@ static enum gossip_swarm_stall cause(const struct gossip_swarm *swarm, const str
         return GOSSIP_STALL_DISK;
     if (swarm_import_failure(fetch, &code) != NULL || swarm_import_is_active(fetch))
         return code == REPLICA_E_ABSENT ? GOSSIP_STALL_NO_HOLDER : GOSSIP_STALL_UNREACHABLE;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
         const struct swarm_peer *peer = holder->peer;
         bool distrusted = peer->bad >= SWARM_BAD_MAX && swarm->now_ms < peer->bad_until_ms;
         if (has_left(swarm, &peer->store) || holder->state == SWARM_LACKS)
@@ -166,7 +166,7 @@ static enum gossip_swarm_stall cause(const struct gossip_swarm *swarm, const str
             usable = true;
     }
     if (usable)
-        return swarm_link_alone(&fetch->requests) ? GOSSIP_STALL_CREDIT : GOSSIP_STALL_UNREACHABLE;
+        return fetch->requests.n == 0 ? GOSSIP_STALL_CREDIT : GOSSIP_STALL_UNREACHABLE;
     if (bad)
         return GOSSIP_STALL_HASH;
     return silent ? GOSSIP_STALL_UNREACHABLE : GOSSIP_STALL_NO_HOLDER;
@@ -180,7 +180,7 @@ static bool stands_still(const struct gossip_swarm *swarm, const struct swarm_fe
         return true;
     if (quiet_ms < swarm->options.stalled_ms)
         return false;
-    return !swarm_link_alone(&fetch->requests) || per_second(swarm->receiving, now_ms) == 0;
+    return fetch->requests.n > 0 || per_second(swarm->receiving, now_ms) == 0;
 }
 
 void gossip_swarm_report_stalls(const struct gossip_swarm *swarm, uint64_t now_ms,
@@ -188,12 +188,11 @@ void gossip_swarm_report_stalls(const struct gossip_swarm *swarm, uint64_t now_m
 {
     size_t looked = 0;
     memset(ret_counts, 0, GOSSIP_STALL_N * sizeof *ret_counts);
-    for (size_t i = 0; i < swarm->fetches.buckets_n && looked < SCAN_MAX; i++)
-        for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next) {
-            const struct swarm_fetch *fetch = SWARM_ITEM(node, struct swarm_fetch, node);
-            ret_counts[stands_still(swarm, fetch, now_ms) ? cause(swarm, fetch) : GOSSIP_STALL_NONE]++;
-            looked++;
-        }
+    REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node) {
+        ret_counts[stands_still(swarm, fetch, now_ms) ? cause(swarm, fetch) : GOSSIP_STALL_NONE]++;
+        if (++looked == SCAN_MAX)
+            break;
+    }
 }
 
 void gossip_swarm_report_failure(const struct gossip_swarm *swarm, const struct replica_content_id *content,
@@ -270,12 +269,13 @@ size_t gossip_swarm_report_transfers(const struct gossip_swarm *swarm, uint64_t 
 {
     struct choice *choices = max == 0 ? NULL : calloc(max, sizeof *choices);
     size_t looked = 0, n = 0;
-    for (size_t i = 0; choices != NULL && i < swarm->fetches.buckets_n && looked < SCAN_MAX; i++)
-        for (const struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next) {
-            const struct swarm_fetch *fetch = SWARM_ITEM(node, struct swarm_fetch, node);
-            n = choose(choices, n, max, (struct choice){fetch, stands_still(swarm, fetch, now_ms)});
-            looked++;
-        }
+    REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node) {
+        if (choices == NULL)
+            break;
+        n = choose(choices, n, max, (struct choice){fetch, stands_still(swarm, fetch, now_ms)});
+        if (++looked == SCAN_MAX)
+            break;
+    }
     for (size_t i = 0; i < n; i++)
         describe(swarm, &choices[i], now_ms, &ret_transfers[i]);
     free(choices);

@@ -89,7 +89,7 @@ void swarm_route_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct swarm_holder *holder = NULL;
     struct choice choice;
-    if (fetch->holders != NULL || !uses_group(swarm, fetch))
+    if (fetch->holders.n > 0 || !uses_group(swarm, fetch))
         return;
     choice = choose(swarm, fetch, 0);
     if (!is_skipped(swarm, &choice.store))
@@ -215,11 +215,9 @@ static void want_all(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     const struct swarm_large *large = fetch->large;
     const uint32_t ahead_to = swarm_reader_ahead_to(swarm, fetch),
                    pages_end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range)
             want(swarm, fetch, waiter->cursor, waiter->end, ROUTES_MAX);
-    }
     if (ahead_to > 0)
         want(swarm, fetch, large->read_at, ahead_to, AHEAD_ROUTES_MAX);
     if (swarm_fetch_whole(fetch))
@@ -230,7 +228,7 @@ static void want_all(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 static bool is_in_crowd(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint32_t n = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         n += is_loading(swarm, holder);
     return n >= CROWD && swarm_fetch_takes_part(swarm, fetch);
 }
@@ -261,19 +259,16 @@ void swarm_route_cancel_stale(struct gossip_swarm *swarm, struct swarm_fetch *fe
     for (uint32_t i = 0; i < routes->n; i++)
         if (!is_direct(&routes->items[i]) && is_skipped(swarm, &routes->items[i].source->peer->store))
             routes->items[i].source->state = SWARM_LACKS;
-    for (struct swarm_link *link = fetch->requests.next, *next; link != &fetch->requests; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->holder->is_member &&
             (!routes->is_active || is_skipped(swarm, &request->holder->peer->store)))
             swarm_peer_request_release(swarm, request, true);
-    }
 }
 
 void swarm_route_close(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct swarm_routes *routes = routes_of(fetch);
-    assert(fetch->requests_n == 0);
+    assert(fetch->requests.n == 0);
     if (routes == NULL)
         return;
     while (routes->n > 0)
@@ -293,7 +288,7 @@ bool swarm_route_is_queued(const struct swarm_fetch *fetch)
 {
     const struct swarm_routes *routes = routes_of(fetch);
     for (uint32_t i = 0; routes != NULL && i < routes->n; i++)
-        if (!is_direct(&routes->items[i]) && !swarm_link_alone(&routes->items[i].source->ready))
+        if (!is_direct(&routes->items[i]) && replica_list_is_linked(&routes->items[i].source->ready))
             return true;
     return false;
 }

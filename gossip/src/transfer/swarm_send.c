@@ -1,20 +1,17 @@
-/* Writing messages; what they look like is told in swarm_message.c. */
+/* Fills in and sends the messages of swarm_wire.h. */
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
+#include "transfer/swarm_wire.h"
 
 #include <assert.h>
 #include <string.h>
 
-static uint64_t piece_number(uint8_t kind, uint32_t index)
-{
-    return (uint64_t)index * 4 + kind;
-}
-
 /* Bits are kept as words of 64; what is on the wire does not depend on the machine. */
-static void pack_bits(struct gossip_swarm *swarm, const uint64_t *bits, uint32_t n)
+static void set_bitmap(struct gossip_swarm *swarm, struct swarm_holdings *holdings, const uint64_t *bits,
+                       uint32_t n)
 {
-    size_t size = bits == NULL ? 0 : ((size_t)n + 7) / 8;
+    size_t size = ((size_t)n + 7) / 8;
     uint8_t *bytes;
     replica_buffer_clear(&swarm->bitmap);
     bytes = replica_buffer_reserve(&swarm->bitmap, size);
@@ -24,14 +21,23 @@ static void pack_bits(struct gossip_swarm *swarm, const uint64_t *bits, uint32_t
         bytes[i] = (uint8_t)(bits[i / 8] >> (i % 8 * 8));
     while (size > 0 && bytes[size - 1] == 0)
         size--;
-    replica_pack_bin(&swarm->payload, size == 0 ? (const uint8_t *)"" : bytes, size);
+    holdings->bitmap = bytes;
+    holdings->bitmap_n = size;
 }
 
-static void pack_others(struct gossip_swarm *swarm, const struct replica_id *others, size_t n)
+static struct swarm_others others_of(const struct replica_id *stores, size_t n)
 {
-    replica_pack_array(&swarm->payload, n);
+    struct swarm_others others = {.n = n};
+    assert(n <= SWARM_OTHERS_MAX);
     for (size_t i = 0; i < n; i++)
-        replica_pack_id(&swarm->payload, &others[i]);
+        others.stores[i] = stores[i];
+    return others;
+}
+
+static struct replica_buffer *new_payload(struct gossip_swarm *swarm)
+{
+    replica_buffer_clear(&swarm->payload);
+    return &swarm->payload;
 }
 
 static void send(struct gossip_swarm *swarm, const struct replica_id *to, enum swarm_message type,
@@ -41,33 +47,31 @@ static void send(struct gossip_swarm *swarm, const struct replica_id *to, enum s
 }
 
 /* The receiver, if it is a holder, hears of it again should it change: swarm_zone_tell. */
-static void pack_features(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                          struct swarm_holder *receiver)
+static uint64_t announce_features(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                                  struct swarm_holder *receiver)
 {
     bool fetches = fetch != NULL && swarm_fetch_takes_part(swarm, fetch);
     if (receiver != NULL)
         receiver->told = fetches;
-    replica_pack_uint(&swarm->payload, (swarm->options.turns ? SWARM_FEATURE_TURNS : 0) |
-                                           (fetches ? SWARM_FEATURE_FETCHES : 0) |
-                                           (swarm_import_is_active(fetch) ? SWARM_FEATURE_IMPORTS : 0));
+    return (swarm->options.turns ? SWARM_FEATURE_TURNS : 0) | (fetches ? SWARM_FEATURE_FETCHES : 0) |
+           (swarm_import_is_active(fetch) ? SWARM_FEATURE_IMPORTS : 0);
 }
 
 void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
     const struct swarm_fetch *fetch = holder->fetch;
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 5);
-    replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
-    replica_pack_content_id(&swarm->payload, &fetch->content);
-    pack_bits(swarm, fetch->large->have, fetch->large->chunks);
-    pack_features(swarm, fetch, holder);
-    replica_pack_uint(&swarm->payload, fetch->large->ids_low);
+    struct swarm_holdings connect = {
+        .volume = swarm->volumes[holder->volume], .content = fetch->content, .ids = fetch->large->ids_low};
+    set_bitmap(swarm, &connect, fetch->large->have, fetch->large->chunks);
+    connect.features = announce_features(swarm, fetch, holder);
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_connect, &connect);
     send(swarm, &holder->peer->store, SWARM_CONNECT, update);
 }
 
 /* What lies here though nobody fetches it now; only the first chunks, as each is looked up. */
-static void pack_stored(struct gossip_swarm *swarm, const struct replica_content_id *content)
+static void set_stored(struct gossip_swarm *swarm, struct swarm_holdings *map)
 {
+    const struct replica_content_id *content = &map->content;
     uint64_t bits[SWARM_SCAN_MAX / 64] = {0};
     uint32_t chunks = replica_merkle_chunks(content->length);
     if (chunks > SWARM_SCAN_MAX)
@@ -75,7 +79,7 @@ static void pack_stored(struct gossip_swarm *swarm, const struct replica_content
     for (uint32_t i = 0; i < chunks; i++)
         if (replica_contents_has(swarm->contents, content, (struct replica_piece){REPLICA_PIECE_CHUNK, i}))
             swarm_bit_set(bits, i, true);
-    pack_bits(swarm, bits, chunks);
+    set_bitmap(swarm, map, bits, chunks);
 }
 
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
@@ -83,67 +87,51 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
                     const struct replica_id *others, size_t others_n, struct gossip_update *update)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 6);
-    replica_pack_content_id(&swarm->payload, content);
-    replica_pack_uint(&swarm->payload, state);
-    if (state != SWARM_PARTIAL)
-        pack_bits(swarm, NULL, 0);
-    else if (fetch != NULL && fetch->large != NULL)
-        pack_bits(swarm, fetch->large->have, fetch->large->chunks);
-    else
-        pack_stored(swarm, content);
-    pack_others(swarm, others, others_n);
-    pack_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
-    replica_pack_uint(&swarm->payload, fetch != NULL && fetch->large != NULL ? fetch->large->ids_low : 0);
+    const struct swarm_large *large = fetch == NULL ? NULL : fetch->large;
+    struct swarm_holdings map = {.content = *content, .state = state, .others = others_of(others, others_n)};
+    if (state == SWARM_PARTIAL && large != NULL)
+        set_bitmap(swarm, &map, large->have, large->chunks);
+    else if (state == SWARM_PARTIAL)
+        set_stored(swarm, &map);
+    map.features = announce_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
+    map.ids = large == NULL ? 0 : large->ids_low;
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, &map);
     send(swarm, to, SWARM_MAP, update);
 }
 
 void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
                           const struct replica_content_id *content, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 6);
-    replica_pack_content_id(&swarm->payload, content);
-    replica_pack_uint(&swarm->payload, SWARM_WHOLE);
-    pack_bits(swarm, NULL, 0);
-    pack_others(swarm, NULL, 0);
-    replica_pack_uint(&swarm->payload, 0); /* features */
-    replica_pack_uint(&swarm->payload, 0); /* ids */
+    const struct swarm_holdings map = {.content = *content, .state = SWARM_WHOLE};
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, &map);
     send(swarm, to, SWARM_MAP, update);
 }
 
 void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
                      const uint32_t *chunks, uint32_t n, struct gossip_update *update)
 {
+    struct swarm_have have = {holder->fetch->content, whole, {.n = n}, holder->fetch->large->ids_low};
     assert(n <= SWARM_HAVE_MAX);
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 4);
-    replica_pack_content_id(&swarm->payload, &holder->fetch->content);
-    replica_pack_bool(&swarm->payload, whole);
-    replica_pack_array(&swarm->payload, n);
     for (uint32_t i = 0; i < n; i++)
-        replica_pack_uint(&swarm->payload, chunks[i]);
-    replica_pack_uint(&swarm->payload, holder->fetch->large->ids_low);
+        have.news.chunks[i] = chunks[i];
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_have, &have);
     send(swarm, &holder->peer->store, SWARM_HAVE, update);
 }
 
 /* The fields that WISH and ASK end with: the run length, the news, and whether a reader waits. */
-static void pack_wish(struct gossip_swarm *swarm, struct swarm_holder *holder)
+static void set_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct swarm_ask *wish)
 {
-    holder->told_urgent = swarm_wish_is_urgent(swarm, holder);
-    replica_pack_uint(&swarm->payload, holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0);
-    swarm_news_pack(swarm, &holder->peer->store, &holder->fetch->content);
-    replica_pack_bool(&swarm->payload, holder->told_urgent);
+    wish->common.is_urgent = holder->told_urgent = swarm_wish_is_urgent(swarm, holder);
+    wish->common.run = holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0;
+    swarm_news_take(swarm, &holder->peer->store, &holder->fetch->content, &wish->news);
 }
 
 void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 5);
-    replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
-    replica_pack_content_id(&swarm->payload, &holder->fetch->content);
-    pack_wish(swarm, holder);
+    struct swarm_ask wish = {
+        .common = {.volume = swarm->volumes[holder->volume], .content = holder->fetch->content}};
+    set_wish(swarm, holder, &wish);
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_wish, &wish);
     send(swarm, &holder->peer->store, SWARM_WISH, update);
 }
 
@@ -151,13 +139,9 @@ void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, st
 void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
                         const struct replica_content_id *content, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 5);
-    replica_pack_id(&swarm->payload, &swarm->self);
-    replica_pack_content_id(&swarm->payload, content);
-    replica_pack_uint(&swarm->payload, 0);
-    swarm_news_pack(swarm, to, content);
-    replica_pack_bool(&swarm->payload, false);
+    struct swarm_ask wish = {.common = {.volume = swarm->self, .content = *content}};
+    swarm_news_take(swarm, to, content, &wish.news);
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_wish, &wish);
     send(swarm, to, SWARM_WISH, update);
 }
 
@@ -165,114 +149,94 @@ void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, 
                      struct gossip_update *update)
 {
     const struct swarm_pace *pace = &swarm->giving[wish->far];
+    struct swarm_given given = {
+        .turn = {.content = wish->content, .runs = wish->given, .first = wish->first, .run = run}};
     assert(wish->given > 0);
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 6);
-    replica_pack_content_id(&swarm->payload, &wish->content);
-    replica_pack_uint(&swarm->payload, wish->given);
-    replica_pack_uint(&swarm->payload, wish->first);
     /* The first chunks found the link empty, so their time is not the usual one. */
-    replica_pack_uint(&swarm->payload, pace->delivered < SWARM_PACE_MIN ? 0 : pace->chunk_ms);
-    replica_pack_uint(&swarm->payload, run);
-    swarm_news_pack(swarm, &wish->peer->store, &wish->content);
+    given.turn.usual_ms = pace->delivered < SWARM_PACE_MIN ? 0 : pace->chunk_ms;
+    swarm_news_take(swarm, &wish->peer->store, &wish->content, &given.news);
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_turn, &given);
     send(swarm, &wish->peer->store, SWARM_TURN, update);
 }
 
 void swarm_send_wait(struct gossip_swarm *swarm, const struct replica_id *to, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 0);
+    swarm_wire_wait(&(struct replica_codec){.out = new_payload(swarm)});
     send(swarm, to, SWARM_WAIT, update);
 }
 
-/* The requests of one holder form a group, which shares its volume and content. */
-static size_t group_of(const struct swarm_peer *peer, const struct swarm_link *link, size_t max)
+/* Moves a request from the peer's outgoing ones to those that await an answer. */
+static void mark_sent(struct swarm_peer *peer, struct swarm_request *request)
 {
-    const struct swarm_holder *holder = SWARM_ITEM(link, struct swarm_request, in_peer)->holder;
-    size_t n = 0;
-    for (; link != &peer->outgoing && n < max; link = link->next, n++) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
-        if (request->holder != holder || request->kind == SWARM_PIECE_CONNECT)
-            break;
-    }
-    return n;
+    request->sent = true;
+    replica_list_remove(&peer->outgoing, &request->in_peer);
+    replica_list_append(&peer->requests, &request->in_peer);
 }
 
 /* CONNECTs left at once, in messages of their own. */
 static void move_connects(struct swarm_peer *peer)
 {
-    for (struct swarm_link *link = peer->outgoing.next, *next; link != &peer->outgoing; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
-        next = link->next;
-        if (request->kind != SWARM_PIECE_CONNECT)
-            continue;
-        request->sent = true;
-        swarm_link_remove(link);
-        swarm_link_append(&peer->requests, link);
-    }
+    REPLICA_LIST_EACH (struct swarm_request, request, &peer->outgoing, in_peer)
+        if (request->kind == SWARM_PIECE_CONNECT)
+            mark_sent(peer, request);
 }
 
-static void pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t n)
+/* Consecutive requests of one holder form a group, which shares its volume and content. Returns their number. */
+static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t max)
 {
-    struct swarm_holder *holder = SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer)->holder;
-    uint8_t following[SWARM_ASK_MAX];
-    assert(n > 0); /* or send_ask would never end */
-    replica_pack_array(&swarm->payload, holder->turns || holder->reads_through ? 9 : 3);
-    replica_pack_id(&swarm->payload, &swarm->volumes[holder->volume]);
-    replica_pack_content_id(&swarm->payload, &holder->fetch->content);
-    replica_pack_array(&swarm->payload, n);
-    for (size_t i = 0; i < n; i++) {
-        struct swarm_request *request = SWARM_ITEM(peer->outgoing.next, struct swarm_request, in_peer);
-        replica_pack_uint(&swarm->payload, piece_number(request->kind, request->index));
-        following[i] = (uint8_t)request->following;
-        request->sent = true;
-        swarm_link_remove(&request->in_peer);
-        swarm_link_append(&peer->requests, &request->in_peer);
+    struct swarm_holder *holder = REPLICA_ITEM(peer->outgoing.first, struct swarm_request, in_peer)->holder;
+    struct swarm_ask ask; /* It is large, and a message may have hundreds of groups, so it is not zeroed. */
+    ask.common = (struct swarm_item){.volume = swarm->volumes[holder->volume],
+                                     .content = holder->fetch->content,
+                                     .answers = holder->answers,
+                                     .reads_through = holder->reads_through};
+    ask.has_runs = holder->turns || holder->reads_through;
+    ask.runs_n = 0;
+    REPLICA_LIST_EACH (struct swarm_request, request, &peer->outgoing, in_peer) {
+        if (request->holder != holder || ask.runs_n == max)
+            break;
+        ask.runs[ask.runs_n++] = (struct swarm_run){request->kind, request->index, request->following};
+        mark_sent(peer, request);
     }
-    if (!holder->turns && !holder->reads_through)
-        return;
-    replica_pack_bin(&swarm->payload, following, n);
-    replica_pack_bool(&swarm->payload, holder->answers);
-    holder->answers = false;
-    pack_wish(swarm, holder);
-    replica_pack_bool(&swarm->payload, holder->reads_through);
+    if (ask.has_runs) {
+        holder->answers = false;
+        set_wish(swarm, holder, &ask);
+    }
+    REPLICA_ENCODE(&swarm->payload, swarm_wire_ask, &ask);
+    return ask.runs_n;
 }
 
 /* One message of at most SWARM_ASK_MAX pieces: first how many groups it has, then the groups. */
 static void send_ask(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
 {
+    const struct swarm_holder *previous = NULL;
     size_t groups = 0, pieces = 0;
-    for (struct swarm_link *link = peer->outgoing.next; link != &peer->outgoing && pieces < SWARM_ASK_MAX;
-         groups++) {
-        size_t n = group_of(peer, link, SWARM_ASK_MAX - pieces);
-        pieces += n;
-        while (n-- > 0)
-            link = link->next;
+    REPLICA_LIST_EACH (const struct swarm_request, request, &peer->outgoing, in_peer) {
+        groups += request->holder != previous;
+        previous = request->holder;
+        if (++pieces == SWARM_ASK_MAX)
+            break;
     }
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, groups);
-    for (size_t left = pieces; left > 0;) {
-        size_t n = group_of(peer, peer->outgoing.next, left);
-        pack_group(swarm, peer, n);
-        left -= n;
-    }
+    replica_pack_array(new_payload(swarm), groups);
+    while (pieces > 0)
+        pieces -= pack_group(swarm, peer, pieces);
     send(swarm, &peer->store, SWARM_ASK, update);
 }
 
 void swarm_send_asks(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
 {
     move_connects(peer);
-    while (!swarm_link_alone(&peer->outgoing))
+    while (peer->outgoing.n > 0)
         send_ask(swarm, peer, update);
 }
 
 void swarm_send_cancel_later(struct swarm_peer *peer, const struct swarm_request *request)
 {
+    const struct swarm_item item = {
+        .content = request->holder->fetch->content, .kind = request->kind, .index = request->index};
     if (peer->cancels_n == SWARM_CANCELS_MAX)
         return; /* it sends the rest in vain */
-    replica_pack_array(&peer->cancels, 2);
-    replica_pack_content_id(&peer->cancels, &request->holder->fetch->content);
-    replica_pack_uint(&peer->cancels, piece_number(request->kind, request->index));
+    REPLICA_ENCODE(&peer->cancels, swarm_wire_cancel, &item);
     peer->cancels_n++;
 }
 
@@ -280,8 +244,7 @@ void swarm_send_cancels(struct gossip_swarm *swarm, struct swarm_peer *peer, str
 {
     if (peer->cancels_n == 0)
         return;
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, peer->cancels_n);
+    replica_pack_array(new_payload(swarm), peer->cancels_n);
     replica_buffer_append(&swarm->payload, peer->cancels.data, peer->cancels.size);
     send(swarm, &peer->store, SWARM_CANCEL, update);
     replica_buffer_clear(&peer->cancels);
@@ -292,15 +255,7 @@ void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
                        const struct swarm_item *items, size_t n, const struct replica_id *others,
                        size_t others_n, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 2);
-    replica_pack_array(&swarm->payload, n);
-    for (size_t i = 0; i < n; i++) {
-        replica_pack_array(&swarm->payload, 3);
-        replica_pack_content_id(&swarm->payload, &items[i].content);
-        replica_pack_uint(&swarm->payload, piece_number(items[i].kind, items[i].index));
-        replica_pack_int(&swarm->payload, items[i].code);
-    }
-    pack_others(swarm, others, others_n);
+    const struct swarm_refusal refusal = {(struct swarm_item *)items, n, others_of(others, others_n)};
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_refuse, &refusal);
     send(swarm, to, SWARM_REFUSE, update);
 }

@@ -51,7 +51,7 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     uint16_t number;
     bool fetches = (features & SWARM_FEATURE_FETCHES) != 0;
     swarm_zone_heard(swarm, fetch, store, fetches);
-    if (swarm_table_volume_number(swarm, volume, &number) != 0)
+    if (swarm_fetch_volume_number(swarm, volume, &number) != 0)
         return false;
     holder = swarm_holder_add(swarm, fetch, store, number, SWARM_PARTIAL);
     if (holder == NULL)
@@ -109,7 +109,7 @@ static void free_upload(struct gossip_swarm *swarm, struct swarm_upload *upload)
     swarm->giving[upload->far].n -= upload->turn && !upload->slow;
     swarm->giving_far_n -= upload->far;
     swarm_first_on_given(swarm, upload);
-    swarm_link_remove(&upload->link);
+    replica_list_remove(upload->left ? &swarm->unheard : &swarm->uploading, &upload->link);
     swarm_peer_drop(swarm, upload->peer);
     free(upload);
 }
@@ -122,14 +122,14 @@ static uint32_t upload_size(const struct swarm_upload *upload)
 /* It leaves its receiver's queue, to be sent or freed. */
 static void unqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
-    assert(upload->peer->queue_n > 0);
+    assert(upload->peer->queue.n > 0);
     assert(swarm->queued_bytes >= upload_size(upload));
-    swarm_link_remove(&upload->link);
+    replica_list_remove(&upload->peer->queue, &upload->link);
     swarm->queued_n--;
     upload->peer->queued_turns -= upload->turn;
     swarm->queued_bytes -= upload_size(upload);
-    if (--upload->peer->queue_n == 0)
-        swarm_link_remove(&upload->peer->turn);
+    if (upload->peer->queue.n == 0)
+        replica_list_remove(&swarm->turns, &upload->peer->turn);
 }
 
 /* Runs have slots of their own, so that a small file or a commit never waits for one. As with single pieces, no
@@ -149,16 +149,16 @@ static bool has_room(const struct gossip_swarm *swarm, const struct swarm_peer *
 {
     if (item->following > 0)
         return swarm_serve_free_runs(swarm, peer) > 0;
-    return peer->queue_n < SWARM_QUEUE_MAX && swarm->queued_n < SWARM_QUEUES_MAX &&
-           (peer->queue_n == 0 || swarm->queued_bytes < SWARM_QUEUES_BYTES_MAX);
+    return peer->queue.n < SWARM_QUEUE_MAX && swarm->queued_n < SWARM_QUEUES_MAX &&
+           (peer->queue.n == 0 || swarm->queued_bytes < SWARM_QUEUES_BYTES_MAX);
 }
 
 static void enqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
     struct swarm_peer *peer = upload->peer;
-    swarm_link_append(&peer->queue, &upload->link);
-    if (peer->queue_n++ == 0)
-        swarm_link_append(&swarm->turns, &peer->turn);
+    replica_list_append(&peer->queue, &upload->link);
+    if (peer->queue.n == 1)
+        replica_list_append(&swarm->turns, &peer->turn);
     peer->queued_turns += upload->turn;
     swarm->queued_n++;
     swarm->queued_bytes += upload_size(upload);
@@ -175,7 +175,7 @@ static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struc
 {
     upload->began_ms = swarm->now_ms;
     upload->delivered = swarm->giving[upload->far].delivered;
-    swarm_link_append(&swarm->uploading, &upload->link);
+    replica_list_append(&swarm->uploading, &upload->link);
     if (upload->following > 0) {
         swarm->runs_n++;
         upload->peer->runs_n++;
@@ -211,7 +211,7 @@ int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, 
     if (item->kind == REPLICA_PIECE_CHUNK)
         swarm_ledger_note(swarm, &item->content, far, item->index, item->following + 1, true);
     swarm_first_on_asked(swarm, upload);
-    swarm_peer_hold(peer);
+    swarm_peer_hold(swarm, peer);
     if (item->following > 0)
         start(swarm, upload, update);
     else
@@ -353,9 +353,8 @@ void swarm_serve_cancels(struct gossip_swarm *swarm, const struct replica_id *fr
     struct swarm_peer *peer = swarm_peer_find(swarm, from);
     for (size_t i = 0; i < n && peer != NULL; i++)
         swarm_relay_cancel(peer, &items[i]);
-    for (size_t i = 0; i < n && peer != NULL && peer->queue_n > 0; i++)
-        for (struct swarm_link *link = peer->queue.next; link != &peer->queue; link = link->next) {
-            struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+    for (size_t i = 0; i < n && peer != NULL && peer->queue.n > 0; i++)
+        REPLICA_LIST_EACH (struct swarm_upload, upload, &peer->queue, link) {
             if (upload->piece.kind != items[i].kind || upload->piece.index != items[i].index ||
                 !replica_content_id_equal(&upload->content, &items[i].content))
                 continue;
@@ -369,8 +368,8 @@ void swarm_serve_forget(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     swarm_turn_forget_wishes(swarm, peer);
     swarm_relay_cancel(peer, NULL);
-    while (peer->queue_n > 0) {
-        struct swarm_upload *upload = SWARM_ITEM(peer->queue.next, struct swarm_upload, link);
+    while (peer->queue.n > 0) {
+        struct swarm_upload *upload = REPLICA_ITEM(peer->queue.first, struct swarm_upload, link);
         unqueue(swarm, upload);
         free_upload(swarm, upload);
     }
@@ -401,8 +400,8 @@ void swarm_serve_upload_end(struct gossip_swarm *swarm, struct swarm_upload *upl
 /* The shell says what became of each upload; but a slot lost for ever would be one less for everybody. */
 static void free_forgotten(struct gossip_swarm *swarm)
 {
-    while (!swarm_link_alone(&swarm->uploading)) {
-        struct swarm_upload *upload = SWARM_ITEM(swarm->uploading.next, struct swarm_upload, link);
+    while (swarm->uploading.n > 0) {
+        struct swarm_upload *upload = REPLICA_ITEM(swarm->uploading.first, struct swarm_upload, link);
         if (swarm->now_ms < upload->began_ms + UPLOAD_MS_MAX)
             return;
         swarm_serve_upload_end(swarm, upload);
@@ -414,11 +413,9 @@ static void free_forgotten(struct gossip_swarm *swarm)
 static struct swarm_peer *next_receiver(const struct gossip_swarm *swarm)
 {
     const size_t parts = (size_t)swarm->options.upload_slots * GOSSIP_SWARM_SLOT_PARTS;
-    for (struct swarm_link *link = swarm->turns.next; link != &swarm->turns; link = link->next) {
-        struct swarm_peer *peer = SWARM_ITEM(link, struct swarm_peer, turn);
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->turns, turn)
         if (peer->slot_parts + swarm->slot_parts < parts)
             return peer;
-    }
     return NULL;
 }
 
@@ -427,11 +424,11 @@ void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *u
     struct swarm_peer *peer;
     free_forgotten(swarm);
     while ((peer = next_receiver(swarm)) != NULL) {
-        struct swarm_upload *upload = SWARM_ITEM(peer->queue.next, struct swarm_upload, link);
+        struct swarm_upload *upload = REPLICA_ITEM(peer->queue.first, struct swarm_upload, link);
         unqueue(swarm, upload);
-        if (peer->queue_n > 0) { /* the others first */
-            swarm_link_remove(&peer->turn);
-            swarm_link_append(&swarm->turns, &peer->turn);
+        if (peer->queue.n > 0) { /* the others first */
+            replica_list_remove(&swarm->turns, &peer->turn);
+            replica_list_append(&swarm->turns, &peer->turn);
         }
         start(swarm, upload, update);
     }
@@ -440,13 +437,11 @@ void swarm_serve_upload_some(struct gossip_swarm *swarm, struct gossip_update *u
 static struct swarm_upload *find_uploading(const struct gossip_swarm *swarm,
                                            const struct gossip_swarm_event *event)
 {
-    for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next) {
-        struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+    REPLICA_LIST_EACH (struct swarm_upload, upload, &swarm->uploading, link)
         if (upload->piece.kind == event->piece.kind && upload->piece.index == event->piece.index &&
             replica_content_id_equal(&upload->content, &event->content) &&
             replica_id_equal(&upload->peer->store, &event->source))
             return upload;
-    }
     return NULL;
 }
 
@@ -455,7 +450,7 @@ static struct swarm_upload *find_uploading(const struct gossip_swarm *swarm,
 static void pass_place_on(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &upload->content);
-    if (upload->peer->wishes_n > 0 || fetch == NULL || !swarm_reader_is_in_order(swarm, fetch))
+    if (upload->peer->wishes.n > 0 || fetch == NULL || !swarm_reader_is_in_order(swarm, fetch))
         return;
     swarm->giving[upload->far].n--;
     upload->slow = true;
@@ -474,8 +469,8 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
             pass_place_on(swarm, upload);
             upload->left = true;
             leave_slot(swarm, upload);
-            swarm_link_remove(&upload->link);
-            swarm_link_append(&swarm->unheard, &upload->link);
+            replica_list_remove(&swarm->uploading, &upload->link);
+            replica_list_append(&swarm->unheard, &upload->link);
             return;
         }
         if (upload->turn && (upload->following > 0 || upload->heard))
@@ -496,20 +491,20 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
 
 void swarm_serve_close(struct gossip_swarm *swarm)
 {
-    while (!swarm_link_alone(&swarm->turns_given))
+    while (swarm->turns_given.n > 0)
         swarm_turn_forget_wishes(swarm,
-                                 SWARM_ITEM(swarm->turns_given.next, struct swarm_wish, in_turns)->peer);
+                                 REPLICA_ITEM(swarm->turns_given.first, struct swarm_wish, in_turns)->peer);
     for (size_t far = 0; far < 2; far++)
-        while (!swarm_link_alone(&swarm->wishes[far]))
-            swarm_turn_forget_wishes(swarm,
-                                     SWARM_ITEM(swarm->wishes[far].next, struct swarm_wish, in_turns)->peer);
-    while (!swarm_link_alone(&swarm->silent))
-        swarm_turn_forget_wishes(swarm, SWARM_ITEM(swarm->silent.next, struct swarm_wish, in_turns)->peer);
-    while (!swarm_link_alone(&swarm->turns))
-        swarm_serve_forget(swarm, SWARM_ITEM(swarm->turns.next, struct swarm_peer, turn));
-    while (!swarm_link_alone(&swarm->uploading))
-        free_upload(swarm, SWARM_ITEM(swarm->uploading.next, struct swarm_upload, link));
-    while (!swarm_link_alone(&swarm->unheard))
-        free_upload(swarm, SWARM_ITEM(swarm->unheard.next, struct swarm_upload, link));
+        while (swarm->wishes[far].n > 0)
+            swarm_turn_forget_wishes(
+                swarm, REPLICA_ITEM(swarm->wishes[far].first, struct swarm_wish, in_turns)->peer);
+    while (swarm->silent.n > 0)
+        swarm_turn_forget_wishes(swarm, REPLICA_ITEM(swarm->silent.first, struct swarm_wish, in_turns)->peer);
+    while (swarm->turns.n > 0)
+        swarm_serve_forget(swarm, REPLICA_ITEM(swarm->turns.first, struct swarm_peer, turn));
+    while (swarm->uploading.n > 0)
+        free_upload(swarm, REPLICA_ITEM(swarm->uploading.first, struct swarm_upload, link));
+    while (swarm->unheard.n > 0)
+        free_upload(swarm, REPLICA_ITEM(swarm->unheard.first, struct swarm_upload, link));
     swarm_ledger_close_all(swarm);
 }

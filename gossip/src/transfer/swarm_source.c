@@ -33,13 +33,12 @@ static bool has_place(struct swarm_peer *peer, bool reads_through)
 
 static struct swarm_holder *first_ready(const struct swarm_peer *peer, bool reads_through)
 {
-    const struct swarm_link *queues = reads_through ? peer->group.ready : peer->ready;
+    const struct replica_list *queues = reads_through ? peer->group.ready : peer->ready;
     for (size_t i = 0; i < 2; i++)
-        if (!swarm_link_alone(&queues[i]))
-            return SWARM_ITEM(queues[i].next, struct swarm_holder, ready);
-    if (!reads_through && (peer->dead || peer->wished_n < SWARM_WISHES_MAX) &&
-        !swarm_link_alone(&peer->waiting))
-        return SWARM_ITEM(peer->waiting.next, struct swarm_holder, ready);
+        if (queues[i].n > 0)
+            return REPLICA_ITEM(queues[i].first, struct swarm_holder, ready);
+    if (!reads_through && (peer->dead || peer->wished_n < SWARM_WISHES_MAX) && peer->waiting.n > 0)
+        return REPLICA_ITEM(peer->waiting.first, struct swarm_holder, ready);
     return NULL;
 }
 
@@ -65,7 +64,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
 {
     struct swarm_fetch *fetch = holder->fetch;
     struct swarm_run piece;
-    swarm_link_remove(&holder->ready);
+    SWARM_MOVE(holder, ready, NULL);
     if (!fetch->begun) /* nothing can be taken now */
         return;
     if (swarm_holder_needs_connect(holder))
@@ -95,7 +94,7 @@ static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, str
             return;
         }
         if (!holder->wished && holder->peer->wished_n >= SWARM_WISHES_MAX && !swarm_fetch_is_urgent(fetch)) {
-            swarm_link_append(&holder->peer->waiting, &holder->ready);
+            SWARM_MOVE(holder, ready, &holder->peer->waiting);
             return;
         }
         swarm_wish(swarm, holder, update);
@@ -130,27 +129,21 @@ static bool pump_peer(struct gossip_swarm *swarm, struct swarm_peer *peer, bool 
 
 void swarm_source_pump(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    struct swarm_link later;
+    struct replica_list later = {0};
     size_t budget = SWARM_WORK_MAX;
-    swarm_link_init(&later);
-    while (!swarm_link_alone(&swarm->dirty)) {
-        struct swarm_peer *peer = SWARM_ITEM(swarm->dirty.next, struct swarm_peer, dirty);
+    while (swarm->dirty.n > 0) {
+        struct swarm_peer *peer = REPLICA_ITEM(swarm->dirty.first, struct swarm_peer, dirty);
         bool again;
-        swarm_peer_hold(peer); /* its last holder may end meanwhile */
+        swarm_peer_hold(swarm, peer); /* its last holder may end meanwhile */
         again = pump_peer(swarm, peer, false, &budget, update);
         again = pump_peer(swarm, peer, true, &budget, update) || again;
-        swarm_link_remove(&peer->dirty);
-        if (again)
-            swarm_link_append(&later, &peer->dirty);
+        SWARM_MOVE(peer, dirty, again ? &later : NULL);
         swarm_send_cancels(swarm, peer, update);
         swarm_send_asks(swarm, peer, update);
         swarm_peer_drop(swarm, peer);
     }
-    while (!swarm_link_alone(&later)) {
-        struct swarm_link *link = later.next;
-        swarm_link_remove(link);
-        swarm_link_append(&swarm->dirty, link);
-    }
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &later, dirty)
+        SWARM_MOVE(peer, dirty, &swarm->dirty);
 }
 
 /* Arrivals */
@@ -197,7 +190,6 @@ static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         source != NULL && source->state == SWARM_WHOLE ? source : swarm_holder_find(fetch, &event->source);
     bool rotten = holder != NULL && !(holder->rotten && asked) && event->piece.kind == REPLICA_PIECE_CHUNK &&
                   event->content.length > REPLICA_LEAF_SIZE;
-    struct swarm_link *next;
     if (!rotten)
         gossip_update_blame(update, &event->source, event->code, WRONG_BYTES);
     if (holder == NULL)
@@ -212,12 +204,9 @@ static void exclude(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         holder->peer->bad++;
         holder->peer->bad_until_ms = swarm->now_ms + SWARM_BAD_MS;
     }
-    for (struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->holder == holder)
             swarm_peer_request_release(swarm, request, true);
-    }
 }
 
 void swarm_source_on_unstored(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code,

@@ -65,21 +65,17 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
 /* Whether somebody who is not prefetching wants the whole content. */
 static bool is_demanded_whole(const struct swarm_fetch *fetch)
 {
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (!waiter->range && !waiter->is_prefetch)
             return true;
-    }
     return fetch->wants > 0;
 }
 
 static bool is_demanded(const struct swarm_fetch *fetch, uint32_t chunk)
 {
-    for (const struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        const struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range && !waiter->is_prefetch && chunk >= waiter->cursor && chunk < waiter->end)
             return true;
-    }
     return false;
 }
 
@@ -105,21 +101,17 @@ void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 static uint64_t bytes_in_flight(const struct swarm_fetch *fetch)
 {
     uint64_t bytes = 0;
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->kind == REPLICA_PIECE_CHUNK)
             bytes += swarm_bit_count(&request->missing, 64) * REPLICA_CHUNK_SIZE;
-    }
     return bytes;
 }
 
 static void note_refusal(struct swarm_fetch *fetch, bool is_range, bool is_prefetch, int code)
 {
-    for (struct swarm_link *link = fetch->waiters.next; link != &fetch->waiters; link = link->next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range == is_range && (waiter->is_prefetch || !is_prefetch))
             waiter->refusal = code;
-    }
     if (!is_range)
         fetch->large->refusal = code;
 }
@@ -173,9 +165,7 @@ bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
 static void answer_refused(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                            struct gossip_update *update)
 {
-    for (struct swarm_link *link = fetch->waiters.next, *next; link != &fetch->waiters; link = next) {
-        struct swarm_waiter *waiter = SWARM_ITEM(link, struct swarm_waiter, in_fetch);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         if (waiter->refusal == 0 || waiter->refusal == REPLICA_E_ABSENT ||
             (waiter->refusal == REPLICA_E_BUSY && !waiter->is_prefetch &&
              swarm->now_ms < waiter->started_ms + BUSY_MS))
@@ -193,7 +183,7 @@ bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
     if (refusal == 0 || refusal == REPLICA_E_BUSY || refusal == REPLICA_E_ABSENT || fetch->wants == 0)
         return false;
     swarm_arrival_note_room(fetch, refusal, update);
-    if (!swarm_link_alone(&fetch->waiters))
+    if (fetch->waiters.n > 0)
         return false;
     swarm_fetch_release(swarm, fetch);
     fetch->begun = false; /* so that it takes no turns, which others could have */
@@ -218,16 +208,14 @@ bool swarm_space_retries(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 /* Eviction */
 
 /* The lists are sorted by the time that is due, so a fetch that is due now moves to the front. */
-static void hasten_waiting(struct swarm_link *list)
+static void hasten_waiting(struct replica_list *list)
 {
-    for (struct swarm_link *link = list->next, *next; link != list; link = next) {
-        struct swarm_fetch *fetch = SWARM_ITEM(link, struct swarm_fetch, timer);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_fetch, fetch, list, timer) {
         if (fetch->searching ? !fetch->awaits_space : !fetch->large->lacks_space)
             continue;
         fetch->due_ms = 0;
-        swarm_link_remove(link);
-        swarm_link_append(list->next, link);
+        replica_list_remove(list, &fetch->timer);
+        replica_list_prepend(list, &fetch->timer);
     }
 }
 

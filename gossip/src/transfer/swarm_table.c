@@ -1,4 +1,4 @@
-#include "transfer/swarm.h"
+#include "transfer/swarm_table.h"
 
 #include "replica/error.h"
 
@@ -66,49 +66,4 @@ void swarm_table_remove(struct swarm_table *table, struct swarm_node *node)
     }
     *at = node->next;
     table->n--;
-}
-
-/* Numbers that no fetch has any more are free again; returns one, or SIZE_MAX. */
-static size_t free_numbers(struct gossip_swarm *swarm)
-{
-    bool used[SWARM_VOLUMES_MAX] = {false};
-    size_t free_one = SIZE_MAX;
-    for (size_t i = 0; i < swarm->fetches.buckets_n; i++)
-        for (struct swarm_node *node = swarm->fetches.buckets[i]; node != NULL; node = node->next) {
-            const struct swarm_fetch *fetch = SWARM_ITEM(node, struct swarm_fetch, node);
-            used[fetch->volume] = true;
-            for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
-                used[holder->volume] = true;
-        }
-    for (size_t i = 0; i < swarm->volumes_n; i++)
-        if (!used[i]) {
-            memset(&swarm->volumes[i], 0, sizeof swarm->volumes[i]);
-            free_one = i;
-        }
-    return free_one;
-}
-
-int swarm_table_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
-                              uint16_t *ret_number)
-{
-    size_t at = SIZE_MAX;
-    for (size_t i = swarm->volumes_n; i > 0; i--) /* what was added last is what is asked for most */
-        if (replica_id_equal(&swarm->volumes[i - 1], volume)) {
-            *ret_number = (uint16_t)(i - 1);
-            return 0;
-        } else if (replica_id_is_zero(&swarm->volumes[i - 1])) {
-            at = i - 1;
-        }
-    if (at == SIZE_MAX && swarm->volumes_n == SWARM_VOLUMES_MAX)
-        at = free_numbers(swarm);
-    else if (at == SIZE_MAX && replica_grow(&swarm->volumes, swarm->volumes_n, &swarm->volumes_capacity,
-                                            sizeof *swarm->volumes) == 0)
-        at = swarm->volumes_n++;
-    else if (at == SIZE_MAX)
-        return REPLICA_E_NOMEM;
-    if (at == SIZE_MAX)
-        return REPLICA_E_NOSPACE;
-    swarm->volumes[at] = *volume;
-    *ret_number = (uint16_t)at;
-    return 0;
 }

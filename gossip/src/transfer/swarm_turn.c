@@ -53,31 +53,28 @@ static void pass_slow_uploads(struct gossip_swarm *swarm)
 {
     uint64_t patience_ms[2] = {swarm_turn_patience_ms(swarm, swarm->giving, false),
                                swarm_turn_patience_ms(swarm, swarm->giving, true)};
-    for (struct swarm_link *link = swarm->unheard.next, *next; link != &swarm->unheard; link = next) {
-        struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_upload, upload, &swarm->unheard, link) {
         if (swarm->now_ms < upload->began_ms + patience_ms[upload->far])
             continue;
         upload->peer->passed_by_ms = (uint32_t)(swarm->now_ms - upload->began_ms);
         swarm_serve_upload_end(swarm, upload);
     }
-    for (struct swarm_link *link = swarm->uploading.next; link != &swarm->uploading; link = link->next)
-        pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
+    REPLICA_LIST_EACH (struct swarm_upload, upload, &swarm->uploading, link)
+        pass_if_slow(swarm, upload, patience_ms);
     if (swarm->slot_parts >= (size_t)swarm->options.upload_slots * GOSSIP_SWARM_SLOT_PARTS)
         return;
     /* Slots are free, so these uploads wait only because their receiver has its share of them. */
-    for (struct swarm_link *waiting = swarm->turns.next; waiting != &swarm->turns; waiting = waiting->next) {
-        struct swarm_peer *peer = SWARM_ITEM(waiting, struct swarm_peer, turn);
-        for (struct swarm_link *link = peer->queue.next; link != &peer->queue && peer->queued_turns > 0;
-             link = link->next)
-            pass_if_slow(swarm, SWARM_ITEM(link, struct swarm_upload, link), patience_ms);
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->turns, turn) {
+        if (peer->queued_turns == 0)
+            continue;
+        REPLICA_LIST_EACH (struct swarm_upload, upload, &peer->queue, link)
+            pass_if_slow(swarm, upload, patience_ms);
     }
 }
 
 static void pass_slow_requests(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
-    for (struct swarm_link *link = peer->requests.next; link != &peer->requests; link = link->next) {
-        struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_peer);
+    REPLICA_LIST_EACH (struct swarm_request, request, &peer->requests, in_peer) {
         if (!request->turn || request->slow ||
             swarm->now_ms < request->asked_ms + swarm_turn_patience_ms(swarm, swarm->taking, request->far))
             continue;
@@ -91,19 +88,17 @@ static void pass_slow_requests(struct gossip_swarm *swarm, struct swarm_peer *pe
 void swarm_turn_pass_slow(struct gossip_swarm *swarm)
 {
     pass_slow_uploads(swarm);
-    for (struct swarm_link *link = swarm->active.next; link != &swarm->active; link = link->next)
-        pass_slow_requests(swarm, SWARM_ITEM(link, struct swarm_peer, active));
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->active, active)
+        pass_slow_requests(swarm, peer);
 }
 
 /* Giving */
 
 static struct swarm_wish *find_wish(const struct swarm_peer *peer, const struct replica_content_id *content)
 {
-    for (struct swarm_link *link = peer->wishes.next; link != &peer->wishes; link = link->next) {
-        struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
+    REPLICA_LIST_EACH (struct swarm_wish, wish, &peer->wishes, in_peer)
         if (replica_content_id_equal(&wish->content, content))
             return wish;
-    }
     return NULL;
 }
 
@@ -132,8 +127,7 @@ static void line_up_as(struct gossip_swarm *swarm, struct swarm_wish *wish, bool
     --*count_of(swarm, wish);
     wish->silent = silent;
     ++*count_of(swarm, wish);
-    swarm_link_remove(&wish->in_turns);
-    swarm_link_append(wish->silent ? &swarm->silent : &swarm->wishes[wish->far], &wish->in_turns);
+    SWARM_MOVE(wish, in_turns, wish->silent ? &swarm->silent : &swarm->wishes[wish->far]);
 }
 
 static void line_up(struct gossip_swarm *swarm, struct swarm_wish *wish)
@@ -155,30 +149,27 @@ static void hear_of(struct gossip_swarm *swarm, struct swarm_peer *peer)
     if (!peer->silent)
         return;
     peer->silent = false;
-    for (struct swarm_link *link = peer->wishes.next; link != &peer->wishes; link = link->next) {
-        struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
+    REPLICA_LIST_EACH (struct swarm_wish, wish, &peer->wishes, in_peer)
         if (wish->silent && wish->given == 0)
             line_up(swarm, wish);
-    }
 }
 
 static void free_wish(struct gossip_swarm *swarm, struct swarm_wish *wish)
 {
-    assert(wish->peer->wishes_n > 0);
+    assert(wish->peer->wishes.n > 0);
     take_back(swarm, wish);
-    swarm_link_remove(&wish->in_peer);
-    swarm_link_remove(&wish->in_turns);
+    replica_list_remove(&wish->peer->wishes, &wish->in_peer);
+    SWARM_MOVE(wish, in_turns, NULL);
     --*count_of(swarm, wish);
-    wish->peer->wishes_n--;
     swarm_peer_drop(swarm, wish->peer);
     free(wish);
 }
 
 void swarm_turn_forget_wishes(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
-    swarm_peer_hold(peer);
-    while (!swarm_link_alone(&peer->wishes))
-        free_wish(swarm, SWARM_ITEM(peer->wishes.next, struct swarm_wish, in_peer));
+    swarm_peer_hold(swarm, peer);
+    while (peer->wishes.n > 0)
+        free_wish(swarm, REPLICA_ITEM(peer->wishes.first, struct swarm_wish, in_peer));
     swarm_peer_drop(swarm, peer);
 }
 
@@ -187,7 +178,7 @@ static struct swarm_wish *add_wish(struct gossip_swarm *swarm, struct swarm_peer
                                    const struct replica_content_id *content)
 {
     struct swarm_wish *wish;
-    if (peer->wishes_n >= WISHES_MAX ||
+    if (peer->wishes.n >= WISHES_MAX ||
         swarm->wishes_n[0] + swarm->wishes_n[1] + swarm->silent_n >= WISHES_N_MAX)
         return NULL;
     wish = calloc(1, sizeof *wish);
@@ -199,12 +190,10 @@ static struct swarm_wish *add_wish(struct gossip_swarm *swarm, struct swarm_peer
     wish->content = *content;
     wish->run = GOSSIP_RUN_MAX;
     wish->far = swarm_zone_is_far(swarm, &peer->store);
-    swarm_peer_hold(peer);
-    swarm_link_append(&peer->wishes, &wish->in_peer);
-    swarm_link_init(&wish->in_turns);
+    swarm_peer_hold(swarm, peer);
+    replica_list_append(&peer->wishes, &wish->in_peer);
     ++*count_of(swarm, wish);
     line_up_as(swarm, wish, peer->silent || is_outside_circle(swarm, wish));
-    peer->wishes_n++;
     return wish;
 }
 
@@ -243,13 +232,12 @@ bool swarm_turn_is_wished(const struct swarm_peer *peer, const struct replica_co
  * requested the chunk already. */
 void swarm_turn_offer(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunk)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (swarm_holder_is_neighbour(holder) && swarm_holder_has(holder, chunk))
             return;
-    for (const struct swarm_holder *holder = fetch->holders;
-         holder != NULL && swarm->giving[0].n + swarm->wishes_n[0] < swarm_pace_at_once(&swarm->giving[0]);
-         holder = holder->next)
-        if (swarm_holder_is_neighbour(holder) && holder->turns && holder->fetches && !holder->peer->silent &&
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (swarm->giving[0].n + swarm->wishes_n[0] < swarm_pace_at_once(&swarm->giving[0]) &&
+            swarm_holder_is_neighbour(holder) && holder->turns && holder->fetches && !holder->peer->silent &&
             !swarm_holder_has(holder, chunk) && find_wish(holder->peer, &fetch->content) == NULL)
             add_wish(swarm, holder->peer, &fetch->content);
 }
@@ -276,16 +264,14 @@ uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, c
     return given;
 }
 
-static struct swarm_upload *find_given(const struct swarm_link *list, const struct replica_id *store,
+static struct swarm_upload *find_given(const struct replica_list *list, const struct replica_id *store,
                                        const struct replica_content_id *content, uint32_t chunk)
 {
-    for (struct swarm_link *link = list->next; link != list; link = link->next) {
-        struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+    REPLICA_LIST_EACH (struct swarm_upload, upload, list, link)
         if (upload->piece.kind == REPLICA_PIECE_CHUNK && upload->piece.index == chunk &&
             replica_id_equal(&upload->peer->store, store) &&
             replica_content_id_equal(&upload->content, content))
             return upload;
-    }
     return NULL;
 }
 
@@ -333,7 +319,7 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
     const size_t room = count_room(swarm, wish->peer, run);
     assert(wish->given == 0);
     n = n == 0 ? 1 : n < room ? n : room;
-    swarm_link_remove(&wish->in_turns);
+    SWARM_MOVE(wish, in_turns, NULL);
     if (room > 0)
         wish->named = swarm_ledger_next(swarm, &wish->content, wish->far, (uint32_t)n, run, &wish->first);
     /* The named chunks end before one that was given already. Importers take alternate blocks and so leave many such
@@ -350,7 +336,7 @@ static bool give_turn(struct gossip_swarm *swarm, struct swarm_wish *wish, size_
     swarm->giving[wish->far].n += wish->given;
     if (wish->far)
         swarm->giving_far_n += wish->given;
-    swarm_link_append(&swarm->turns_given, &wish->in_turns);
+    SWARM_MOVE(wish, in_turns, &swarm->turns_given);
     swarm_send_turn(swarm, wish, run, update);
     return true;
 }
@@ -363,9 +349,7 @@ static uint64_t answer_due_ms(const struct gossip_swarm *swarm, const struct swa
 
 static void end_unanswered(struct gossip_swarm *swarm)
 {
-    for (struct swarm_link *link = swarm->turns_given.next, *next; link != &swarm->turns_given; link = next) {
-        struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_turns);
-        next = link->next;
+    REPLICA_LIST_EACH (struct swarm_wish, wish, &swarm->turns_given, in_turns) {
         if (swarm->now_ms < answer_due_ms(swarm, wish))
             continue;
         wish->peer->silent = true;
@@ -376,17 +360,16 @@ static void end_unanswered(struct gossip_swarm *swarm)
 /* Before others, or they would never have one; so not often. */
 static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update)
 {
-    bool alone = swarm_link_alone(&swarm->wishes[0]) && swarm_link_alone(&swarm->wishes[1]);
-    for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(&swarm->silent) &&
-                           (alone || swarm->now_ms >= swarm->silent_ms);
-         tries++) {
-        struct swarm_wish *wish = SWARM_ITEM(swarm->silent.next, struct swarm_wish, in_turns);
+    bool alone = swarm->wishes[0].n == 0 && swarm->wishes[1].n == 0;
+    for (size_t tries = 0;
+         tries < TRIES_MAX && swarm->silent.n > 0 && (alone || swarm->now_ms >= swarm->silent_ms); tries++) {
+        struct swarm_wish *wish = REPLICA_ITEM(swarm->silent.first, struct swarm_wish, in_turns);
         size_t under_way = wish->far ? swarm->giving_far_n : swarm->giving[0].n;
         if (under_way >= swarm_pace_at_once(&swarm->giving[wish->far]))
             return;
         give_turn(swarm, wish, 1, update);
     }
-    if (!swarm_link_alone(&swarm->silent) && swarm->now_ms < swarm->silent_ms)
+    if (swarm->silent.n > 0 && swarm->now_ms < swarm->silent_ms)
         gossip_update_wake(update, swarm->silent_ms);
 }
 
@@ -401,13 +384,11 @@ static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swar
 {
     struct swarm_wish *best = due;
     uint64_t best_rank;
-    if (due->peer->wishes_n == 1 || swarm_fetch_find(swarm, &due->content) != NULL)
+    if (due->peer->wishes.n == 1 || swarm_fetch_find(swarm, &due->content) != NULL)
         return due;
     best_rank = rank_of(swarm, due);
-    for (struct swarm_link *link = due->peer->wishes.next; link != &due->peer->wishes && best_rank > 0;
-         link = link->next) {
-        struct swarm_wish *wish = SWARM_ITEM(link, struct swarm_wish, in_peer);
-        const uint64_t rank = rank_of(swarm, wish);
+    REPLICA_LIST_EACH (struct swarm_wish, wish, &due->peer->wishes, in_peer) {
+        const uint64_t rank = best_rank == 0 ? 0 : rank_of(swarm, wish);
         if (rank < best_rank && wish->given == 0 && swarm_fetch_find(swarm, &wish->content) == NULL) {
             best = wish;
             best_rank = rank;
@@ -419,9 +400,9 @@ static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swar
 
 static void give_some(struct gossip_swarm *swarm, bool far, size_t max, struct gossip_update *update)
 {
-    const struct swarm_link *ring = &swarm->wishes[far];
-    for (size_t tries = 0; tries < TRIES_MAX && !swarm_link_alone(ring);) {
-        struct swarm_wish *wish = SWARM_ITEM(ring->next, struct swarm_wish, in_turns);
+    const struct replica_list *ring = &swarm->wishes[far];
+    for (size_t tries = 0; tries < TRIES_MAX && ring->n > 0;) {
+        struct swarm_wish *wish = REPLICA_ITEM(ring->first, struct swarm_wish, in_turns);
         size_t under_way = far ? swarm->giving_far_n : swarm->giving[0].n;
         if (under_way >= max)
             return;
@@ -447,7 +428,6 @@ void swarm_turn_give(struct gossip_swarm *swarm, struct gossip_update *update)
                                          : swarm_pace_at_once(&swarm->giving[1]),
                   update);
     }
-    for (const struct swarm_link *link = swarm->turns_given.next; link != &swarm->turns_given;
-         link = link->next)
-        gossip_update_wake(update, answer_due_ms(swarm, SWARM_ITEM(link, struct swarm_wish, in_turns)));
+    REPLICA_LIST_EACH (const struct swarm_wish, wish, &swarm->turns_given, in_turns)
+        gossip_update_wake(update, answer_due_ms(swarm, wish));
 }

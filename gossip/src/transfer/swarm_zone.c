@@ -42,14 +42,14 @@ static bool is_read_apart(const struct gossip_swarm *swarm, const struct swarm_f
     const struct swarm_large *large = fetch->large;
     const bool waits = swarm_fetch_is_urgent(fetch);
     const uint32_t at =
-        waits ? SWARM_ITEM(fetch->waiters.next, struct swarm_waiter, in_fetch)->cursor : large->read_at;
+        waits ? REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch)->cursor : large->read_at;
     size_t low = at < SWARM_AHEAD_MAX ? 0 : (at - SWARM_AHEAD_MAX) / 64, end = swarm_bit_words(large->chunks);
     bool begun = false;
     if (swarm_fetch_whole(fetch) || (!waits && swarm->now_ms >= large->reads_until_ms))
         return false;
     if (end > (at + SWARM_AHEAD_MAX) / 64)
         end = (at + SWARM_AHEAD_MAX) / 64 + 1;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
         if (holder->far || holder->peer->dead || holder->state != SWARM_PARTIAL || holder->bits == NULL)
             continue;
         for (size_t word = low; word < end; word++)
@@ -140,7 +140,7 @@ static void note_importer(const struct gossip_swarm *swarm, struct swarm_fetch *
 static void find_others(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     memset(fetch->large->importers, 0, sizeof fetch->large->importers);
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->connected && holder->state == SWARM_PARTIAL)
             note_importer(swarm, fetch, &holder->peer->store);
 }
@@ -198,7 +198,7 @@ void swarm_zone_heard(const struct gossip_swarm *swarm, struct swarm_fetch *fetc
 
 static bool has_other_zones(const struct swarm_fetch *fetch)
 {
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->far)
             return true;
     return false;
@@ -209,7 +209,7 @@ void swarm_zone_tell(struct gossip_swarm *swarm, struct swarm_fetch *fetch, stru
     bool fetches = swarm_fetch_takes_part(swarm, fetch);
     if (fetch->large == NULL || !has_other_zones(fetch))
         return;
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if ((holder->connected || holder->told) && holder->told != fetches && !holder->peer->dead)
             swarm_send_connect(swarm, holder, update);
 }
@@ -236,7 +236,7 @@ static void draw(const struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         const uint32_t block = chunk / length;
         uint64_t first = gossip_mix(zone + block);
         bool is_first = true;
-        for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+        REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
             if (is_other_zone(holder))
                 is_first = is_first && gossip_mix(gossip_mix(holder->zone) + block) <= first;
         swarm_bit_set(large->firsts, chunk, is_first);
@@ -251,8 +251,9 @@ static uint64_t lacking(const struct swarm_fetch *fetch, size_t word)
     uint64_t chunks = ~(large->have[word] | large->asked[word]);
     if (word == large->chunks / 64)
         chunks &= ((uint64_t)1 << large->chunks % 64) - 1;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL && chunks != 0;
-         holder = holder->next) {
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
+        if (chunks == 0)
+            break;
         if (holder->far || holder->peer->dead)
             continue;
         if (holder->state == SWARM_WHOLE)
@@ -296,7 +297,7 @@ static void ask_for_importers(const struct gossip_swarm *swarm, struct swarm_fet
     large->named_ms = swarm->now_ms;
     if (wait_ms < NAMED_MS_MAX)
         large->named_n++;
-    for (struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->far && holder->state == SWARM_WHOLE)
             holder->connected = false;
 }
@@ -311,7 +312,7 @@ void swarm_zone_share(const struct gossip_swarm *swarm, struct swarm_fetch *fetc
         return;
     other = other_importer(swarm, fetch);
     ask_for_importers(swarm, fetch);
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         drawn += is_other_zone(holder) ? gossip_mix(holder->zone) | 1 : 0;
     drawn += other == NULL ? 0 : swarm_zone_rank(&fetch->content, other);
     if (drawn != large->drawn)
@@ -342,12 +343,12 @@ uint64_t swarm_zone_imports(const struct swarm_holder *holder, size_t word)
 static uint32_t count_zones(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     uint32_t n = 0;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next) {
-        const struct swarm_holder *before = fetch->holders;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
+        const struct swarm_holder *before = REPLICA_ITEM(fetch->holders.first, struct swarm_holder, in_fetch);
         if (!holder->far || !swarm_holder_usable(swarm, holder))
             continue;
         while (before != holder && (before->zone != holder->zone || !swarm_holder_usable(swarm, before)))
-            before = before->next;
+            before = REPLICA_ITEM(before->in_fetch.next, struct swarm_holder, in_fetch);
         n += before == holder;
     }
     return n;
@@ -358,10 +359,8 @@ bool swarm_zone_has_place(const struct gossip_swarm *swarm, const struct swarm_h
     const struct swarm_fetch *fetch = holder->fetch;
     uint32_t zones = count_zones(swarm, fetch), sharers = 1, taking = 0, streams;
     assert(holder->far);
-    for (const struct swarm_link *link = fetch->requests.next; link != &fetch->requests; link = link->next) {
-        const struct swarm_request *request = SWARM_ITEM(link, struct swarm_request, in_fetch);
+    REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch)
         taking += request->turn && !request->slow && request->holder->zone == holder->zone;
-    }
     for (size_t i = 0; i < SWARM_IMPORTERS; i++)
         sharers += may_import(swarm, fetch, &fetch->large->importers[i]);
     if (sharers > SWARM_IMPORTERS)
@@ -376,7 +375,7 @@ bool swarm_zone_waits(const struct gossip_swarm *swarm, const struct swarm_fetch
 {
     if (is_hurried(swarm, fetch))
         return false;
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->far && swarm_holder_usable(swarm, holder))
             return true;
     return false;

@@ -180,7 +180,7 @@ static uint64_t run_seed(uint64_t seed)
                 fail_msg("seed %zu: node %zu never got content %zu", (size_t)seed, i, j);
         assert_int_equal(swarm_net_status(chaos.net, i).fetches, 0);
         assert_int_equal(swarm_net_status(chaos.net, i).uploads, 0);
-        assert_int_equal(chaos.net->nodes[i].swarm->waiters_n, 0);
+        assert_int_equal(chaos.net->nodes[i].swarm->progress.n, 0);
         assert_int_equal(chaos.net->nodes[i].swarm->credit_used, 0);
     }
     trace = chaos.net->trace;

@@ -159,9 +159,9 @@ static void who_asks_goes_before_who_is_named(void **state)
         struct gossip_principal principal = principal_of(i);
         swarm_holder_add(net->nodes[1].swarm, fetch, &principal.store, fetch->volume, SWARM_UNKNOWN);
     }
-    assert_int_equal(fetch->holders_n, GOSSIP_SWARM_SOURCES_MAX);
+    assert_int_equal(fetch->holders.n, GOSSIP_SWARM_SOURCES_MAX);
     tell_ids(net, 2, 1, &id, 0);
-    assert_int_equal(fetch->holders_n, GOSSIP_SWARM_SOURCES_MAX);
+    assert_int_equal(fetch->holders.n, GOSSIP_SWARM_SOURCES_MAX);
     assert_non_null(swarm_holder_find(fetch, &net->nodes[2].principal.store));
     swarm_check_invariants(net->nodes[1].swarm);
     swarm_net_destroy(&net);

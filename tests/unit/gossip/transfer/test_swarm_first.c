@@ -122,7 +122,7 @@ static void ids_and_chunk_come_from_one_receiver_without_a_turn(void **state)
     fetch = fetch_of(scene, LATE);
     while (fetch->large->ids_low == 0)
         swarm_net_run(scene->net, 1);
-    for (const struct swarm_holder *holder = fetch->holders; holder != NULL; holder = holder->next)
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         giver = holder->gave_ids ? holder : giver;
     assert_non_null(giver);
     assert_int_equal(giver->state, SWARM_PARTIAL);

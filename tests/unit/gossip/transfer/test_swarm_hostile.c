@@ -284,9 +284,8 @@ static void endless_requests_are_bounded(void **state)
     swarm_serve_forget(net->nodes[0].swarm,
                        swarm_peer_find(net->nodes[0].swarm, &net->nodes[1].principal.store));
     /* The uploads of the flood were never carried out; give their slots back as the shell would. */
-    for (struct swarm_link *link;
-         (link = net->nodes[0].swarm->uploading.next) != &net->nodes[0].swarm->uploading;) {
-        const struct swarm_upload *upload = SWARM_ITEM(link, struct swarm_upload, link);
+    for (struct replica_link *link; (link = net->nodes[0].swarm->uploading.first) != NULL;) {
+        const struct swarm_upload *upload = REPLICA_ITEM(link, struct swarm_upload, link);
         struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_UPLOADED,
                                            .source = upload->peer->store,
                                            .content = upload->content,
@@ -592,7 +591,7 @@ static void turns_that_nobody_wished_for(void **state)
             assert_int_equal(inject(net, &net->nodes[2].principal, 1, SWARM_TURN, out.data, out.size), 0);
             assert_true(net->nodes[1].update.sends_n <= 3); /* what each of them costs */
         }
-        assert_true(swarm_fetch_find(net->nodes[1].swarm, &id)->requests_n <= SWARM_PACE_MAX);
+        assert_true(swarm_fetch_find(net->nodes[1].swarm, &id)->requests.n <= SWARM_PACE_MAX);
     }
     assert_true(swarm_net_run_until_filled(net, 1, &id, MINUTE));
     replica_buffer_close(&out);

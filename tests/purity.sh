@@ -101,4 +101,8 @@ if [ -s "$work/strange" ]; then
     sed 's/^/  /' "$work/strange"
     failed=1
 fi
+if grep -rnE 'replica_contents_(remove|erase|evict)\(' "$source/gossip" --exclude=reasons.c; then
+    echo "in gossip, only retention/reasons.c may delete or evict contents"
+    failed=1
+fi
 exit $failed

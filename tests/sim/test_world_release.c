@@ -112,6 +112,52 @@ static void a_voter_and_a_pin_keep_their_data(void **state)
     test_three_end(&three);
 }
 
+static unsigned reasons_of(const struct test_three *three, enum retention_caller caller,
+                           const struct replica_content_id *content)
+{
+    const struct gossip_update update = {.reads = 0};
+    struct retention_verdict verdict = {.caller = caller,
+                                        .content = *content,
+                                        .volume = caller == RETENTION_BY_BUCKET ? &three->volume : NULL,
+                                        .update = &update,
+                                        .is_complete = true};
+    assert_int_equal(retention_reasons_find(&world_peer(three->world, CACHE)->retention, &verdict), 0);
+    return verdict.reasons;
+}
+
+/* Most voters are offline. One file is committed and pinned, and nothing references the other. */
+static void each_caller_gets_the_reasons_that_it_may_not_override(void **state)
+{
+    static const struct {
+        enum retention_caller caller;
+        unsigned of_pinned, of_new;
+    } cases[] = {
+        {RETENTION_BY_COLLECTION, RETENTION_VERSION, 0},
+        {RETENTION_BY_HISTORY, RETENTION_VERSION, 0},
+        {RETENTION_BY_PURGE, RETENTION_VERSION, 0},
+        {RETENTION_BY_BUCKET, RETENTION_VERSION, 0},
+        {RETENTION_BY_EVICTION, RETENTION_PIN, RETENTION_UNVERSIONED},
+        {RETENTION_BY_RELEASE, RETENTION_PIN | RETENTION_ALONE, RETENTION_UNVERSIONED | RETENTION_ALONE},
+    };
+    struct gossip_peer_request pin = {.kind = GOSSIP_PEER_PIN, .path = {.text = "pinned", .size = 6}};
+    struct test_three three;
+    struct replica_content_id pinned, new;
+    (void)state;
+    test_three_default(&three, 1, 4 /* nodes */);
+    pinned = cache_file(&three, "pinned", 1);
+    pin.volume = three.volume;
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, CACHE, &pin)), 0);
+    world_node_crash(three.world, 1, false);
+    world_node_crash(three.world, 2, false);
+    world_run_for(three.world, 60000 /* ms: the failures are detected */);
+    new = ingest(&three, SIZE, 2);
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_int_equal(reasons_of(&three, cases[i].caller, &pinned), cases[i].of_pinned);
+        assert_int_equal(reasons_of(&three, cases[i].caller, &new), cases[i].of_new);
+    }
+    test_three_end(&three);
+}
+
 static void data_that_may_be_the_only_copy_is_kept(void **state)
 {
     struct test_three three;
@@ -194,6 +240,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cached_data_is_removed_but_not_by_a_dry_run),
         cmocka_unit_test(a_voter_and_a_pin_keep_their_data),
+        cmocka_unit_test(each_caller_gets_the_reasons_that_it_may_not_override),
         cmocka_unit_test(data_that_may_be_the_only_copy_is_kept),
         cmocka_unit_test(uncommitted_data_is_kept),
         cmocka_unit_test(a_request_can_be_limited_to_contents_or_to_a_volume),

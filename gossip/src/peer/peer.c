@@ -96,7 +96,7 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
     bool refers = false;
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
-            (retention_kept_refers(&peer->retention, volume, content, &refers) == 0 && refers));
+            (retention_reasons_refer(&peer->retention, volume, content, &refers) == 0 && refers));
 }
 
 /* Relays data that this node copies into the volume. The voter gets it when it asks again. */
@@ -122,7 +122,7 @@ static bool needed(void *context, const struct replica_content_id *content)
     for (size_t i = 0; i < peer->table.n; i++)
         if (replica_content_id_equal(&peer->table.items[i]->wanted, content))
             return true;
-    return retention_kept_refers(&peer->retention, NULL, content, &refers) != 0 || refers;
+    return retention_reasons_refer(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
 /* Whoever membership does not know yet counts as one of this zone. */
@@ -326,7 +326,7 @@ struct replica_volume *gossip_peer_volume(const struct gossip_peer *peer, const 
 bool gossip_peer_names(const struct gossip_peer *peer, const struct replica_content_id *content)
 {
     bool refers = true;
-    return retention_kept_refers(&peer->retention, NULL, content, &refers) != 0 || refers;
+    return retention_reasons_refer(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
 uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica_id *volume)

@@ -14,6 +14,7 @@
  * that any more, and until then nothing seems to name it (kept.c). */
 #include "retention/retention.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -25,39 +26,24 @@
 #define COLLECT_STEP_MS   20    /* between looks inside a pass */
 #define COLLECT_PER_STEP  50    /* contents in one look; each costs a few reads */
 
-static int compare_ids(const void *a, const void *b)
-{
-    return replica_content_id_compare(a, b);
-}
-
 /* Contents come in the order of their ids, so both lists are sorted. */
-static bool was_unnamed(const struct retention_collect *collect, const struct replica_content_id *content)
+bool retention_collect_was_unnamed(const struct retention_collect *collect,
+                                   const struct replica_content_id *content)
 {
-    return collect->before_n > 0 &&
-           bsearch(content, collect->before, collect->before_n, sizeof *content, compare_ids) != NULL;
-}
-
-int retention_collect_is_left(const struct gossip_retention *retention,
-                              const struct replica_content_id *content, bool *ret_left)
-{
-    bool refers = true;
-    int rv = was_unnamed(&retention->collect, content)
-                 ? retention_kept_refers(retention, NULL, content, &refers)
-                 : 0;
-    *ret_left = rv == 0 && !refers;
-    return rv;
+    size_t index;
+    return replica_array_find(collect->before, collect->before_n, sizeof *content, content,
+                              replica_array_by_content_id, &index);
 }
 
 static int collect_one(struct gossip_retention *retention, const struct replica_content_id *content)
 {
     struct retention_collect *collect = &retention->collect;
-    bool refers;
-    int rv = retention_kept_refers(retention, NULL, content, &refers);
-    if (rv != 0 || refers || gossip_swarm_is_fetching(retention->swarm, content))
+    struct retention_verdict verdict = {.caller = RETENTION_BY_COLLECTION, .content = *content};
+    int rv = retention_reasons_find(retention, &verdict);
+    if (rv != 0 || verdict.reasons != 0)
         return rv;
-    if (was_unnamed(collect, content) || REPLICA_MUTANT(COLLECT_AT_ONCE)) {
-        rv = replica_contents_remove(retention->contents, content);
-        retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
+    if (retention_collect_was_unnamed(collect, content) || REPLICA_MUTANT(COLLECT_AT_ONCE)) {
+        rv = retention_reasons_delete(retention, &verdict);
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv; /* somebody has begun it again */
     }
     if (collect->now_n == COLLECT_UNNAMED_MAX)

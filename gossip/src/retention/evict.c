@@ -1,7 +1,7 @@
 /* Eviction: frees space by deleting cached data, in the order that the policy gives (cache/cache.h, usage.c).
  *
  * Only data that the voters of its volume have is evicted: never pinned or uncommitted data, nor what this node keeps as
- * a voter (kept.c). The size limit holds even while those voters are offline. Of a volume with a bucket, a voter keeps
+ * a voter (reasons.c). The size limit holds even while those voters are offline. Of a volume with a bucket, a voter keeps
  * only its backlog.
  *
  * A victim that cannot be evicted is parked. When the policy has no victim left, a *search* tries the last resorts, a few
@@ -14,7 +14,6 @@
 #include "retention/retention.h"
 
 #include "replica/error.h"
-#include "replica/mutant.h"
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
@@ -52,8 +51,7 @@ struct batch {
     size_t cost;
     bool has_unparked; /* KEPT or PINNED had evictable entries, and may have more. */
     /* The last content that was examined. Its segments tend to follow each other. */
-    struct replica_content_id content;
-    enum retention_kept kept;
+    struct retention_verdict verdict;
 };
 
 /* The policy's shares are of the space that a voter's data and pins leave. */
@@ -109,35 +107,29 @@ static int examine(struct batch *batch, const struct replica_content_id *content
     bool refers = true;
     int rv;
     batch->cost++;
-    if (replica_content_id_equal(&batch->content, content))
+    if (replica_content_id_equal(&batch->verdict.content, content))
         return 0;
     batch->cost += COST_KEPT;
-    batch->content = *content;
-    /* A fetch evicts in the middle of a step, which may just have counted on the content for a commit. */
-    batch->kept = PEER_KEPT_IN_USE;
-    if (retention_kept_is_pending(batch->update, content) && !REPLICA_MUTANT(EVICT_WHAT_A_STEP_NEEDS))
-        return 0;
-    rv = retention_kept_why(batch->retention, content, &batch->kept);
-    if (rv == 0 && batch->kept == PEER_KEPT_IN_USE)
-        rv = retention_kept_refers(batch->retention, NULL, content, &refers);
+    batch->verdict = (struct retention_verdict){
+        .caller = RETENTION_BY_EVICTION, .content = *content, .update = batch->update};
+    rv = retention_reasons_find(batch->retention, &batch->verdict);
+    if (batch->verdict.reasons == RETENTION_UNVERSIONED)
+        rv = retention_reasons_refer(batch->retention, NULL, content, &refers);
     batch->retention->evict.has_garbage = batch->retention->evict.has_garbage || !refers;
     return rv;
 }
 
-static bool is_evictable(enum retention_kept kept)
+/* Now, or when its fetch has ended. */
+static bool is_evictable(unsigned reasons)
 {
-    return kept == PEER_CACHED || kept == PEER_KEPT_ALONE;
+    return reasons == 0 || reasons == RETENTION_WANTED;
 }
 
-static void note_evicted(struct batch *batch, const struct replica_content_id *content,
-                         const struct replica_evicted *evicted)
+static void count_evicted(struct batch *batch, uint64_t bytes)
 {
-    struct gossip_retention *retention = batch->retention;
-    batch->freed += evicted->bytes;
-    retention->evict.evictions++;
-    retention->evict.evicted_bytes += evicted->bytes;
-    gossip_swarm_note_evicted(retention->swarm, content, evicted->range);
-    retention_usage_forget(retention, content, evicted->range);
+    batch->freed += bytes;
+    batch->retention->evict.evictions++;
+    batch->retention->evict.evicted_bytes += bytes;
 }
 
 /* Evicts a segment, or parks it. Either way the entry leaves the head of its list. */
@@ -151,20 +143,20 @@ static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_f
     int rv = examine(batch, &segment.content);
     if (rv != 0)
         return rv;
-    if (batch->kept == PEER_KEPT_BY_SEAT) {
+    if (batch->verdict.reasons == RETENTION_SEAT) {
         cache_remove(cache, entry);
         return 0;
     }
     cache_park(cache, entry,
-               is_evictable(batch->kept)         ? CACHE_BUSY
-               : batch->kept == PEER_KEPT_BY_PIN ? CACHE_PINNED
-                                                 : CACHE_KEPT);
-    if (!is_evictable(batch->kept) || gossip_swarm_is_wanted_whole(retention->swarm, &segment.content))
+               is_evictable(batch->verdict.reasons)      ? CACHE_BUSY
+               : batch->verdict.reasons == RETENTION_PIN ? CACHE_PINNED
+                                                         : CACHE_KEPT);
+    if (batch->verdict.reasons != 0)
         return 0;
     batch->cost += COST_EVICT;
-    rv = replica_contents_evict(retention->contents, &segment.content, range, is_forced, &evicted);
+    rv = retention_reasons_evict(retention, &batch->verdict, range, is_forced, &evicted);
     if (rv == 0)
-        note_evicted(batch, &segment.content, &evicted);
+        count_evicted(batch, evicted.bytes);
     else if (rv == REPLICA_E_ABSENT)
         cache_remove(cache, entry);
     else if (rv == REPLICA_E_BUSY &&
@@ -186,9 +178,9 @@ static int rotate_kept(struct batch *batch, enum cache_list list)
          rv == 0 && left > 0 && staying <= KEPT_PER_BATCH && batch->cost < cost_max && has_time(batch);
          left--) {
         struct cache_entry *entry = cache_table_oldest(&cache->table, list);
-        const bool is_other = !replica_content_id_equal(&batch->content, &entry->segment.content);
+        const bool is_other = !replica_content_id_equal(&batch->verdict.content, &entry->segment.content);
         rv = examine(batch, &entry->segment.content);
-        if (is_evictable(batch->kept)) {
+        if (is_evictable(batch->verdict.reasons)) {
             cache_unpark(cache, entry);
             batch->has_unparked = true;
         } else {
@@ -290,7 +282,7 @@ static int begin_search(struct batch *batch)
         return 0;
     }
     retention->evict.has_garbage = false;
-    batch->content = (struct replica_content_id){0};
+    batch->verdict.content = (struct replica_content_id){0};
     enter_stage(retention, EVICT_STAGE_KEPT);
     return scan_if_stale(batch);
 }
@@ -415,7 +407,7 @@ static int survey_evictable(struct batch *batch, uint64_t needed)
         if (entry->list == CACHE_LISTS_N)
             continue;
         rv = examine(batch, &entry->segment.content);
-        if (batch->kept != PEER_KEPT_BY_PIN && batch->kept != PEER_KEPT_BY_SEAT)
+        if (batch->verdict.reasons != RETENTION_PIN && batch->verdict.reasons != RETENTION_SEAT)
             survey->bytes += replica_contents_stored(
                 retention->contents, &entry->segment.content,
                 (struct replica_range){entry->segment.first, cache_segment_chunks(cache)});

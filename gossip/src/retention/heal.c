@@ -11,7 +11,7 @@ static int find_duty(const struct gossip_retention *retention, const struct repl
                      const struct replica_content_id *content, enum duty *ret_duty)
 {
     bool refers = false, is_by_seat = true, is_in_bucket = false;
-    int rv = retention_kept_refers(retention, volume, content, &refers);
+    int rv = retention_reasons_refer(retention, volume, content, &refers);
     if (rv == 0 && refers)
         rv = retention_kept_is_by_seat(retention, volume, content, &is_by_seat);
     if (rv == 0 && !is_by_seat)

@@ -18,6 +18,7 @@
 #include "replica/layer.h"
 #include "replica/map.h"
 #include "replica/pin_path.h"
+#include "replica/scan.h"
 #include "replica/view_files.h"
 
 #include <assert.h>
@@ -89,8 +90,8 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 /* The array */
 
 /* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
-static int add(struct retention_pins *pins, const struct replica_id *volume, struct replica_path path,
-               uint64_t token, struct retention_pin **ret_pin)
+static int add_pin(struct retention_pins *pins, const struct replica_id *volume, struct replica_path path,
+                   uint64_t token, struct retention_pin **ret_pin)
 {
     struct retention_pin *pin;
     if (token == 0 && pins->lasting_n == GOSSIP_PINS_MAX)
@@ -156,26 +157,19 @@ static int load_targets(struct retention_pin *pin, struct replica_kv *log)
 
 int retention_pins_load(struct gossip_retention *retention)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(retention->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, "K", 1);
-         rv == 0 && replica_kv_cursor_within(cursor, "K", 1, REPLICA_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        struct replica_path path = {(const char *)key + 1 + REPLICA_ID_SIZE, n - 1 - REPLICA_ID_SIZE};
+    struct replica_scan scan = REPLICA_SCAN(retention->log, "K", 1, .rest_min = REPLICA_ID_SIZE);
+    while (replica_scan_next(&scan)) {
+        struct replica_path path = {(const char *)scan.rest + REPLICA_ID_SIZE, scan.rest_n - REPLICA_ID_SIZE};
         struct replica_id volume;
         struct retention_pin *pin;
-        memcpy(volume.bytes, key + 1, sizeof volume.bytes);
-        rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
-                 ? REPLICA_E_CORRUPT
-                 : add(&retention->pins, &volume, path, 0, &pin);
-        if (rv == 0)
-            rv = load_targets(pin, retention->log);
+        memcpy(volume.bytes, scan.rest, sizeof volume.bytes);
+        scan.rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
+                      ? REPLICA_E_CORRUPT
+                      : add_pin(&retention->pins, &volume, path, 0, &pin);
+        if (scan.rv == 0)
+            scan.rv = load_targets(pin, retention->log);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 /* Requests */
@@ -243,7 +237,8 @@ int retention_pins_add(struct gossip_retention *retention, const struct gossip_p
         request->held ? NULL : find_lasting(&retention->pins, &request->volume, request->path);
     int rv = 0;
     if (pin == NULL && !request->updates)
-        rv = add(&retention->pins, &request->volume, request->path, request->held ? request->token : 0, &pin);
+        rv = add_pin(&retention->pins, &request->volume, request->path, request->held ? request->token : 0,
+                     &pin);
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
         quorum_answer_code(update, request->token, rv,
                            rv == REPLICA_E_BUSY

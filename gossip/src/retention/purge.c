@@ -207,16 +207,15 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
 static struct purge_job *find_purge_job(const struct gossip_retention *retention,
                                         const struct replica_id *volume)
 {
-    struct purge_job *job = retention->purges.jobs;
-    while (job != NULL && !replica_id_equal(&job->volume, volume))
-        job = job->next;
-    return job;
+    REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link)
+        if (replica_id_equal(&job->volume, volume))
+            return job;
+    return NULL;
 }
 
-static void remove_purge_job(struct purge_job **at)
+static void remove_purge_job(struct gossip_retention *retention, struct purge_job *job)
 {
-    struct purge_job *job = *at;
-    *at = job->next;
+    replica_list_remove(&retention->purges.jobs, &job->link);
     replica_purge_pass_destroy(&job->pass);
     free(job->fetches);
     free(job->garbage);
@@ -236,14 +235,12 @@ static bool has_work(const struct replica_volume *volume)
 
 static void end_purge_jobs(struct gossip_retention *retention, struct gossip_update *update)
 {
-    for (struct purge_job **at = &retention->purges.jobs; *at != NULL;) {
-        struct attached_volume *attached = attached_volume_find(retention->table, &(*at)->volume);
-        if (attached != NULL && (*at)->stage == PURGE_WIPED)
+    REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link) {
+        struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
+        if (attached != NULL && job->stage == PURGE_WIPED)
             replica_purge_note_wiped(attached->volume, &update->log);
-        if (attached == NULL || !has_work(attached->volume) || replica_purge_pass_is_outdated((*at)->pass))
-            remove_purge_job(at);
-        else
-            at = &(*at)->next;
+        if (attached == NULL || !has_work(attached->volume) || replica_purge_pass_is_outdated(job->pass))
+            remove_purge_job(retention, job);
     }
 }
 
@@ -269,8 +266,7 @@ static int start_purge_job(struct gossip_retention *retention, struct attached_v
     if (is_released) /* The collector may have removed it already. */
         replica_purge_pass_note_found(job->pass, &update->log);
     job->volume = attached->id;
-    job->next = retention->purges.jobs;
-    retention->purges.jobs = job;
+    replica_list_prepend(&retention->purges.jobs, &job->link);
     return 0;
 }
 
@@ -291,7 +287,7 @@ static struct purge_job *choose_purge_job(const struct gossip_retention *retenti
                                           struct gossip_update *update)
 {
     struct purge_job *chosen = NULL;
-    for (struct purge_job *job = retention->purges.jobs; job != NULL; job = job->next)
+    REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link)
         if (now_ms < job->retry_ms)
             gossip_update_wake(update, job->retry_ms);
         else if (job->stage < (chosen == NULL ? PURGE_WANTS_WIPE : chosen->stage))
@@ -339,8 +335,8 @@ void retention_purge_notify(const struct gossip_retention *retention, const stru
 
 void retention_purge_close(struct gossip_retention *retention)
 {
-    while (retention->purges.jobs != NULL)
-        remove_purge_job(&retention->purges.jobs);
+    REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link)
+        remove_purge_job(retention, job);
 }
 
 /* The shell */
@@ -382,7 +378,7 @@ bool retention_purge_take_discarded(struct gossip_retention *retention)
 static bool move_purge_jobs(struct gossip_retention *retention, enum purge_stage from, enum purge_stage to)
 {
     bool has_moved = false;
-    for (struct purge_job *job = retention->purges.jobs; job != NULL; job = job->next)
+    REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link)
         if (job->stage == from) {
             job->stage = to;
             has_moved = true;

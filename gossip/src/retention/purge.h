@@ -34,7 +34,7 @@ enum purge_stage {
 };
 
 struct purge_job {
-    struct purge_job *next;
+    struct replica_link link;
     struct replica_id volume;
     struct replica_purge_pass *pass;
     enum purge_stage stage;

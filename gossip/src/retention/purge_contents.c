@@ -2,7 +2,6 @@
  * may be expired versions of the files, or op lists with their inline data, and no record says so any more. */
 #include "retention/purge.h"
 
-#include "replica/contents_wipe.h"
 #include "replica/volume_ids.h"
 #include "transfer/swarm_fetches.h"
 
@@ -21,12 +20,11 @@ int retention_purge_contents_forget_offers(const struct purge_step *step)
 int retention_purge_contents_is_released(const struct gossip_retention *retention,
                                          const struct replica_volume *volume, bool *ret_is)
 {
-    const struct replica_content_id *copy = &replica_purge_state(volume)->copy;
-    bool stays = true;
-    const int rv = copy->length > 0 && retention_kept_is_known(retention)
-                       ? retention_kept_refers(retention, NULL, copy, &stays)
-                       : 0;
-    *ret_is = !stays;
+    struct retention_verdict verdict = {
+        .caller = RETENTION_BY_PURGE, .content = replica_purge_state(volume)->copy, .is_complete = true};
+    const bool is_known = verdict.content.length > 0 && retention_kept_is_known(retention);
+    const int rv = is_known ? retention_reasons_find(retention, &verdict) : 0;
+    *ret_is = is_known && (verdict.reasons == 0 || verdict.reasons == RETENTION_FETCH);
     return rv;
 }
 
@@ -54,12 +52,15 @@ static int drop_obsolete_need(void *context, const struct replica_id *commit)
     return REPLICA_E_AGAIN;
 }
 
-/* Whether a purged content is still referenced. AGAIN: an obsolete need record has been dropped. */
-static int is_copy(const struct purge_step *step, const struct replica_content_id *content, bool *ret_is)
+/* Finds the reasons to keep a purged content. AGAIN: an obsolete need record has been dropped. */
+static int judge_purged(const struct purge_step *step, const struct replica_content_id *content,
+                        struct retention_verdict *verdict)
 {
     const int rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
                                             &(struct need_search){step, content, .is_purged = true});
-    return rv != 0 ? rv : retention_kept_refers(step->retention, NULL, content, ret_is);
+    *verdict =
+        (struct retention_verdict){.caller = RETENTION_BY_PURGE, .content = *content, .is_complete = true};
+    return rv != 0 ? rv : retention_reasons_find(step->retention, verdict);
 }
 
 static int note_fetch(void *context, const struct replica_content_id *content)
@@ -79,15 +80,16 @@ int retention_purge_contents_list_fetches(const struct purge_step *step)
 /* Any unreferenced content may be a purged version. A reader of its ranges is not awaited, because it may never finish. */
 static int await_fetch(const struct purge_step *step, const struct replica_content_id *content)
 {
-    bool stays = true;
+    struct retention_verdict verdict = {
+        .caller = RETENTION_BY_COLLECTION, .content = *content, .is_complete = true};
     int rv = 0;
     if (!gossip_swarm_is_fetching(step->retention->swarm, content))
         return 0;
     if (replica_purge_pass_has_content(step->job->pass, content))
-        rv = is_copy(step, content, &stays);
+        rv = judge_purged(step, content, &verdict);
     else if (gossip_swarm_is_wanted_whole(step->retention->swarm, content))
-        rv = retention_kept_refers(step->retention, NULL, content, &stays);
-    return rv != 0 || stays ? rv : REPLICA_E_BUSY;
+        rv = retention_reasons_find(step->retention, &verdict);
+    return verdict.reasons == RETENTION_FETCH ? REPLICA_E_BUSY : rv;
 }
 
 /* A fetch that has received nothing yet could store purged data after the scan of the contents. Without a reference, it ends
@@ -105,43 +107,32 @@ int retention_purge_contents_await_fetches(const struct purge_step *step)
 
 static int erase_content(const struct purge_step *step, const struct replica_content_id *content)
 {
-    struct gossip_retention *retention = step->retention;
-    bool stays = false;
-    int rv = is_copy(step, content, &stays);
-    if (stays)
+    struct retention_verdict verdict;
+    int rv = judge_purged(step, content, &verdict);
+    if (rv != 0 || verdict.reasons == RETENTION_FETCH)
+        return rv != 0 ? rv : REPLICA_E_BUSY;
+    if (verdict.reasons != 0) {
         replica_purge_pass_note_copy(step->job->pass, content);
-    if (rv != 0 || stays)
-        return rv;
-    if (gossip_swarm_is_fetching(retention->swarm, content))
-        return REPLICA_E_BUSY;
+        return 0;
+    }
     replica_purge_pass_note_found(step->job->pass, &step->update->log);
-    rv = replica_contents_erase(retention->contents, content);
-    retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
+    rv = retention_reasons_delete(step->retention, &verdict);
     step->update->sync = true; /* A FILLED content cannot be erased before it is synced. */
-    return rv;
-}
-
-static int is_garbage(const struct gossip_retention *retention, const struct replica_content_id *content,
-                      bool *ret_is)
-{
-    bool refers = true;
-    const int rv = retention_kept_refers(retention, NULL, content, &refers);
-    *ret_is = rv == 0 && !refers && !gossip_swarm_is_fetching(retention->swarm, content);
     return rv;
 }
 
 static int note_garbage(const struct purge_step *step, const struct replica_content_id *content)
 {
     struct purge_job *job = step->job;
-    bool is_unreferenced = false;
+    struct retention_verdict verdict = {.caller = RETENTION_BY_COLLECTION, .content = *content};
     int rv;
     if (!replica_purge_state(step->attached->volume)->needs_wipe)
         return 0;
     rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
                                   &(struct need_search){step, content, .is_purged = false});
     if (rv == 0)
-        rv = is_garbage(step->retention, content, &is_unreferenced);
-    if (!is_unreferenced)
+        rv = retention_reasons_find(step->retention, &verdict);
+    if (rv != 0 || verdict.reasons != 0)
         return rv;
     if (replica_grow(&job->garbage, job->garbage_n, &job->garbage_capacity, sizeof *job->garbage) != 0)
         return REPLICA_E_NOMEM;
@@ -177,13 +168,11 @@ int retention_purge_contents_collect(const struct purge_step *step)
     if (job->garbage_n > 0 && (step->now_ms < job->garbage_ms || !retention_kept_is_known(step->retention)))
         return REPLICA_E_BUSY;
     for (size_t i = 0; job->garbage_n > 0 && i < PURGE_STEP_CONTENTS; i++) {
-        const struct replica_content_id *content = &job->garbage[--job->garbage_n];
-        bool is_unreferenced;
-        int rv = is_garbage(step->retention, content, &is_unreferenced);
-        if (is_unreferenced) {
-            rv = replica_contents_remove(step->retention->contents, content);
-            retention_usage_forget(step->retention, content, REPLICA_RANGE_ALL);
-        }
+        struct retention_verdict verdict = {.caller = RETENTION_BY_COLLECTION,
+                                            .content = job->garbage[--job->garbage_n]};
+        int rv = retention_reasons_find(step->retention, &verdict);
+        if (verdict.reasons == 0)
+            rv = retention_reasons_delete(step->retention, &verdict);
         if (rv != 0 && rv != REPLICA_E_BUSY && rv != REPLICA_E_ABSENT)
             return rv;
     }

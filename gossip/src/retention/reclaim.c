@@ -15,7 +15,6 @@
 #include "retention/retention.h"
 
 #include "replica/error.h"
-#include "replica/layer.h"
 #include "replica/mutant.h"
 #include "volume/replication/image.h"
 
@@ -94,22 +93,6 @@ void retention_reclaim_note_expired(struct gossip_retention *retention, const st
     replica_reclaim_each_unreferenced(&update->map, note_unreferenced, retention);
 }
 
-/* Unlike collection, this ignores offers, which outlast their commits, and what a view has already committed, which stays
- * in its overlay until it reloads. */
-static int is_needed(const struct gossip_retention *retention, const struct replica_content_id *content,
-                     bool *ret_is_needed)
-{
-    int rv = replica_map_refers(retention->map, NULL, content, ret_is_needed);
-    if (rv == 0 && !*ret_is_needed)
-        rv = replica_layer_refers(retention->log, NULL, content, ret_is_needed);
-    if (rv == 0 && !*ret_is_needed)
-        rv = replica_view_table_needs(retention->views, content, ret_is_needed);
-    if (rv == 0 && !*ret_is_needed)
-        rv = replica_volume_need_exists(retention->log, NULL, content, ret_is_needed);
-    *ret_is_needed = *ret_is_needed || gossip_swarm_is_fetching(retention->swarm, content);
-    return rv;
-}
-
 static void count_freed(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
                         uint64_t bytes)
 {
@@ -127,18 +110,17 @@ static int delete_leftover(struct gossip_retention *retention, const struct recl
                            struct gossip_update *update)
 {
     uint64_t before, after;
-    bool stays;
-    int rv = is_needed(retention, &leftover->content, &stays);
+    struct retention_verdict verdict = {.caller = RETENTION_BY_HISTORY, .content = leftover->content};
+    int rv = retention_reasons_find(retention, &verdict);
     update->reads += 6;
-    if (rv != 0 || stays)
+    if (rv != 0 || verdict.reasons != 0)
         return rv;
     before = stored_bytes(retention);
-    rv = replica_contents_remove(retention->contents, &leftover->content);
+    rv = retention_reasons_delete(retention, &verdict);
     if (rv == REPLICA_E_BUSY) /* A reader has it open, so the next run tries again. */
         add_leftover(&retention->reclaim, leftover);
     if (rv != 0)
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
-    retention_usage_forget(retention, &leftover->content, REPLICA_RANGE_ALL);
     after = stored_bytes(retention); /* Chunks that other contents share are not freed. */
     count_freed(retention, leftover, before > after ? before - after : 0);
     update->sync = true; /* The disk gets the space back with the next sync. */

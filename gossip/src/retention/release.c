@@ -30,19 +30,18 @@ static void answer_release(uint64_t token, const struct gossip_released *release
     replica_buffer_close(&payload);
 }
 
-/* Of what is on its way nothing is known yet: whoever waits for it uses it. */
-static int find_why(struct gossip_retention *retention, const struct replica_content_id *content,
-                    enum retention_kept *ret_kept)
+/* Unreferenced data counts as new, unless collection has found it before. */
+static int find_verdict(const struct gossip_retention *retention, struct retention_verdict *verdict)
 {
-    bool left = false;
-    int rv;
-    *ret_kept = PEER_KEPT_IN_USE;
-    if (gossip_swarm_is_fetching(retention->swarm, content))
-        return 0;
-    rv = retention_collect_is_left(retention, content, &left);
-    if (left)
-        *ret_kept = PEER_CACHED;
-    return rv != 0 || left ? rv : retention_kept_why(retention, content, ret_kept);
+    if (retention_collect_was_unnamed(&retention->collect, &verdict->content)) {
+        int rv;
+        verdict->caller = RETENTION_BY_COLLECTION;
+        rv = retention_reasons_find(retention, verdict);
+        if (rv != 0 || verdict->reasons == 0)
+            return rv;
+    }
+    verdict->caller = RETENTION_BY_RELEASE;
+    return retention_reasons_find(retention, verdict);
 }
 
 /* A partial content may have less space than it will take. */
@@ -57,25 +56,20 @@ static int release_one(struct gossip_retention *retention, const struct replica_
                        bool dry_run, struct gossip_released *released)
 {
     const uint64_t bytes = space_of(retention, content);
-    enum retention_kept kept;
-    int rv = find_why(retention, content, &kept);
-    if (rv == 0 && kept == PEER_CACHED && !dry_run) {
-        rv = replica_contents_remove(retention->contents, content);
-        retention_usage_forget(retention, content, REPLICA_RANGE_ALL);
-    }
-    if (rv == REPLICA_E_ABSENT) /* it has gone */
-        return 0;
+    struct retention_verdict verdict = {.content = *content};
+    int rv = find_verdict(retention, &verdict);
+    if (rv == 0 && verdict.reasons == 0 && !dry_run)
+        rv = retention_reasons_delete(retention, &verdict);
     if (rv == REPLICA_E_BUSY) /* a reader has it */
-        kept = PEER_KEPT_IN_USE;
-    else if (rv != 0)
-        return rv;
-    if (kept == PEER_CACHED)
-        released->contents++;
-    *(kept == PEER_CACHED         ? &released->bytes
-      : kept == PEER_KEPT_BY_SEAT ? &released->seat_bytes
-      : kept == PEER_KEPT_BY_PIN  ? &released->pin_bytes
-      : kept == PEER_KEPT_ALONE   ? &released->alone_bytes
-                                  : &released->use_bytes) += bytes;
+        released->use_bytes += bytes;
+    if (rv != 0)
+        return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
+    released->contents += verdict.reasons == 0;
+    *(verdict.reasons == 0                 ? &released->bytes
+      : verdict.reasons == RETENTION_SEAT  ? &released->seat_bytes
+      : verdict.reasons == RETENTION_PIN   ? &released->pin_bytes
+      : verdict.reasons == RETENTION_ALONE ? &released->alone_bytes
+                                           : &released->use_bytes) += bytes;
     return 0;
 }
 

@@ -5,7 +5,9 @@
 #include "gossip/request.h"
 #include "gossip/retention.h"
 #include "gossip/swarm.h"
+#include "replica/list.h"
 #include "retention/cache/cache.h"
+#include "retention/reasons.h"
 #include "retention/reclaim.h"
 #include "runtime/running.h"
 #include "volume/quorum/quorum.h"
@@ -104,10 +106,10 @@ struct retention_forget {
 
 /* purge.h */
 struct retention_purges {
-    struct purge_job *jobs; /* a list, with at most one for each attached volume */
-    uint64_t copies_ms;     /* when the copies that had to stay are checked next */
-    bool has_discarded;     /* gossip_purge_take_discarded */
-    bool had_turn;          /* The last TIMER step was a job's. */
+    struct replica_list jobs; /* at most one for each attached volume */
+    uint64_t copies_ms;       /* when the copies that had to stay are checked next */
+    bool has_discarded;       /* gossip_purge_take_discarded */
+    bool had_turn;            /* The last TIMER step was a job's. */
 };
 
 struct gossip_retention {
@@ -151,16 +153,9 @@ void retention_check_invariants(const struct gossip_retention *retention);
 
 /* kept.c */
 
-/* Whether anything needs the content: a version in the map, a view, a pin, a commit in flight or an offer of
- * that volume (NULL: of any). Costs four seeks. */
-int retention_kept_refers(const struct gossip_retention *retention, const struct replica_id *volume,
-                          const struct replica_content_id *content, bool *ret_refers);
-/* Why content stays: CACHED means that it need not, as nothing here names it but the map, for volumes that
- * others vote for. KEPT_ALONE: likewise, but so many of these voters are away that this may be the only copy
- * within reach. What nothing names at all counts as in use: collection finds out. */
-enum retention_kept { PEER_CACHED, PEER_KEPT_IN_USE, PEER_KEPT_BY_SEAT, PEER_KEPT_BY_PIN, PEER_KEPT_ALONE };
-int retention_kept_why(struct gossip_retention *retention, const struct replica_content_id *content,
-                       enum retention_kept *ret_kept);
+/* NULL unless the volume is attached and has a bucket. */
+const struct attached_volume *retention_kept_with_bucket(const struct gossip_retention *retention,
+                                                         const struct replica_id *volume);
 /* Whether this node votes for the volume and keeps all its data, because it has no bucket. */
 bool retention_kept_is_all_of(const struct gossip_retention *retention, const struct replica_id *volume);
 /* Whether this node keeps the content as a voter of that volume, provided that the volume references it. */
@@ -169,8 +164,6 @@ int retention_kept_is_by_seat(const struct gossip_retention *retention, const st
 /* Whether this voter knows that the volume's bucket has the content. */
 int retention_kept_is_in_bucket(const struct gossip_retention *retention, const struct replica_id *volume,
                                 const struct replica_content_id *content, bool *ret_is);
-/* Whether the running step has added a reference to the content, which the functions above cannot see yet. */
-bool retention_kept_is_pending(const struct gossip_update *update, const struct replica_content_id *content);
 /* Whether all that names contents here can be asked; or all that does so for volumes that this store votes
  * for. */
 bool retention_kept_is_known(const struct gossip_retention *retention);
@@ -192,9 +185,9 @@ int retention_collect(struct gossip_retention *retention, struct gossip_time tim
 /* A writer was refused for want of space. What he had put before is named by nothing yet, and is collected
  * sooner than usual. */
 void retention_collect_soon(struct gossip_retention *retention, struct gossip_update *update);
-/* *ret_left: nothing names content, and nothing did in the last pass. */
-int retention_collect_is_left(const struct gossip_retention *retention,
-                              const struct replica_content_id *content, bool *ret_left);
+/* Whether nothing referenced the content in the last pass. */
+bool retention_collect_was_unnamed(const struct retention_collect *collect,
+                                   const struct replica_content_id *content);
 
 /* evict.c */
 

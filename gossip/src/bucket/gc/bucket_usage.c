@@ -70,10 +70,15 @@ int bucket_usage_is_referenced(struct gossip_bucket *bucket, const struct bucket
                                const struct bucket_group *group, bool *ret_is)
 {
     const struct replica_content_id *content = &group->locations[0].extent.content;
+    struct retention_verdict verdict = {
+        .caller = RETENTION_BY_BUCKET, .content = *content, .volume = &volume->id};
+    int rv;
     bucket->update->reads += REFERENCE_READS;
     if (REPLICA_MUTANT(BUCKET_DELETE_WHAT_IS_PREPARED))
         return replica_map_refers(bucket->map, &volume->id, content, ret_is);
-    return retention_kept_refers(bucket->retention, &volume->id, content, ret_is);
+    rv = retention_reasons_find(bucket->retention, &verdict);
+    *ret_is = verdict.reasons != 0;
+    return rv;
 }
 
 /* `counts` gets the location as its context. */

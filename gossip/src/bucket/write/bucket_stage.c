@@ -678,8 +678,8 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }
     if (stage->phase == UPLOADING && now_ms >= stage->check_at_ms) {
-        rv = retention_kept_refers(bucket->retention, &stage->volume->id,
-                                   &stage->items[stage->at++ % stage->n].content, &is_referenced);
+        rv = retention_reasons_refer(bucket->retention, &stage->volume->id,
+                                     &stage->items[stage->at++ % stage->n].content, &is_referenced);
         stage->check_at_ms = now_ms + OFFER_CHECK_MS;
     }
     if (stage->phase == UPLOADING)

@@ -1,0 +1,63 @@
+/* The reasons to keep a content, and the only functions of gossip that delete or evict one.
+ *
+ * A caller asks for a *verdict*, and may delete the content if the verdict has no reason. The table in reasons.c says which
+ * callers may override which reason. A new reason needs a bit here and a row there, and binds every caller that the row does
+ * not exempt. */
+#ifndef GOSSIP_SRC_REASONS_H
+#define GOSSIP_SRC_REASONS_H
+
+#include "gossip/step.h"
+
+struct gossip_retention;
+
+enum retention_reason {
+    RETENTION_PENDING = 1 << 0,   /* The running step has added a reference, which lookups cannot see yet. */
+    RETENTION_FETCH = 1 << 1,     /* It is being fetched. */
+    RETENTION_VERSION = 1 << 2,   /* A committed version references it. */
+    RETENTION_OVERLAY = 1 << 3,   /* The changes of a view reference it, whether committed or not. */
+    RETENTION_COMMIT = 1 << 4,    /* It is the op list of a commit in flight, or was offered for a commit. */
+    RETENTION_IN_FLIGHT = 1 << 5, /* The same, except for offers to volumes with a bucket. */
+    RETENTION_UNVERSIONED = 1 << 6, /* No version references it, so it may be new, and exist nowhere else. */
+    RETENTION_UNCOMMITTED = 1 << 7, /* An uncommitted change of a view references it. */
+    RETENTION_NEED = 1 << 8,        /* A proposal, a delta or a rescue has a need record for it. */
+    RETENTION_SEAT = 1 << 9,        /* This node holds it as a voter. */
+    RETENTION_UNCOVERED = 1 << 10,  /* It is in no backlog, but this voter knows no location in the bucket. */
+    RETENTION_RESCUE = 1 << 11,     /* The cluster has lost its volume, or some of that volume's commits. */
+    RETENTION_PIN = 1 << 12,        /* A pinned path leads to it. */
+    RETENTION_ALONE = 1 << 13,  /* So many voters are offline that this may be the only copy within reach. */
+    RETENTION_WANTED = 1 << 14, /* A fetch needs all of its chunks at once. */
+};
+
+enum retention_caller {
+    RETENTION_BY_COLLECTION = 1 << 0, /* unreferenced data, also if a release or a purge finds it */
+    RETENTION_BY_EVICTION = 1 << 1,   /* cached data, for lack of space */
+    RETENTION_BY_RELEASE = 1 << 2,    /* cached data, on request */
+    RETENTION_BY_HISTORY = 1 << 3,    /* data of versions that have expired or were freed */
+    RETENTION_BY_PURGE = 1 << 4,      /* data of purged files */
+    RETENTION_BY_BUCKET = 1 << 5,     /* the copy in one volume's bucket */
+};
+
+/* It is valid until the step adds a reference, or ends. */
+struct retention_verdict {
+    enum retention_caller caller;
+    struct replica_content_id content;
+    const struct replica_id *volume;    /* BUCKET: only its references count (borrowed). Otherwise NULL. */
+    const struct gossip_update *update; /* EVICTION: of the running step (borrowed) */
+    bool is_complete; /* Otherwise the search ends at the first reason, in the order of the bits. */
+    unsigned reasons; /* the result: bits of enum retention_reason that the caller may not override */
+};
+
+/* Sets verdict->reasons from its other fields. Errors: CORRUPT, IO, NOMEM; all bits are then set. */
+int retention_reasons_find(const struct gossip_retention *retention, struct retention_verdict *verdict);
+/* Whether a version, a view, a need record or a commit of that volume (NULL: of any) references the content. It costs four
+ * seeks. This is no permission to delete. Errors: as above. */
+int retention_reasons_refer(const struct gossip_retention *retention, const struct replica_id *volume,
+                            const struct replica_content_id *content, bool *ret_refers);
+
+/* These need a verdict without reasons, and keep the eviction policy up to date. Errors: BUSY (the content is open, or not
+ * synced yet), ABSENT, IO, NOMEM. */
+int retention_reasons_delete(struct gossip_retention *retention, const struct retention_verdict *verdict);
+int retention_reasons_evict(struct gossip_retention *retention, const struct retention_verdict *verdict,
+                            struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
+
+#endif

@@ -92,6 +92,8 @@ enum hub_refusal hub_answer_refusal(const struct http_response *response)
 {
     const char *code = http_response_header(response, "X-Error-Code");
     const unsigned status = response->status;
+    if (response->foreign_url != NULL || !response->has_all_headers)
+        return HUB_REFUSAL_OTHER;
     if (status == 429)
         return HUB_REFUSAL_RATE;
     if (status != 401 && status != 403 && status != 404 && status != 410 && status != 451)

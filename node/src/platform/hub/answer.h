@@ -5,8 +5,6 @@
 #include "platform/http/response.h"
 #include "platform/hub/repo.h"
 
-#define HUB_ANSWER_SIZE_MAX (32u << 20) /* A revision's information names every file. */
-
 struct hub_revision {
     char commit[HUB_SHA1_HEX + 1];
     bool is_public; /* Both `private` and `gated` are present and false. */
@@ -20,7 +18,7 @@ struct hub_entry {
     bool is_directory;
     uint64_t size;
     char oid[HUB_SHA1_HEX + 1]; /* git's id; for a file in LFS that of its pointer */
-    /* The file's checksum (hub/digest.h) and ETag: the SHA-256 of a file in LFS, or else oid. It is empty if the Hub
+    /* The file's checksum (download/checksum.h) and ETag: the SHA-256 of a file in LFS, or else oid. It is empty if the Hub
      * masks it, as it does for callers without access to a gated repository. */
     char checksum[HUB_SHA256_HEX + 1];
     bool is_lfs;
@@ -45,7 +43,7 @@ enum hub_refusal {
     HUB_REFUSAL_RATE,
 };
 
-/* Classifies a response that is not a success. */
+/* Classifies a response that is not a success. A response from another host is OTHER. */
 enum hub_refusal hub_answer_refusal(const struct http_response *response);
 /* The value of X-Error-Code, or NULL; and the reason with what to do about it. Static storage. */
 const char *hub_answer_refusal_code(enum hub_refusal refusal);

@@ -1,6 +1,6 @@
 #include "services/mirror/body.h"
 
-#include "platform/hub/digest.h"
+#include "platform/download/checksum.h"
 #include "platform/process/log.h"
 #include "platform/process/loop.h"
 #include "services/mirror/fetch.h"
@@ -23,9 +23,9 @@ struct mirror_body {
     uint64_t first, at, end;
     struct mirror_path source; /* the complete file; empty while the pieces are read */
     struct mirror_pieces pieces;
-    struct hub_digest digest; /* of a whole file */
-    uint64_t seen;            /* mirror->changes at the last reload */
-    uint64_t ensure_ms;       /* when to check again that the file is being fetched */
+    struct download_checksum digest; /* of a whole file */
+    uint64_t seen;                   /* mirror->changes at the last reload */
+    uint64_t ensure_ms;              /* when to check again that the file is being fetched */
     enum mirror_fetch_role role;
     bool is_open_ended;
     struct mirror_failure failure;
@@ -125,7 +125,7 @@ static bool prepare_body(struct mirror_body *body)
 {
     struct mirror_failure ignored;
     body->session.hashes = is_whole(body);
-    if (is_whole(body) && hub_digest_init(&body->digest, body->file.checksum, body->file.size) != 0)
+    if (is_whole(body) && download_checksum_init(&body->digest, body->file.checksum, body->file.size) != 0)
         return mirror_failure_no_memory(&body->failure);
     if (!find_data(body))
         return false;
@@ -241,8 +241,8 @@ static bool produce_bytes(struct mirror_body *body, void *data, size_t *n)
     body->at += *n;
     if (!is_whole(body))
         return true;
-    hub_digest_update(&body->digest, data, *n);
-    return body->at < body->end || hub_digest_matches(&body->digest) || reject_data(body);
+    download_checksum_update(&body->digest, data, *n);
+    return body->at < body->end || download_checksum_matches(&body->digest) || reject_data(body);
 }
 
 size_t mirror_body_read(struct mirror_body *body, void *data, size_t n)
@@ -263,7 +263,7 @@ void mirror_body_destroy(struct mirror_body **body)
     if (*body == NULL)
         return;
     mirror_session_close(&(*body)->session);
-    hub_digest_close(&(*body)->digest);
+    download_checksum_close(&(*body)->digest);
     free(*body);
     *body = NULL;
 }

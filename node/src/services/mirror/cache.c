@@ -1,6 +1,7 @@
 #include "services/mirror/cache.h"
 
 #include "platform/process/loop.h"
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <pthread.h>
@@ -61,7 +62,7 @@ static struct slot remove_slot(struct table *table, size_t i)
 {
     const struct slot slot = table->slots[i];
     table->bytes -= memory_of(slot.document);
-    memmove(&table->slots[i], &table->slots[i + 1], (--table->n - i) * sizeof slot);
+    replica_array_remove(table->slots, &table->n, sizeof slot, i);
     return slot;
 }
 

@@ -1,6 +1,6 @@
 #include "services/mirror/failure.h"
 
-#include "replica/pack.h"
+#include "replica/codec.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -36,27 +36,34 @@ bool mirror_failure_is_outage(const struct mirror_failure *failure)
     return failure->status >= 500 || failure->status == 429;
 }
 
+static void code_failure(struct replica_codec *c, struct mirror_failure *failure)
+{
+    const char *text = failure->text;
+    size_t text_n = strlen(text);
+    unsigned status = failure->status;
+    enum hub_refusal refusal = failure->refusal;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &status, 599);
+    replica_codec_uint(c, &refusal, HUB_REFUSAL_RATE);
+    replica_codec_str(c, &text, &text_n, MIRROR_FAILURE_TEXT_MAX);
+    if (replica_codec_is_decoding(c) && replica_codec_require(c, status >= 400)) {
+        mirror_failure_set(failure, status, "%.*s", (int)text_n, text);
+        failure->refusal = refusal;
+    }
+    replica_codec_end(c);
+}
+
 void mirror_failure_pack(const struct mirror_failure *failure, struct replica_buffer *out)
 {
-    replica_pack_array(out, 3);
-    replica_pack_uint(out, failure->status);
-    replica_pack_uint(out, failure->refusal);
-    replica_pack_cstr(out, failure->text);
+    REPLICA_ENCODE(out, code_failure, failure);
 }
 
 bool mirror_failure_read(const uint8_t *note, size_t n, struct mirror_failure *ret_failure)
 {
-    struct replica_pack_reader reader;
-    uint64_t status, refusal;
-    const char *text;
-    size_t fields_n, text_n;
-    replica_pack_reader_init(&reader, note, n);
-    replica_pack_read_array(&reader, n, &fields_n);
-    replica_pack_read_uint(&reader, 599, &status);
-    replica_pack_read_uint(&reader, HUB_REFUSAL_RATE, &refusal);
-    if (replica_pack_read_str(&reader, MIRROR_FAILURE_TEXT_MAX, &text, &text_n) != 0 || status < 400)
+    struct replica_pack_reader reader = {.data = note, .size = n};
+    struct mirror_failure failure = {0};
+    if (REPLICA_READ(&reader, code_failure, &failure) != 0)
         return false;
-    mirror_failure_set(ret_failure, (unsigned)status, "%.*s", (int)text_n, text);
-    ret_failure->refusal = (enum hub_refusal)refusal;
+    *ret_failure = failure;
     return true;
 }

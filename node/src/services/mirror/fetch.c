@@ -1,10 +1,10 @@
 #include "services/mirror/fetch.h"
 
-#include "platform/hub/digest.h"
+#include "platform/download/checksum.h"
 #include "platform/process/log.h"
 #include "services/mirror/claim.h"
 #include "services/mirror/document.h"
-#include "services/mirror/download.h"
+#include "services/mirror/intake.h"
 #include "services/mirror/pieces.h"
 #include "services/mirror/refs.h"
 #include "services/mirror/space.h"
@@ -36,7 +36,7 @@ struct fetch {
     struct mirror_document *listing; /* of the file's commit */
     char authorization[MIRROR_AUTHORIZATION_MAX + 1];
     struct mirror_session session;
-    struct hub_digest digest;
+    struct download_checksum digest;
     struct replica_buffer data;        /* the current piece */
     uint64_t commit_ms, commit_ms_max; /* of the last piece, and of the slowest */
     uint64_t committed;                /* bytes in pieces */
@@ -103,21 +103,19 @@ static bool publish_piece(struct fetch *fetch, struct stage *stage, struct stage
 /* A file that arrives as a single piece stays in fetch->data. */
 static bool download_rest(struct fetch *fetch)
 {
-    struct mirror_download *download =
-        mirror_download_start(fetch->mirror, &fetch->file, fetch->authorization, fetch->committed);
     const struct stage empty = {.session = {.mirror = fetch->mirror, .writes = true}};
     struct stage stages[2] = {empty, empty};
-    bool ok = true;
-    if (download == NULL)
-        return mirror_failure_no_memory(&fetch->failure);
+    struct mirror_intake intake;
+    bool ok = mirror_intake_start(&intake, fetch->mirror, &fetch->file, fetch->authorization,
+                                  fetch->committed, &fetch->failure);
     for (size_t i = 0; ok && fetch->committed < fetch->file.size; i = 1 - i) {
-        ok = mirror_download_next(download, &fetch->data, &fetch->failure) &&
+        ok = mirror_intake_next(&intake, &fetch->data, &fetch->failure) &&
              !mirror_claim_is_lost(fetch->claim) && make_space_for_rest(fetch);
         if (!ok || fetch->data.size == fetch->file.size)
             break;
         ok = publish_piece(fetch, &stages[i], &stages[1 - i]);
     }
-    mirror_download_destroy(&download);
+    mirror_intake_close(&intake);
     mirror_session_close(&stages[0].session);
     mirror_session_close(&stages[1].session);
     return ok;
@@ -125,8 +123,8 @@ static bool download_rest(struct fetch *fetch)
 
 static bool store_single_piece(struct fetch *fetch)
 {
-    hub_digest_update(&fetch->digest, fetch->data.data, fetch->data.size);
-    if (!hub_digest_matches(&fetch->digest))
+    download_checksum_update(&fetch->digest, fetch->data.data, fetch->data.size);
+    if (!download_checksum_matches(&fetch->digest))
         return mirror_fetch_mismatch(fetch->mirror, &fetch->file, &fetch->failure);
     return succeeds(fetch, mirror_session_put(&fetch->session, mirror_layout_blob(&fetch->file).text,
                                               fetch->data.data, fetch->data.size, node_wall_ms()));
@@ -146,7 +144,7 @@ static int concatenate(struct fetch *fetch, struct mirror_pieces *pieces, const 
         rv = mirror_pieces_read(pieces, block, &n);
         if (rv != 0)
             break;
-        hub_digest_update(&fetch->digest, block, n);
+        download_checksum_update(&fetch->digest, block, n);
         rv = remora_write(session->remora, &session->view, path, pieces->at - n, block, n, false);
     }
     free(block);
@@ -161,7 +159,7 @@ static bool assemble_pieces(struct fetch *fetch)
                              whole = mirror_layout_path("%s.whole", partial.text);
     struct mirror_pieces pieces = {.session = session, .file = file};
     int rv = concatenate(fetch, &pieces, whole.text);
-    const bool matches = hub_digest_matches(&fetch->digest);
+    const bool matches = download_checksum_matches(&fetch->digest);
     if (rv == 0 && matches)
         rv = remora_mkdir(session->remora, &session->view,
                           mirror_layout_path("%s/blobs", file->repo.folder).text, 0755, true);
@@ -190,7 +188,7 @@ static bool produce_blob(struct fetch *fetch)
                                   "a user has written %s in Remora volume %s, and the endpoint cannot vouch "
                                   "for it; remove that file",
                                   blob.text, fetch->mirror->config->volume);
-    if (hub_digest_init(&fetch->digest, fetch->file.checksum, fetch->file.size) != 0)
+    if (download_checksum_init(&fetch->digest, fetch->file.checksum, fetch->file.size) != 0)
         return mirror_failure_no_memory(&fetch->failure);
     if (!succeeds(fetch, mirror_pieces_scan(&found)))
         return false;
@@ -240,7 +238,7 @@ static void free_fetch(struct fetch *fetch)
 {
     mirror_session_close(&fetch->session);
     mirror_claim_release(&fetch->claim, &fetch->failure);
-    hub_digest_close(&fetch->digest);
+    download_checksum_close(&fetch->digest);
     mirror_cache_release(&fetch->listing);
     replica_buffer_close(&fetch->data);
     explicit_bzero(fetch->authorization, sizeof fetch->authorization);

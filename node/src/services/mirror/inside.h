@@ -2,10 +2,10 @@
 #ifndef MIRROR_INSIDE_H
 #define MIRROR_INSIDE_H
 
+#include "replica/list.h"
 #include "services/mirror/mirror.h"
 
 #include <pthread.h>
-#include <sys/queue.h>
 
 #define MIRROR_FETCHES_MAX 16 /* files that one node downloads at once; further requests wait */
 #define MIRROR_POLL_MS     250
@@ -34,21 +34,16 @@ struct mirror {
 
     pthread_mutex_t lock; /* for the following; never held during I/O */
     pthread_cond_t changed, stopped;
-    LIST_HEAD(, mirror_session) sessions;
-    LIST_HEAD(, mirror_usage) usages;
-    size_t usages_n;
+    struct replica_list sessions, usages;
 };
 
 /* Waits until mirror->changes differs from `seen`, or for wait_ms. False: the endpoint is stopping. */
 bool mirror_await_change(struct mirror *mirror, uint64_t seen, uint32_t wait_ms);
 /* False: the endpoint is stopping. */
 bool mirror_sleep(struct mirror *mirror, uint32_t wait_ms);
-/* pthread_cond_wait with a deadline in the time of node_now_ms. False: the deadline has passed. */
-bool mirror_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t until_ms);
 
 /* Errors: NOMEM. */
 int mirror_spawn(struct mirror_thread *thread, const char *name, void *(*run)(void *), void *context);
-void mirror_join(struct mirror_thread *thread);
 
 /* server.c. Errors: IO. */
 int mirror_server_start(struct mirror *mirror);

@@ -12,7 +12,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-bool mirror_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t until_ms)
+/* pthread_cond_wait with a deadline in the time of node_now_ms. False: the deadline has passed. */
+static bool wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, uint64_t until_ms)
 {
     const struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000) * 1000000};
     return pthread_cond_clockwait(condition, lock, CLOCK_MONOTONIC, &until) == 0;
@@ -23,7 +24,7 @@ bool mirror_await_change(struct mirror *mirror, uint64_t seen, uint32_t wait_ms)
     const uint64_t until_ms = node_now_ms() + wait_ms;
     pthread_mutex_lock(&mirror->lock);
     while (!mirror->is_stopping && mirror->changes == seen &&
-           mirror_wait_until(&mirror->changed, &mirror->lock, until_ms))
+           wait_until(&mirror->changed, &mirror->lock, until_ms))
         continue;
     pthread_mutex_unlock(&mirror->lock);
     return !mirror->is_stopping;
@@ -33,13 +34,13 @@ bool mirror_sleep(struct mirror *mirror, uint32_t wait_ms)
 {
     const uint64_t until_ms = node_now_ms() + wait_ms;
     pthread_mutex_lock(&mirror->lock);
-    while (!mirror->is_stopping && mirror_wait_until(&mirror->stopped, &mirror->lock, until_ms))
+    while (!mirror->is_stopping && wait_until(&mirror->stopped, &mirror->lock, until_ms))
         continue;
     pthread_mutex_unlock(&mirror->lock);
     return !mirror->is_stopping;
 }
 
-void mirror_join(struct mirror_thread *thread)
+static void join_thread(struct mirror_thread *thread)
 {
     if (thread->is_started)
         pthread_join(thread->id, NULL);
@@ -48,7 +49,7 @@ void mirror_join(struct mirror_thread *thread)
 
 int mirror_spawn(struct mirror_thread *thread, const char *name, void *(*run)(void *), void *context)
 {
-    mirror_join(thread);
+    join_thread(thread);
     thread->is_started = node_thread_start(name, run, context, &thread->id) == 0;
     return thread->is_started ? 0 : REPLICA_E_NOMEM;
 }
@@ -128,9 +129,9 @@ void mirror_destroy(struct mirror **mirror)
     pthread_mutex_unlock(&gone->lock);
     mirror_server_stop(gone);
     for (size_t i = 0; i < MIRROR_FETCHES_MAX; i++)
-        mirror_join(&gone->fetchers[i]);
-    mirror_join(&gone->watcher);
-    mirror_join(&gone->recorder);
+        join_thread(&gone->fetchers[i]);
+    join_thread(&gone->watcher);
+    join_thread(&gone->recorder);
     mirror_usage_forget_all(gone);
     mirror_cache_destroy(&gone->cache);
     if (gone->listen_fd >= 0)

@@ -4,7 +4,7 @@
  * block. Nodes cooperate only through the volume (layout.h) and through leases.
  *
  *   server ─▸ route ─▸ serve ─▸ access ─▸ document ─▸ upstream            metadata, in memory: cache, tree
- *                        └────▸ body ───▸ fetch ────▸ download            file data, while it arrives: pieces
+ *                        └────▸ body ───▸ fetch ────▸ intake              file data, while it arrives: pieces
  *
  * All of them reach the volume through a session. `space` evicts repositories, in the order that `usage` records. */
 #ifndef MIRROR_MIRROR_H

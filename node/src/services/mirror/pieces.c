@@ -1,6 +1,7 @@
 #include "services/mirror/pieces.h"
 
 #include "platform/process/loop.h"
+#include "replica/array.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -67,7 +68,7 @@ static int finish_piece(struct mirror_pieces *pieces)
     field_pack(&params, FETCH_PARAMS(pieces, &pieces->ahead[0]));
     client_ahead_free(client_ahead_take(pieces->session->remora, "fs.fetch", params.data, params.size));
     replica_buffer_close(&params);
-    memmove(&pieces->ahead[0], &pieces->ahead[1], --pieces->ahead_n * sizeof pieces->ahead[0]);
+    replica_array_remove(pieces->ahead, &pieces->ahead_n, sizeof pieces->ahead[0], 0);
     return mirror_pieces_scan(pieces);
 }
 

@@ -27,7 +27,7 @@ void mirror_session_close(struct mirror_session *session)
     if (session->remora == NULL)
         return;
     pthread_mutex_lock(&session->mirror->lock);
-    LIST_REMOVE(session, link);
+    replica_list_remove(&session->mirror->sessions, &session->link);
     pthread_mutex_unlock(&session->mirror->lock);
     if (session->fd >= 0)
         close(session->fd);
@@ -37,12 +37,11 @@ void mirror_session_close(struct mirror_session *session)
 
 void mirror_session_interrupt_all(struct mirror *mirror)
 {
-    for (struct mirror_session *session = LIST_FIRST(&mirror->sessions); session;
-         session = LIST_NEXT(session, link))
+    REPLICA_LIST_EACH (struct mirror_session, session, &mirror->sessions, link)
         shutdown(session->fd, SHUT_RDWR);
 }
 
-static int connect_once(struct mirror_session *session)
+int mirror_session_connect(struct mirror_session *session)
 {
     struct mirror *mirror = session->mirror;
     int rv;
@@ -56,7 +55,7 @@ static int connect_once(struct mirror_session *session)
         remora_set_timeout(session->remora, session->timeout_ms);
     session->fd = fcntl(session->remora->fd, F_DUPFD_CLOEXEC, 0);
     pthread_mutex_lock(&mirror->lock);
-    LIST_INSERT_HEAD(&mirror->sessions, session, link);
+    replica_list_append(&mirror->sessions, &session->link);
     pthread_mutex_unlock(&mirror->lock);
     if (session->fd >= 0 && !mirror->is_stopping)
         return 0;
@@ -75,7 +74,7 @@ bool mirror_session_check(const struct mirror_session *session, int code, struct
 int mirror_session_call(struct mirror_session *session, const char *method, const struct field *params,
                         struct client_result *ret_result)
 {
-    const int rv = connect_once(session);
+    const int rv = mirror_session_connect(session);
     *ret_result = (struct client_result){0};
     if (rv != 0)
         return rv;
@@ -127,7 +126,7 @@ static int open_view(struct mirror_session *session, enum remora_reload_mode mod
 int mirror_session_reload(struct mirror_session *session, enum remora_reload_mode mode)
 {
     struct remora_reload reload = {0};
-    int rv = connect_once(session);
+    int rv = mirror_session_connect(session);
     if (rv != 0)
         return rv;
     if (session->has_view) {

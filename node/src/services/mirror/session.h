@@ -22,7 +22,7 @@ struct mirror_session {
     struct remora_view view;
     bool has_view;
     int fd; /* a duplicate of the connection, by which another thread interrupts a call */
-    LIST_ENTRY(mirror_session) link;
+    struct replica_link link;
     char *open_path; /* of mirror_session_stream, or NULL */
     int open_fd;
 };
@@ -33,6 +33,8 @@ struct mirror_stat {
     bool is_local; /* All of its data is on this node. */
 };
 
+/* Sets session->remora, unless it is connected. */
+int mirror_session_connect(struct mirror_session *session);
 void mirror_session_close(struct mirror_session *session);
 /* With mirror->lock held. */
 void mirror_session_interrupt_all(struct mirror *mirror);

@@ -14,15 +14,15 @@ struct mirror_usage {
     unsigned users;
     bool is_recorded; /* since the last user began */
     uint64_t due_ms;
-    LIST_ENTRY(mirror_usage) link;
+    struct replica_link link;
 };
 
 static struct mirror_usage *find_usage(struct mirror *mirror, const char *folder)
 {
-    struct mirror_usage *usage = LIST_FIRST(&mirror->usages);
-    while (usage != NULL && strcmp(usage->repo.folder, folder) != 0)
-        usage = LIST_NEXT(usage, link);
-    return usage;
+    REPLICA_LIST_EACH (struct mirror_usage, usage, &mirror->usages, link)
+        if (strcmp(usage->repo.folder, folder) == 0)
+            return usage;
+    return NULL;
 }
 
 struct mirror_usage *mirror_usage_begin(struct mirror *mirror, const struct hub_repo *repo)
@@ -30,10 +30,9 @@ struct mirror_usage *mirror_usage_begin(struct mirror *mirror, const struct hub_
     struct mirror_usage *usage;
     pthread_mutex_lock(&mirror->lock);
     usage = find_usage(mirror, repo->folder);
-    if (usage == NULL && mirror->usages_n < USAGES_MAX && (usage = calloc(1, sizeof *usage)) != NULL) {
+    if (usage == NULL && mirror->usages.n < USAGES_MAX && (usage = calloc(1, sizeof *usage)) != NULL) {
         usage->repo = *repo;
-        LIST_INSERT_HEAD(&mirror->usages, usage, link);
-        mirror->usages_n++;
+        replica_list_prepend(&mirror->usages, &usage->link);
     }
     if (usage != NULL) {
         usage->users++;
@@ -69,8 +68,7 @@ bool mirror_usage_is_current(struct mirror *mirror, const char *folder, uint64_t
 
 static void forget_usage(struct mirror *mirror, struct mirror_usage *usage)
 {
-    LIST_REMOVE(usage, link);
-    mirror->usages_n--;
+    replica_list_remove(&mirror->usages, &usage->link);
     free(usage);
 }
 
@@ -79,8 +77,7 @@ static bool take_due(struct mirror *mirror, uint64_t now_ms, struct hub_repo *re
 {
     bool is_found = false;
     pthread_mutex_lock(&mirror->lock);
-    for (struct mirror_usage *usage = LIST_FIRST(&mirror->usages), *next; usage && !is_found; usage = next) {
-        next = LIST_NEXT(usage, link);
+    REPLICA_LIST_EACH (struct mirror_usage, usage, &mirror->usages, link) {
         if (usage->due_ms > now_ms)
             continue;
         if (usage->users == 0 && usage->is_recorded) {
@@ -90,6 +87,7 @@ static bool take_due(struct mirror *mirror, uint64_t now_ms, struct hub_repo *re
         usage->due_ms = now_ms + mirror_usage_period_ms(mirror);
         usage->is_recorded = is_found = true;
         *ret_repo = usage->repo;
+        break;
     }
     pthread_mutex_unlock(&mirror->lock);
     return is_found;
@@ -123,8 +121,6 @@ void *mirror_usage_record(void *context)
 
 void mirror_usage_forget_all(struct mirror *mirror)
 {
-    for (struct mirror_usage *usage = LIST_FIRST(&mirror->usages), *next; usage != NULL; usage = next) {
-        next = LIST_NEXT(usage, link);
+    REPLICA_LIST_EACH (struct mirror_usage, usage, &mirror->usages, link)
         forget_usage(mirror, usage);
-    }
 }

@@ -1,8 +1,8 @@
 /* The Hub's names, responses and checksums, and the endpoint's routes and memory cache. */
 #include "replica_support.h"
 
+#include "platform/download/checksum.h"
 #include "platform/http/format.h"
-#include "platform/hub/digest.h"
 #include "services/mirror/cache.h"
 #include "services/mirror/layout.h"
 #include "services/mirror/route.h"
@@ -80,12 +80,12 @@ static void test_the_next_page_stays_on_the_same_host(void **state)
 
 static bool has_checksum(const char *text, const char *checksum)
 {
-    struct hub_digest digest;
+    struct download_checksum digest;
     bool matches;
-    assert_int_equal(hub_digest_init(&digest, checksum, strlen(text)), 0);
-    hub_digest_update(&digest, text, strlen(text));
-    matches = hub_digest_matches(&digest);
-    hub_digest_close(&digest);
+    assert_int_equal(download_checksum_init(&digest, checksum, strlen(text)), 0);
+    download_checksum_update(&digest, text, strlen(text));
+    matches = download_checksum_matches(&digest);
+    download_checksum_close(&digest);
     return matches;
 }
 

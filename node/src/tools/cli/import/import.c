@@ -1,14 +1,14 @@
 /* remora import (docs/models.md).
  *
  *   take the turn ──▸ list the source ──▸ plan ──▸ download ──▸ commit ──▸ pass the result to the imports that wait
- *     turn.h           source.h           plan.h   download.h
+ *     turn.h           source.h           plan.h   window.h
  *
  * The first plan is made in a private view, and says how the committed volume differs from the source. The files are then written
  * in the *work view*. Its label is derived from the arguments, so the same command finds it again after an interruption. */
 #include "platform/http/format.h"
 #include "tools/cli/files/lost.h"
-#include "tools/cli/import/download.h"
 #include "tools/cli/import/plan.h"
+#include "tools/cli/import/window.h"
 #include "tools/cli/view.h"
 
 #include <sodium.h>
@@ -139,7 +139,7 @@ static int write_changes(struct import *import)
     if (code == 0)
         code = write_local_items(import, stage);
     if (code == 0)
-        code = import_download(import->source, &import->listing, stage, &import->result);
+        code = import_window_download(import->source, &import->listing, stage, &import->result);
     if (code == 0)
         code = remove_entries(import, false);
     if (code == 0)

@@ -1,5 +1,6 @@
 #include "tools/cli/import/plan.h"
 
+#include "replica/array.h"
 #include "tools/cli/import/report.h"
 #include "tools/cli/import/stage.h"
 #include "tools/cli/paths/entry.h"
@@ -36,11 +37,10 @@ static int offer_as_original(struct comparison *comparison, const char *path,
                                **end = first + comparison->listing->n, **at;
     if (!import_stage_read_mark(entry, &wanted.id))
         return 0;
-    at = bsearch(&key, first, comparison->listing->n, sizeof(struct import_item *), compare_item_ids);
-    if (at == NULL || (*at)->kind == IMPORT_DIRECTORY || (*at)->copy_of != NULL || !has_size_of(entry, *at))
+    at = first + replica_array_lower_bound(first, comparison->listing->n, sizeof(struct import_item *), &key,
+                                           compare_item_ids);
+    if (at == end || (*at)->kind == IMPORT_DIRECTORY || (*at)->copy_of != NULL || !has_size_of(entry, *at))
         return 0;
-    while (at > first && compare_item_ids(at - 1, &key) == 0)
-        at--;
     for (; at < end && compare_item_ids(at, &key) == 0; at++)
         if (((*at)->copy_of = strdup(path)) == NULL)
             return cli_no_memory();

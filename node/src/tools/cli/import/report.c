@@ -6,46 +6,31 @@
 #include <inttypes.h>
 #include <stdarg.h>
 
-static void pack_text_or_nil(struct replica_buffer *out, const char *key, const char *text)
+static struct field text_or_nil(const char *key, const char *text)
 {
-    replica_pack_cstr(out, key);
-    if (text[0] == '\0')
-        replica_pack_nil(out);
-    else
-        replica_pack_cstr(out, text);
-}
-
-static void pack_count(struct replica_buffer *out, const char *key, uint64_t count)
-{
-    replica_pack_cstr(out, key);
-    replica_pack_uint(out, count);
+    return field_or_nil(text[0] != '\0', field_text(key, text));
 }
 
 /* This map is also the output of --json. */
 void import_report_pack(struct replica_buffer *note, const struct import_result *result)
 {
-    replica_pack_map(note, 9);
-    pack_text_or_nil(note, "source", result->source);
-    pack_text_or_nil(note, "commit", result->commit);
-    pack_count(note, "files", result->files);
-    pack_count(note, "bytes", result->bytes);
-    pack_count(note, "changed", result->changed);
-    pack_count(note, "removed", result->removed);
-    pack_count(note, "unverified", result->unverified);
-    pack_count(note, "downloaded", result->downloaded);
-    pack_text_or_nil(note, "waited_for", result->node);
+    field_pack(note,
+               FIELDS(text_or_nil("source", result->source), text_or_nil("commit", result->commit),
+                      field_uint("files", result->files), field_uint("bytes", result->bytes),
+                      field_uint("changed", result->changed), field_uint("removed", result->removed),
+                      field_uint("unverified", result->unverified),
+                      field_uint("downloaded", result->downloaded), text_or_nil("waited_for", result->node)));
 }
 
-bool import_report_unpack(const struct replica_pack_reader *note, const char *node,
-                          struct import_result *ret_result)
+bool import_report_unpack(const struct cli_value *note, const char *node, struct import_result *ret_result)
 {
-    struct import_result result = {.files = cli_result_number(note, "files"),
-                                   .bytes = cli_result_number(note, "bytes"),
-                                   .changed = cli_result_number(note, "changed"),
-                                   .removed = cli_result_number(note, "removed"),
-                                   .unverified = cli_result_number(note, "unverified")};
-    cli_result_label(note, "source", result.source, sizeof result.source);
-    cli_result_label(note, "commit", result.commit, sizeof result.commit);
+    struct import_result result = {.files = cli_value_number(note, "files"),
+                                   .bytes = cli_value_number(note, "bytes"),
+                                   .changed = cli_value_number(note, "changed"),
+                                   .removed = cli_value_number(note, "removed"),
+                                   .unverified = cli_value_number(note, "unverified")};
+    snprintf(result.source, sizeof result.source, "%s", cli_value_label(note, "source"));
+    snprintf(result.commit, sizeof result.commit, "%s", cli_value_label(note, "commit"));
     snprintf(result.node, sizeof result.node, "%s", node);
     if (result.source[0] == '\0' || node[0] == '\0')
         return false;

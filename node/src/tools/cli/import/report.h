@@ -22,8 +22,7 @@ struct import_result {
 void import_report_print(const struct cli *cli, const struct import_result *result);
 void import_report_pack(struct replica_buffer *note, const struct import_result *result);
 /* False: the note of that node is not a result. */
-bool import_report_unpack(const struct replica_pack_reader *note, const char *node,
-                          struct import_result *ret_result);
+bool import_report_unpack(const struct cli_value *note, const char *node, struct import_result *ret_result);
 /* Fails with CLI_INTERRUPTED after a signal, and else returns 0. */
 int import_report_interrupt(struct cli *cli);
 /* As cli_fail, but hides the progress bar and replaces the control characters of untrusted names. */

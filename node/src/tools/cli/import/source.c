@@ -1,20 +1,45 @@
 #include "tools/cli/import/source.h"
 
 #include "client/json.h"
+#include "tools/cli/patience.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
-#define TICK_MS 100 /* How often a wait checks for signals and draws the bar. */
-
-static void stop_loop(void *loop)
+const char *import_source_variable(const char *name)
 {
-    node_loop_stop(loop);
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
 }
 
-static void run_posted_callbacks(struct node_loop *loop)
+static bool show_progress(void *context)
 {
-    node_loop_stop(loop);
-    (void)node_loop_run(loop);
+    struct import_source *source = context;
+    const uint64_t now_ms = node_now_ms(), until_ms = source->downloader.paused_until_ms;
+    if (now_ms >= source->warned_until_ms && until_ms > now_ms + CLI_SILENCE_MS) {
+        source->warned_until_ms = until_ms;
+        cli_progress_hide(&source->cli->progress);
+        cli_warn("%s: the server's rate limit is reached; waiting %" PRIu64 " s", source->name,
+                 (until_ms - now_ms + 999) / 1000);
+    }
+    cli_progress_set(&source->cli->progress, source->turn->done);
+    return !cli_interrupted();
+}
+
+static int init_downloader(struct import_source *source)
+{
+    static const char *const CA_VARIABLES[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"};
+    struct http_options options = {.connections = source->type->connections,
+                                   .threads = IMPORT_HTTP_THREADS,
+                                   .stall_ms = source->cli->timeout_ms};
+    for (size_t i = 0; options.ca_file == NULL && i < sizeof CA_VARIABLES / sizeof CA_VARIABLES[0]; i++)
+        options.ca_file = import_source_variable(CA_VARIABLES[i]);
+    source->downloader = (struct downloader){.options = options,
+                                             .authorization = "",
+                                             .patience_ms = DOWNLOAD_PATIENCE_MS,
+                                             .may_wait = show_progress,
+                                             .context = source};
+    return download_init_downloader(&source->downloader);
 }
 
 /* The query of a URL may hold a signature. */
@@ -46,8 +71,7 @@ int import_source_new(const struct import_words *words, struct import_turn *turn
     *source = (struct import_source){
         .type = TYPES[words->scheme], .cli = turn->cli, .words = words, .turn = turn, .endpoint = ""};
     set_name(source);
-    if (node_loop_new(&source->loop) != 0 ||
-        node_loop_timer_new(source->loop, stop_loop, source->loop, &source->tick) != 0)
+    if (init_downloader(source) != 0)
         return cli_fail(CLI_FAILED, "cannot start the import: out of memory or file descriptors");
     return source->type->init(source);
 }
@@ -57,44 +81,42 @@ void import_source_destroy(struct import_source **source)
     if (*source == NULL)
         return;
     (*source)->type->close(*source);
-    if ((*source)->loop != NULL)
-        run_posted_callbacks((*source)->loop); /* see s3_client_destroy */
-    node_loop_timer_destroy(&(*source)->tick);
-    node_loop_destroy(&(*source)->loop);
+    download_close_downloader(&(*source)->downloader);
     free(*source);
     *source = NULL;
 }
 
-void import_source_end_request(struct import_request *request)
+void import_source_download(struct import_source *source, struct import_request *request)
 {
-    request->is_running = false;
-    request->ended_ms = node_now_ms();
-    node_loop_stop(request->source->loop);
+    struct download *download = &request->download;
+    download->sink = request->sink;
+    download->offset = request->offset;
+    download->file_size = request->item->size;
+    /* Locating delays the download by two round trips, which a file of two ranges is not worth. */
+    if (request->item->kind == IMPORT_RANGES && request->item->size > 2 * IMPORT_RANGE_SIZE)
+        download_locate(&source->downloader, &download->url);
+    download_start(&source->downloader, download);
 }
 
-int import_source_wait(struct import_request *request, uint64_t until_ms)
+void import_source_release_download(struct import_request *request)
 {
-    struct import_source *source = request->source;
-    run_posted_callbacks(
-        source->loop); /* Other requests follow their redirects even if this one has ended. */
-    for (;;) {
-        const int code = import_report_interrupt(source->cli);
-        if (code != 0)
-            return code;
-        cli_progress_set(&source->cli->progress, source->turn->done);
-        if (!request->is_running && node_now_ms() >= until_ms)
-            return 0;
-        node_loop_timer_set(source->tick, node_now_ms() + TICK_MS);
-        (void)node_loop_run(source->loop);
-    }
+    download_close(&request->download);
 }
 
-void import_source_drain(struct import_request *request)
+int import_source_check(struct import_source *source, const struct import_request *request,
+                        enum download_outcome outcome, const char *about)
 {
-    while (request->is_running)
-        (void)node_loop_run(request->source->loop);
-    replica_buffer_close(&request->address);
-    replica_buffer_close(&request->shortcut);
+    static const int CODES[] = {[DOWNLOAD_UNAVAILABLE] = CLI_UNAVAILABLE,
+                                [DOWNLOAD_DENIED] = CLI_DENIED,
+                                [DOWNLOAD_FAILED] = CLI_FAILED};
+    const struct http_request *http = &request->download.http;
+    if (outcome == DOWNLOAD_OK || outcome == DOWNLOAD_STOPPED)
+        return import_report_interrupt(source->cli);
+    if (outcome == DOWNLOAD_CHANGED)
+        return import_source_fail_changed(source, request->item);
+    return import_report_fail(source->cli, CODES[outcome], "%s: %s%s", about, http->message,
+                              http->failure == HTTP_TLS ? "; SSL_CERT_FILE names the certificates to trust"
+                                                        : "");
 }
 
 int import_source_fail_changed(struct import_source *source, const struct import_item *item)

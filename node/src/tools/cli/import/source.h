@@ -5,14 +5,17 @@
 #ifndef CLI_IMPORT_SOURCE_H
 #define CLI_IMPORT_SOURCE_H
 
+#include "platform/download/download.h"
 #include "platform/s3/client.h"
-#include "tools/cli/import/checksum.h"
+#include "tools/cli/import/listing.h"
 #include "tools/cli/import/turn.h"
 
 #define IMPORT_RANGE_SIZE   ((uint64_t)4 << 20)
 #define IMPORT_HTTP_THREADS 2 /* for TLS; together they are faster than one core can hash */
 
 struct import_source;
+
+enum import_verdict { IMPORT_VERIFIED, IMPORT_UNVERIFIED, IMPORT_MISMATCH };
 
 /* One request. It starts zeroed, and is borrowed from `start` until `release`. */
 struct import_request {
@@ -21,14 +24,13 @@ struct import_request {
     struct http_data sink;
 
     /* private to the source */
-    struct import_source *source;
-    bool is_running;
-    uint64_t ended_ms;
-    struct replica_buffer address;  /* the URL or key */
-    struct replica_buffer shortcut; /* web.h: where the URL is known to redirect */
     union {
-        struct http_request http;
-        struct s3_request s3;
+        struct download download;
+        struct {
+            struct s3_request s3;
+            struct replica_buffer key;
+            struct node_loop *loop; /* while the request is running */
+        };
     };
 };
 
@@ -61,8 +63,8 @@ struct import_source {
     struct import_turn *turn;
     char name[IMPORT_SOURCE_TEXT]; /* for messages: valid UTF-8, without secrets */
     const char *endpoint;          /* the configured server, or "" */
-    struct node_loop *loop;
-    struct node_timer *tick;
+    struct downloader downloader;  /* A bucket uses only its loop. */
+    uint64_t warned_until_ms;      /* The user knows of a rate limit that lasts until then. */
 };
 
 /* The arguments are borrowed. *ret_source must be destroyed even after a failure. */
@@ -72,12 +74,14 @@ void import_source_destroy(struct import_source **source);
 
 /* For the types of sources */
 
-/* Marks the request as ended, from its `done` callback. */
-void import_source_end_request(struct import_request *request);
-/* Waits until the request has ended and the monotonic time is at least until_ms, and draws the progress bar meanwhile. */
-int import_source_wait(struct import_request *request, uint64_t until_ms);
-/* Waits for a request that has ended or was cancelled, and frees its buffers. */
-void import_source_drain(struct import_request *request);
+/* The value of an environment variable, or NULL if it is unset or empty. */
+const char *import_source_variable(const char *name);
+/* Starts the request as a download of request->download.url. */
+void import_source_download(struct import_source *source, struct import_request *request);
+void import_source_release_download(struct import_request *request);
+/* Fails unless the outcome of request->download is OK. `about` begins the message. */
+int import_source_check(struct import_source *source, const struct import_request *request,
+                        enum download_outcome outcome, const char *about);
 /* Reports that a file no longer has the listed version. */
 int import_source_fail_changed(struct import_source *source, const struct import_item *item);
 

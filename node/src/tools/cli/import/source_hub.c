@@ -1,5 +1,5 @@
 /* hf://[datasets/]OWNER/NAME[@REVISION]. The revision is resolved once, and every later request names its commit. */
-#include "tools/cli/import/web.h"
+#include "tools/cli/import/source.h"
 
 #include "platform/http/format.h"
 #include "platform/http/url.h"
@@ -13,7 +13,7 @@
 #define WHITESPACE " \t\r\n"
 
 struct hub_source {
-    struct import_web web;
+    struct import_source source;
     struct hub_repo repo;
     char revision[3 * HUB_REVISION_MAX + 1]; /* has room for the percent-encoded form */
     struct hub_revision pinned;
@@ -32,18 +32,18 @@ static bool skip_prefix(const char **text, const char *prefix)
 
 static int parse_hub_address(struct hub_source *hub)
 {
-    const char *name = hub->web.source.words->source + strlen("hf://");
+    const char *name = hub->source.words->source + strlen("hf://");
     const bool is_dataset = !skip_prefix(&name, "models/") && skip_prefix(&name, "datasets/");
     const size_t n = strcspn(name, "@");
     if (hub_repo_init(&hub->repo, is_dataset, name, n - (n > 0 && name[n - 1] == '/')) != 0)
         return cli_fail(CLI_REFUSED,
                         "%s is not a repository: write hf://[datasets/]OWNER/NAME[@REVISION], and select "
                         "files with --include",
-                        hub->web.source.name);
+                        hub->source.name);
     snprintf(hub->revision, sizeof hub->revision, "%s", name[n] == '@' ? name + n + 1 : "main");
     if (http_url_decode_path(hub->revision) != 0 || !hub_repo_is_revision(hub->revision))
         return cli_fail(CLI_REFUSED, "%s: the revision must be a branch, a tag or a commit",
-                        hub->web.source.name);
+                        hub->source.name);
     return 0;
 }
 
@@ -54,9 +54,9 @@ static bool find_token_file(char ret_path[PATH_MAX])
                                             {"HF_HOME", "/token"},
                                             {"XDG_CACHE_HOME", "/huggingface/token"},
                                             {"HOME", "/.cache/huggingface/token"}};
-    const char *home = import_web_variable("HOME");
+    const char *home = import_source_variable("HOME");
     for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
-        const char *value = import_web_variable(PLACES[i][0]);
+        const char *value = import_source_variable(PLACES[i][0]);
         if (value != NULL) {
             const bool is_in_home = home != NULL && strncmp(value, "~/", 2) == 0;
             return snprintf(ret_path, PATH_MAX, "%s%s%s", is_in_home ? home : "", value + is_in_home,
@@ -78,7 +78,7 @@ static int set_token(struct hub_source *hub, const char *text, const char *origi
     if (n == 0)
         return 0;
     http_format(&hub->bearer, "Bearer %.*s", (int)n, text);
-    hub->web.authorization = (struct http_header){"Authorization", http_format_text(&hub->bearer)};
+    hub->source.downloader.authorization = http_format_text(&hub->bearer);
     return hub->bearer.failed ? cli_no_memory() : 0;
 }
 
@@ -89,8 +89,8 @@ static int load_token(struct hub_source *hub)
     FILE *file;
     int code;
     for (size_t i = 0; i < sizeof VARIABLES / sizeof VARIABLES[0]; i++)
-        if (import_web_variable(VARIABLES[i]) != NULL)
-            return set_token(hub, import_web_variable(VARIABLES[i]), VARIABLES[i]);
+        if (import_source_variable(VARIABLES[i]) != NULL)
+            return set_token(hub, import_source_variable(VARIABLES[i]), VARIABLES[i]);
     if (!find_token_file(path))
         return 0;
     file = fopen(path, "re");
@@ -106,21 +106,18 @@ static int load_token(struct hub_source *hub)
 static int init_hub(struct import_source *source)
 {
     struct hub_source *hub = (struct hub_source *)source;
-    const char *endpoint = import_web_variable("HF_ENDPOINT");
+    const char *endpoint = import_source_variable("HF_ENDPOINT");
     struct http_url url;
     int code = parse_hub_address(hub);
     source->endpoint = endpoint != NULL ? endpoint : HUB_DEFAULT_URL;
     if (code == 0 && http_url_parse(source->endpoint, &url) != 0)
         code = cli_fail(CLI_REFUSED, "HF_ENDPOINT must be an http:// or https:// URL without a user name");
-    if (code == 0)
-        code = load_token(hub);
-    return code == 0 ? import_web_init(&hub->web) : code;
+    return code == 0 ? load_token(hub) : code;
 }
 
 static void close_hub(struct import_source *source)
 {
     struct hub_source *hub = (struct hub_source *)source;
-    import_web_close(&hub->web);
     http_format_wipe(&hub->bearer);
 }
 
@@ -134,13 +131,13 @@ static const char *refusal_hint(const struct hub_source *hub, enum hub_refusal r
                                                                 : "";
 }
 
-static int check_hub_response(struct hub_source *hub, const struct import_request *request)
+static int finish_hub_request(struct import_source *source, struct import_request *request)
 {
-    const struct http_response *response = &request->http.response;
-    const struct import_source *source = &hub->web.source;
-    const bool is_refused =
-        request->http.failure == HTTP_OK && response->status >= 400 && response->foreign_url == NULL;
-    const enum hub_refusal refusal = is_refused ? hub_answer_refusal(response) : HUB_REFUSAL_OTHER;
+    const struct hub_source *hub = (struct hub_source *)source;
+    const enum download_outcome outcome = download_wait(&request->download);
+    const enum hub_refusal refusal = outcome == DOWNLOAD_STOPPED
+                                         ? HUB_REFUSAL_OTHER
+                                         : hub_answer_refusal(&request->download.http.response);
     const bool is_of_repo =
         request->item == NULL || refusal == HUB_REFUSAL_GATED || refusal == HUB_REFUSAL_REPO;
     const char *about = is_of_repo ? source->name : request->item->path + hub->prefix_n;
@@ -148,52 +145,25 @@ static int check_hub_response(struct hub_source *hub, const struct import_reques
                      : refusal == HUB_REFUSAL_RATE ? CLI_UNAVAILABLE
                                                    : CLI_FAILED;
     if (refusal == HUB_REFUSAL_OTHER)
-        return import_web_check(&hub->web, request, about);
+        return import_source_check(source, request, outcome, about);
     return import_report_fail(source->cli, code, "%s: %s%s", about, hub_answer_refusal_text(refusal),
                               refusal_hint(hub, refusal));
 }
 
-static int finish_hub_request(struct import_source *source, struct import_request *request)
-{
-    struct hub_source *hub = (struct hub_source *)source;
-    const int code = import_web_wait(&hub->web, request);
-    return code == 0 ? check_hub_response(hub, request) : code;
-}
-
 static int fetch_document(struct hub_source *hub, struct import_request *request)
 {
-    const int code = import_web_start(&hub->web, request);
-    return code == 0 ? finish_hub_request(&hub->web.source, request) : code;
-}
-
-static void address_file(const struct hub_source *hub, const struct import_item *item,
-                         struct import_request *request)
-{
-    hub_repo_file_url(&request->address, hub->web.source.endpoint, &hub->repo, hub->pinned.commit,
-                      item->path + hub->prefix_n);
-}
-
-/* A probe delays the download by two round trips, which a file of two ranges is not worth. */
-static int open_hub_file(struct import_source *source, struct import_item *item)
-{
-    struct hub_source *hub = (struct hub_source *)source;
-    struct import_request request = {0};
-    int code;
-    if (item->size <= 2 * IMPORT_RANGE_SIZE)
-        return 0;
-    address_file(hub, item, &request);
-    code = import_web_probe(&hub->web, &request);
-    if (code == 0)
-        code = check_hub_response(hub, &request);
-    import_web_release(&request);
-    return code;
+    download_start(&hub->source.downloader, &request->download);
+    return finish_hub_request(&hub->source, request);
 }
 
 static int start_hub_request(struct import_source *source, struct import_request *request)
 {
-    struct hub_source *hub = (struct hub_source *)source;
-    address_file(hub, request->item, request);
-    return import_web_start(&hub->web, request);
+    const struct hub_source *hub = (struct hub_source *)source;
+    hub_repo_file_url(&request->download.url, source->endpoint, &hub->repo, hub->pinned.commit,
+                      request->item->path + hub->prefix_n);
+    request->download.is_immutable = true;
+    import_source_download(source, request);
+    return 0;
 }
 
 /* Listing */
@@ -206,11 +176,11 @@ static int fail_malformed(const struct import_source *source)
 
 static int pin_revision(struct hub_source *hub)
 {
-    struct import_source *source = &hub->web.source;
+    struct import_source *source = &hub->source;
     struct import_request request = {0};
-    const struct replica_buffer *body = &request.http.response.body;
+    const struct replica_buffer *body = &request.download.http.response.body;
     int code;
-    hub_repo_api_url(&request.address, source->endpoint, &hub->repo, "revision", hub->revision);
+    hub_repo_api_url(&request.download.url, source->endpoint, &hub->repo, "revision", hub->revision);
     code = fetch_document(hub, &request);
     if (code == 0 &&
         (hub_answer_revision(body->data, body->size, &hub->pinned) != 0 ||
@@ -219,7 +189,7 @@ static int pin_revision(struct hub_source *hub)
     if (code == 0)
         snprintf(source->name, sizeof source->name, "hf://%s%s@%s", hub->repo.is_dataset ? "datasets/" : "",
                  hub->repo.name, hub->pinned.commit);
-    import_web_release(&request);
+    import_source_release_download(&request);
     return code;
 }
 
@@ -233,19 +203,19 @@ static int offer_hub_entry(void *listing, const struct hub_entry *entry)
 static int list_tree(struct hub_source *hub, struct import_listing *listing)
 {
     struct import_request request = {0};
-    const struct http_response *response = &request.http.response;
+    const struct http_response *response = &request.download.http.response;
     unsigned pages = 0;
     int code;
-    hub_repo_tree_url(&request.address, hub->web.source.endpoint, &hub->repo, hub->pinned.commit);
+    hub_repo_tree_url(&request.download.url, hub->source.endpoint, &hub->repo, hub->pinned.commit);
     do {
         code = fetch_document(hub, &request);
         if (code != 0)
             break;
         code = hub_answer_tree(response->body.data, response->body.size, offer_hub_entry, listing);
         if (code < 0 || ++pages > PAGES_MAX)
-            code = fail_malformed(&hub->web.source);
-    } while (code == 0 && hub_answer_next_page(response, &request.address));
-    import_web_release(&request);
+            code = fail_malformed(&hub->source);
+    } while (code == 0 && hub_answer_next_page(response, &request.download.url));
+    import_source_release_download(&request);
     return code;
 }
 
@@ -273,8 +243,7 @@ const struct import_source_type IMPORT_SOURCE_HUB = {
     .init = init_hub,
     .close = close_hub,
     .list = list_hub,
-    .open = open_hub_file,
     .start = start_hub_request,
     .finish = finish_hub_request,
-    .release = import_web_release,
+    .release = import_source_release_download,
 };

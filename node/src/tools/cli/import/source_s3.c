@@ -1,6 +1,7 @@
 /* s3://BUCKET/KEY: one object, or all objects below KEY/. Every request demands the ETag of the listing. */
 #include "tools/cli/import/source.h"
 
+#include "platform/download/checksum.h"
 #include "platform/http/format.h"
 
 struct bucket_source {
@@ -38,7 +39,9 @@ static int init_bucket(struct import_source *source)
     http_format(&bucket->scope, "%s/%s", bucket->bucket.name, http_format_text(&bucket->prefix));
     if (bucket->prefix.failed || bucket->scope.failed)
         return cli_no_memory();
-    return s3_client_new(source->loop, settings, &bucket->client, &error) == 0 ? 0 : fail_s3(source, &error);
+    return s3_client_new(source->downloader.loop, settings, &bucket->client, &error) == 0
+               ? 0
+               : fail_s3(source, &error);
 }
 
 static void close_bucket(struct import_source *source)
@@ -53,7 +56,18 @@ static void close_bucket(struct import_source *source)
 
 static void on_s3_response(struct s3_request *s3)
 {
-    import_source_end_request(s3->context);
+    struct import_request *request = s3->context;
+    node_loop_stop(request->loop);
+    request->loop = NULL;
+}
+
+static int await_s3(struct import_source *source, const struct import_request *request)
+{
+    node_loop_stop(
+        source->downloader.loop); /* Even if this request has ended, the others take a short step. */
+    while (download_step(&source->downloader) && request->loop != NULL)
+        continue;
+    return import_report_interrupt(source->cli);
 }
 
 /* Completes request->s3 with the bucket, and with the key and ETag of the item if there is one. */
@@ -61,18 +75,17 @@ static int submit_s3(struct bucket_source *bucket, struct import_request *reques
 {
     const struct import_item *item = request->item;
     if (item != NULL) {
-        http_format(&request->address, "%s%s", http_format_text(&bucket->prefix), item->path);
-        request->s3.key = bucket->is_single ? bucket->key : http_format_text(&request->address);
+        http_format(&request->key, "%s%s", http_format_text(&bucket->prefix), item->path);
+        request->s3.key = bucket->is_single ? bucket->key : http_format_text(&request->key);
         request->s3.if_match = item->version[0] != '\0' ? item->version : NULL;
     }
-    if (request->address.failed)
+    if (request->key.failed)
         return cli_no_memory();
     request->s3.bucket = &bucket->bucket;
     request->s3.outlasts_throttling = true;
     request->s3.done = on_s3_response;
     request->s3.context = request;
-    request->source = &bucket->source;
-    request->is_running = true;
+    request->loop = bucket->source.downloader.loop;
     s3_client_submit(bucket->client, &request->s3);
     return 0;
 }
@@ -81,13 +94,15 @@ static int submit_s3(struct bucket_source *bucket, struct import_request *reques
 static int perform_s3(struct bucket_source *bucket, struct import_request *request)
 {
     const int code = submit_s3(bucket, request);
-    return code == 0 ? import_source_wait(request, 0) : code;
+    return code == 0 ? await_s3(&bucket->source, request) : code;
 }
 
 static void release_s3_request(struct import_request *request)
 {
     s3_client_cancel(&request->s3);
-    import_source_drain(request);
+    while (request->loop != NULL)
+        (void)node_loop_run(request->loop);
+    replica_buffer_close(&request->key);
     s3_client_close_request(&request->s3);
 }
 
@@ -101,7 +116,7 @@ static int start_s3_request(struct import_source *source, struct import_request 
 static int finish_s3_request(struct import_source *source, struct import_request *request)
 {
     const struct s3_request *s3 = &request->s3;
-    const int code = import_source_wait(request, 0);
+    const int code = await_s3(source, request);
     if (code != 0)
         return code;
     if (s3->error.cause != S3_OK && s3->error.cause != S3_E_CHANGED)
@@ -131,7 +146,7 @@ static int measure_part(struct bucket_source *bucket, const struct import_item *
 static int open_object(struct import_source *source, struct import_item *item)
 {
     const int parts =
-        source->words->verifies && item->size > 0 ? import_checksum_etag_parts(item->version) : 0;
+        source->words->verifies && item->size > 0 ? download_checksum_etag_parts(item->version) : 0;
     uint64_t size = item->size;
     const int code = parts > 1 ? measure_part((struct bucket_source *)source, item, 1, &size) : 0;
     if (parts > 0 && size > 0 && (item->size - 1) / size + 1 == (uint64_t)parts)
@@ -142,7 +157,7 @@ static int open_object(struct import_source *source, struct import_item *item)
 static int review_mismatch(struct import_source *source, const struct import_request *last,
                            enum import_verdict *verdict)
 {
-    const int parts = import_checksum_etag_parts(last->item->version);
+    const int parts = download_checksum_etag_parts(last->item->version);
     int code = 0;
     if (last->item->size == 0 || last->s3.result.has_opaque_etag)
         *verdict = IMPORT_UNVERIFIED;

@@ -1,6 +1,6 @@
 /* One file at an http:// or https:// URL. It is downloaded in ranges only if the server supports them and a validator or a
  * checksum shows that all ranges belong to one version. Otherwise it is streamed with one request. */
-#include "tools/cli/import/web.h"
+#include "tools/cli/import/source.h"
 
 #include "platform/http/format.h"
 #include "platform/http/url.h"
@@ -10,7 +10,7 @@
 #define VALIDATOR_TEXT 512
 
 struct url_source {
-    struct import_web web;
+    struct import_source source;
     struct replica_buffer address; /* without the fragment */
     struct http_url parsed;
     char validator[VALIDATOR_TEXT];
@@ -29,13 +29,12 @@ static int init_url(struct import_source *source)
     if (strcmp(url->parsed.host, "huggingface.co") == 0 && strstr(url->parsed.rest, "/resolve/") == NULL)
         return cli_fail(CLI_REFUSED, "%s is a web page; write hf://OWNER/NAME to import the repository",
                         source->name);
-    return import_web_init(&url->web);
+    return 0;
 }
 
 static void close_url(struct import_source *source)
 {
     struct url_source *url = (struct url_source *)source;
-    import_web_close(&url->web);
     replica_buffer_close(&url->address);
 }
 
@@ -102,35 +101,42 @@ static int offer_probed_file(struct url_source *url, const struct http_response 
 static int list_url(struct import_source *source, struct import_listing *listing)
 {
     struct url_source *url = (struct url_source *)source;
-    struct import_request request = {0};
-    const struct http_response *response = &request.http.response;
-    int code;
-    http_format(&request.address, "%s", http_format_text(&url->address));
-    code = import_web_probe(&url->web, &request);
+    uint8_t first_byte; /* A HEAD would not do: a signed URL is valid for one method. */
+    struct import_request request = {
+        .download = {.sink = {.kind = HTTP_DATA_MEMORY, .memory = &first_byte, .size = 1},
+                     .file_size = DOWNLOAD_SIZE_UNKNOWN}};
+    const struct http_response *response = &request.download.http.response;
+    enum download_outcome outcome;
+    int code = 0;
+    http_format(&request.download.url, "%s", http_format_text(&url->address));
+    download_start(&source->downloader, &request.download);
+    outcome = download_wait(&request.download);
     /* A server without ranges overflows the probe with a 200, and an empty file has no first byte. */
-    if (code == 0 && !(response->has_all_headers && (response->status == 200 || response->status == 416)))
-        code = import_web_check(&url->web, &request, source->name);
+    if (outcome == DOWNLOAD_STOPPED ||
+        !(response->has_all_headers && (response->status == 200 || response->status == 416)))
+        code = import_source_check(source, &request, outcome, source->name);
     if (code == 0)
         code = offer_probed_file(url, response, listing);
-    import_web_release(&request);
+    import_source_release_download(&request);
     return code;
 }
 
 static int start_url_request(struct import_source *source, struct import_request *request)
 {
     struct url_source *url = (struct url_source *)source;
-    http_format(&request->address, "%s", http_format_text(&url->address));
-    return import_web_start(&url->web, request);
+    http_format(&request->download.url, "%s", http_format_text(&url->address));
+    import_source_download(source, request);
+    return 0;
 }
 
 static int finish_url_request(struct import_source *source, struct import_request *request)
 {
     struct url_source *url = (struct url_source *)source;
-    const struct http_response *response = &request->http.response;
+    const struct http_response *response = &request->download.http.response;
     const struct import_item *item = request->item;
     char validator[VALIDATOR_TEXT];
-    int code = import_web_wait(&url->web, request);
-    if (code != 0 || (code = import_web_check(&url->web, request, source->name)) != 0)
+    const int code = import_source_check(source, request, download_wait(&request->download), source->name);
+    if (code != 0)
         return code;
     if (source->words->verifies && hub_repo_is_hex(item->version, HUB_SHA256_HEX))
         return 0;
@@ -154,5 +160,5 @@ const struct import_source_type IMPORT_SOURCE_URL = {
     .list = list_url,
     .start = start_url_request,
     .finish = finish_url_request,
-    .release = import_web_release,
+    .release = import_source_release_download,
 };

@@ -1,5 +1,6 @@
 #include "tools/cli/import/stage.h"
 
+#include "client/client.h"
 #include "tools/cli/import/report.h"
 #include "tools/cli/paths/entry.h"
 
@@ -190,25 +191,13 @@ int import_stage_write(struct import_stage *stage, const struct import_item *ite
 
 static int set_mark(struct import_stage *stage, const struct import_item *item)
 {
-    struct replica_buffer params = {0};
-    struct cli_result result;
     uint8_t mark[IMPORT_MARK_SIZE];
-    int code;
+    const struct field *params =
+        FIELDS(field_id("view", stage->cli->view.id), field_text("path", import_stage_partial(stage, item)),
+               field_int("mtime_ns", stage->mtime_ns),
+               field_map("xattrs", FIELDS(field_bytes(IMPORT_MARK_NAME, mark, sizeof mark))));
     encode_mark(&item->id, stage->mtime_ns, mark);
-    replica_pack_map(&params, 4);
-    replica_pack_cstr(&params, "view");
-    replica_pack_bin(&params, stage->cli->view.id, sizeof stage->cli->view.id);
-    replica_pack_cstr(&params, "path");
-    replica_pack_cstr(&params, import_stage_partial(stage, item));
-    replica_pack_cstr(&params, "mtime_ns");
-    replica_pack_int(&params, stage->mtime_ns);
-    replica_pack_cstr(&params, "xattrs");
-    replica_pack_map(&params, 1);
-    replica_pack_cstr(&params, IMPORT_MARK_NAME);
-    replica_pack_bin(&params, mark, sizeof mark);
-    code = cli_call(stage->cli, "fs.set", &params, NULL, &result);
-    cli_result_close(&result);
-    return code;
+    return check_call(stage, client_result_of_call(stage->cli->remora, "fs.set", params, NULL));
 }
 
 int import_stage_promote(struct import_stage *stage, const struct import_item *item)

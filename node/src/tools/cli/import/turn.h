@@ -7,11 +7,8 @@
 #ifndef CLI_IMPORT_TURN_H
 #define CLI_IMPORT_TURN_H
 
+#include "platform/download/holder.h"
 #include "tools/cli/import/report.h"
-
-#include <pthread.h>
-#include <semaphore.h>
-#include <stdatomic.h>
 
 struct import_turn {
     struct cli *cli;
@@ -20,11 +17,8 @@ struct import_turn {
     char mismatch[IMPORT_SOURCE_TEXT]; /* A file that failed its checksum: waiting imports then fail too. */
 
     /* private */
-    char owner[IMPORT_ID_TEXT];
-    bool is_held;
+    struct holder holder;
     struct remora *connection;
-    pthread_t renewer;
-    sem_t stop;
 };
 
 /* Waits until the lease is granted, or its holder has finished the import. In the latter case, ret_result is filled in and

@@ -52,6 +52,10 @@ int bucket_new(const struct gossip_bucket *wiring, uint64_t seed, struct gossip_
         return REPLICA_E_NOMEM;
     *bucket = *wiring;
     gossip_random_init(&bucket->random, seed, GOSSIP_STREAM_BUCKET);
+    if (bucket_remote_open(bucket) != 0) {
+        free(bucket);
+        return REPLICA_E_NOMEM;
+    }
     *ret_bucket = bucket;
     return 0;
 }

@@ -61,6 +61,7 @@ struct gossip_bucket {
     struct replica_contents *contents;
     struct gossip_member *member;
     struct gossip_control *control;
+    struct gossip_rpc *rpc;
     struct gossip_swarm *swarm;
     struct attached_volume_table *table;
     struct gossip_replication *replication;
@@ -218,7 +219,8 @@ void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller
 int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_question *question,
                           uint64_t token);
 
-int bucket_remote_receive(struct gossip_bucket *bucket, const struct gossip_message *message);
+/* Errors: NOMEM. */
+int bucket_remote_open(struct gossip_bucket *bucket);
 int bucket_remote_tick(struct gossip_bucket *bucket);
 void bucket_remote_forget(struct gossip_bucket *bucket, const void *context);
 /* The caller of a forwarded request has gone. */

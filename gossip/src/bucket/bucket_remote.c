@@ -21,8 +21,8 @@
 #include "bucket/write/bucket_register.h"
 #include "gossip/access.h"
 #include "gossip/bucket_address.h"
-#include "gossip/scope.h"
-#include "transfer/swarm_table.h"
+#include "gossip/rpc.h"
+#include "replica/table.h"
 #include "volume/quorum/quorum.h"
 
 #include <assert.h>
@@ -30,7 +30,6 @@
 #include <stdlib.h>
 
 enum { MESSAGE_ASK = 1, MESSAGE_ANSWER };
-#define MESSAGE_ITEMS 4
 
 #define REPEAT_MS       1000
 #define FIRST_REPEAT_MS 250  /* A voter ignores requests until it knows of a new volume or bucket. */
@@ -39,7 +38,12 @@ enum { MESSAGE_ASK = 1, MESSAGE_ANSWER };
 #define WORKING_MAX     16384 /* requests in progress at a voter; further ones are told AGAIN */
 
 /* A method that needs IS_OPERATOR concerns no volume. */
-enum permission { MAY_READ, MAY_WRITE, HAS_SEAT, IS_OPERATOR };
+enum permission {
+    MAY_READ = GOSSIP_RPC_MAY_READ,
+    MAY_WRITE = GOSSIP_RPC_MAY_WRITE,
+    HAS_SEAT = GOSSIP_RPC_HAS_SEAT,
+    IS_OPERATOR
+};
 
 static const struct method {
     enum permission permission;
@@ -70,43 +74,42 @@ static const struct method {
 };
 
 struct asking {
-    struct replica_id volume, call, to;
+    struct gossip_rpc_call call;
+    struct replica_link link;
+    struct gossip_bucket *bucket;
     bool may_switch, to_archiver;
     struct replica_buffer message;
-    uint32_t silence_ms;
-    uint64_t repeat_at_ms, heard_ms, switched_ms;
     bucket_done_fn *done;
     void *context;
     uint64_t token; /* of a forwarded request, which has no callback */
 };
 
 struct working {
-    struct swarm_node node;
+    struct replica_slot slot;
     struct bucket_caller caller;
 };
 
 struct bucket_remote {
-    struct asking *asking;
-    size_t asking_n, asking_capacity;
-    struct swarm_table working;
+    struct replica_list asking;
+    struct replica_table working;
 };
 
-static struct bucket_remote *open_remote(struct gossip_bucket *bucket)
-{
-    if (bucket->remote == NULL)
-        bucket->remote = calloc(1, sizeof *bucket->remote);
-    return bucket->remote;
-}
+struct envelope {
+    struct replica_id volume, call;
+    int64_t number; /* the method, or the code */
+    const uint8_t *payload;
+    size_t n;
+};
 
-static void pack_message(struct replica_buffer *out, const struct replica_id *volume,
-                         const struct replica_id *call, int64_t number, const void *payload, size_t n)
+static void code_envelope(struct replica_codec *c, struct envelope *envelope)
 {
-    assert(n <= BUCKET_PAYLOAD_MAX);
-    replica_pack_array(out, MESSAGE_ITEMS);
-    replica_pack_id(out, volume);
-    replica_pack_id(out, call);
-    replica_pack_int(out, number);
-    replica_pack_bin(out, n == 0 ? "" : payload, n);
+    replica_codec_begin(c);
+    replica_codec_id(c, &envelope->volume);
+    replica_codec_id(c, &envelope->call);
+    replica_codec_int(c, &envelope->number);
+    replica_codec_bin(c, &envelope->payload, &envelope->n, BUCKET_PAYLOAD_MAX);
+    replica_codec_end(c);
+    assert(envelope->n <= BUCKET_PAYLOAD_MAX);
 }
 
 /* Asking */
@@ -131,48 +134,73 @@ static struct replica_id choose_voter(struct gossip_bucket *bucket, const struct
     return *best;
 }
 
-static void send_ask(struct gossip_bucket *bucket, struct asking *asking, uint32_t repeat_ms)
+static void choose_addressee(const struct gossip_rpc_call *call, bool is_silent, struct replica_id *to)
 {
-    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &asking->volume);
-    const uint64_t now_ms = bucket->time.now_ms;
-    const bool is_silent =
-        now_ms >= asking->heard_ms + SWITCH_MS && now_ms >= asking->switched_ms + SWITCH_MS;
+    struct asking *asking = call->context;
+    const struct gossip_volume *entry = gossip_control_volume(asking->bucket->control, &call->volume);
     if (is_silent) /* A cache does not know whom the voters pass over, so it tries the others too. */
         asking->to_archiver = false;
-    if (entry != NULL && asking->to_archiver) {
-        asking->to = bucket_choose_archiver(bucket, entry);
-    } else if (entry != NULL && asking->may_switch && (is_silent || replica_id_is_zero(&asking->to))) {
-        asking->to = choose_voter(bucket, entry, &asking->to);
-        asking->switched_ms = now_ms;
-    }
-    if (!replica_id_is_zero(&asking->to))
-        gossip_update_send(bucket->update, &asking->to, GOSSIP_MODULE_BUCKET, MESSAGE_ASK, &asking->message,
-                           false);
-    asking->repeat_at_ms = now_ms + repeat_ms;
-    gossip_update_wake(bucket->update, asking->repeat_at_ms);
+    if (entry != NULL && asking->to_archiver)
+        *to = bucket_choose_archiver(asking->bucket, entry);
+    else if (entry != NULL && asking->may_switch && (is_silent || replica_id_is_zero(to)))
+        *to = choose_voter(asking->bucket, entry, to);
+}
+
+static bool encode_ask(const struct gossip_rpc_call *call, const struct replica_id *to,
+                       struct replica_buffer *out)
+{
+    const struct asking *asking = call->context;
+    (void)to;
+    replica_buffer_append(out, asking->message.data, asking->message.size);
+    return true;
+}
+
+static const struct gossip_rpc_kind ASK = {.module = GOSSIP_MODULE_BUCKET,
+                                           .type = MESSAGE_ASK,
+                                           .audience = GOSSIP_RPC_ONE,
+                                           .repeat_ms = REPEAT_MS,
+                                           .first_repeat_ms = FIRST_REPEAT_MS,
+                                           .switch_ms = SWITCH_MS,
+                                           .encode = encode_ask,
+                                           .choose = choose_addressee};
+
+static void drop_asking(struct asking *asking)
+{
+    replica_list_remove(&asking->bucket->remote->asking, &asking->link);
+    gossip_rpc_close(&asking->call);
+    replica_buffer_close(&asking->message);
+    free(asking);
 }
 
 static int start_asking(struct gossip_bucket *bucket, const struct bucket_question *question,
-                        struct asking asking)
+                        struct asking model)
 {
     const struct replica_buffer none = {.size = 0},
                                 *payload = question->payload != NULL ? question->payload : &none;
-    struct bucket_remote *remote = open_remote(bucket);
-    if (remote == NULL || payload->failed ||
-        replica_grow(&remote->asking, remote->asking_n, &remote->asking_capacity, sizeof asking) != 0)
+    struct envelope envelope = {
+        .volume = question->volume, .number = question->method, .payload = payload->data, .n = payload->size};
+    struct asking *asking = malloc(sizeof *asking);
+    if (asking == NULL)
         return REPLICA_E_NOMEM;
-    asking.volume = question->volume;
-    asking.to = question->to;
-    asking.may_switch = replica_id_is_zero(&question->to);
-    asking.to_archiver = question->to_archiver;
-    asking.silence_ms = question->silence_ms > 0 ? question->silence_ms : SILENCE_MS;
-    asking.heard_ms = bucket->time.now_ms;
-    gossip_random_id(&bucket->random, &asking.call);
-    pack_message(&asking.message, &asking.volume, &asking.call, question->method, payload->data,
-                 payload->size);
-    remote->asking[remote->asking_n] = asking;
-    send_ask(bucket, &remote->asking[remote->asking_n++], FIRST_REPEAT_MS);
-    return 0;
+    gossip_random_id(&bucket->random, &envelope.call);
+    *asking = model;
+    asking->bucket = bucket;
+    asking->may_switch = replica_id_is_zero(&question->to);
+    asking->to_archiver = question->to_archiver;
+    asking->call = (struct gossip_rpc_call){
+        .kind = &ASK,
+        .context = asking,
+        .id = envelope.call,
+        .volume = question->volume,
+        .silence_ms = question->silence_ms > 0 ? question->silence_ms : SILENCE_MS,
+    };
+    replica_list_append(&bucket->remote->asking, &asking->link);
+    REPLICA_ENCODE(&asking->message, code_envelope, &envelope);
+    if (payload->failed || asking->message.failed || gossip_rpc_add(&asking->call, &question->to) == NULL) {
+        drop_asking(asking);
+        return REPLICA_E_NOMEM;
+    }
+    return gossip_rpc_start(bucket->rpc, &asking->call);
 }
 
 int bucket_remote_ask(struct gossip_bucket *bucket, const struct bucket_question *question,
@@ -187,18 +215,12 @@ int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_ques
     return start_asking(bucket, question, (struct asking){.token = token});
 }
 
-static void remove_asking(struct bucket_remote *remote, size_t index)
+static int finish_asking(struct gossip_bucket *bucket, struct asking *finished, struct bucket_answer answer)
 {
-    replica_buffer_close(&remote->asking[index].message);
-    remote->asking[index] = remote->asking[--remote->asking_n];
-}
-
-static int finish_asking(struct gossip_bucket *bucket, size_t index, struct bucket_answer answer)
-{
-    const struct asking asking = bucket->remote->asking[index];
+    const struct asking asking = *finished;
     const struct replica_buffer payload = {.data = (uint8_t *)(uintptr_t)answer.data, .size = answer.size};
-    remove_asking(bucket->remote, index);
-    answer.from = asking.to;
+    answer.from = finished->call.targets[0].store;
+    drop_asking(finished);
     if (asking.token != 0 && answer.code != 0)
         quorum_answer_code(bucket->update, asking.token, answer.code, answer.reason, false);
     else if (asking.token != 0)
@@ -208,16 +230,10 @@ static int finish_asking(struct gossip_bucket *bucket, size_t index, struct buck
 
 int bucket_remote_tick(struct gossip_bucket *bucket)
 {
-    struct bucket_remote *remote = bucket->remote;
-    for (size_t i = 0; remote != NULL && i < remote->asking_n; i++) {
-        struct asking *asking = &remote->asking[i];
-        if (bucket->time.now_ms < asking->repeat_at_ms) {
-            gossip_update_wake(bucket->update, asking->repeat_at_ms);
-        } else if (bucket->time.now_ms < asking->heard_ms + asking->silence_ms) {
-            send_ask(bucket, asking, REPEAT_MS);
-        } else {
-            bucket->update->again = true; /* The callback may change the table. */
-            return finish_asking(bucket, i,
+    REPLICA_LIST_EACH (struct asking, asking, &bucket->remote->asking, link) {
+        if (!gossip_rpc_is_running(&asking->call)) {
+            bucket->update->again = true; /* The callback may change the list. */
+            return finish_asking(bucket, asking,
                                  (struct bucket_answer){.code = REPLICA_E_UNAVAILABLE,
                                                         .reason = "the volume's voter did not answer"});
         }
@@ -229,53 +245,52 @@ int bucket_remote_tick(struct gossip_bucket *bucket)
 static bool may_answer(const struct gossip_bucket *bucket, const struct asking *asking,
                        const struct gossip_principal *from)
 {
-    if (!asking->may_switch && !replica_id_equal(&from->store, &asking->to))
+    if (!asking->may_switch && !replica_id_equal(&from->store, &asking->call.targets[0].store))
         return false;
-    return replica_id_is_zero(&asking->volume)
+    return replica_id_is_zero(&asking->call.volume)
                ? from->role == GOSSIP_ROLE_VOTER
-               : gossip_control_from_seat(bucket->control, &asking->volume, from);
+               : gossip_control_from_seat(bucket->control, &asking->call.volume, from);
 }
 
-static int receive_answer(struct gossip_bucket *bucket, const struct gossip_principal *from,
-                          const struct bucket_caller *caller, int64_t code, const uint8_t *payload, size_t n)
+static int receive_answer(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
-    struct bucket_remote *remote = bucket->remote;
+    struct gossip_bucket *bucket = context;
     char reason[BUCKET_REASON_MAX];
-    size_t at = 0;
-    if (code > 0 || code < INT32_MIN)
+    struct envelope answer;
+    if (REPLICA_DECODE(message->payload, message->size, code_envelope, &answer) != 0 || answer.number > 0 ||
+        answer.number < INT32_MIN)
         return REPLICA_E_MALFORMED;
-    while (remote != NULL && at < remote->asking_n &&
-           !replica_id_equal(&remote->asking[at].call, &caller->call))
-        at++;
-    if (remote == NULL || at == remote->asking_n)
+    struct gossip_rpc_call *call = gossip_rpc_match(bucket->rpc, &ASK, answer.call, NULL);
+    if (call == NULL)
         return 0;
-    if (!may_answer(bucket, &remote->asking[at], from))
+    struct asking *asking = call->context;
+    if (!may_answer(bucket, asking, message->from))
         return REPLICA_E_DENIED;
-    remote->asking[at].to = from->store;
-    remote->asking[at].heard_ms = bucket->time.now_ms;
-    if (code == REPLICA_E_AGAIN &&
-        remote->asking[at].token != 0) /* The caller's own timeout is about silence. */
-        gossip_update_progress(bucket->update, remote->asking[at].token, NULL);
-    if (code == REPLICA_E_AGAIN)
+    gossip_rpc_progress(call, &message->from->store);
+    if (answer.number == REPLICA_E_AGAIN) {
+        gossip_update_progress(update, asking->token, NULL); /* The caller's own timeout is about silence. */
         return 0;
-    if (code == 0)
-        return finish_asking(bucket, at, (struct bucket_answer){.reason = "", .data = payload, .size = n});
-    snprintf(reason, sizeof reason, "%.*s", (int)n, (const char *)payload);
-    return finish_asking(bucket, at, (struct bucket_answer){.code = (int)code, .reason = reason});
+    }
+    if (answer.number == 0)
+        return finish_asking(bucket, asking,
+                             (struct bucket_answer){.reason = "", .data = answer.payload, .size = answer.n});
+    snprintf(reason, sizeof reason, "%.*s", (int)answer.n, (const char *)answer.payload);
+    return finish_asking(bucket, asking,
+                         (struct bucket_answer){.code = (int)answer.number, .reason = reason});
 }
 
 void bucket_remote_forget(struct gossip_bucket *bucket, const void *context)
 {
-    for (size_t i = bucket->remote == NULL ? 0 : bucket->remote->asking_n; i > 0; i--)
-        if (bucket->remote->asking[i - 1].done != NULL && bucket->remote->asking[i - 1].context == context)
-            remove_asking(bucket->remote, i - 1);
+    REPLICA_LIST_EACH (struct asking, asking, &bucket->remote->asking, link)
+        if (asking->done != NULL && asking->context == context)
+            drop_asking(asking);
 }
 
 void bucket_remote_cancel(struct gossip_bucket *bucket, uint64_t token)
 {
-    for (size_t i = bucket->remote == NULL ? 0 : bucket->remote->asking_n; i > 0; i--)
-        if (bucket->remote->asking[i - 1].token == token)
-            remove_asking(bucket->remote, i - 1);
+    REPLICA_LIST_EACH (struct asking, asking, &bucket->remote->asking, link)
+        if (asking->token == token)
+            drop_asking(asking);
 }
 
 /* Answering */
@@ -283,13 +298,10 @@ void bucket_remote_cancel(struct gossip_bucket *bucket, uint64_t token)
 static void send_answer(struct gossip_bucket *bucket, const struct bucket_caller *caller, int code,
                         const void *payload, size_t n)
 {
-    struct replica_buffer message;
-    if (bucket->update == NULL)
-        return;
-    replica_buffer_init(&message);
-    pack_message(&message, &caller->volume, &caller->call, code, payload, n);
-    gossip_update_send(bucket->update, &caller->store, GOSSIP_MODULE_BUCKET, MESSAGE_ANSWER, &message, false);
-    replica_buffer_close(&message);
+    const struct envelope answer = {caller->volume, caller->call, code, payload, n};
+    if (bucket->update != NULL)
+        GOSSIP_RPC_SEND(bucket->update, &caller->store, GOSSIP_MODULE_BUCKET, MESSAGE_ANSWER, code_envelope,
+                        &answer, false);
 }
 
 static uint64_t hash_caller(const struct bucket_caller *caller)
@@ -299,20 +311,17 @@ static uint64_t hash_caller(const struct bucket_caller *caller)
 
 static struct working *find_working(const struct bucket_remote *remote, const struct bucket_caller *caller)
 {
-    for (struct swarm_node *node = swarm_table_chain(&remote->working, hash_caller(caller)); node != NULL;
-         node = node->next) {
-        struct working *working = SWARM_ITEM(node, struct working, node);
+    REPLICA_TABLE_MATCHES (struct working, working, &remote->working, slot, hash_caller(caller))
         if (replica_id_equal(&working->caller.call, &caller->call) &&
             replica_id_equal(&working->caller.store, &caller->store))
             return working;
-    }
     return NULL;
 }
 
 static int begin_working(struct bucket_remote *remote, const struct bucket_caller *caller)
 {
     struct working *working = malloc(sizeof *working);
-    if (working == NULL || swarm_table_add(&remote->working, &working->node, hash_caller(caller)) != 0) {
+    if (working == NULL || replica_table_add(&remote->working, &working->slot, hash_caller(caller)) != 0) {
         free(working);
         return REPLICA_E_NOMEM;
     }
@@ -324,7 +333,7 @@ static void end_working(struct bucket_remote *remote, const struct bucket_caller
 {
     struct working *working = find_working(remote, caller);
     assert(working != NULL);
-    swarm_table_remove(&remote->working, &working->node);
+    replica_table_remove(&remote->working, &working->slot);
     free(working);
 }
 
@@ -357,24 +366,21 @@ static int admit_ask(const struct gossip_bucket *bucket, const struct bucket_vol
     if (permission == IS_OPERATOR)
         return gossip_bucket_address_may_choose(from) ? 0 : REPLICA_E_DENIED;
     entry = bucket_entry(bucket, volume);
-    is_permitted = permission == HAS_SEAT ? gossip_control_from_seat(bucket->control, &entry->id, from)
-                                          : gossip_scope_allows(from, entry, permission == MAY_WRITE);
+    is_permitted = gossip_rpc_permits(bucket->rpc, from, &entry->id, (enum gossip_rpc_permission)permission);
     return gossip_access_check_request(bucket->control, &entry->id, &from->store, "bucket", is_permitted);
 }
 
-static int receive_ask(struct gossip_bucket *bucket, const struct gossip_principal *from,
-                       const struct bucket_caller *caller, int64_t number, const uint8_t *payload, size_t n)
+static int run_method(struct gossip_bucket *bucket, const struct gossip_principal *from,
+                      const struct bucket_caller *caller, int64_t number, const uint8_t *payload, size_t n)
 {
     const struct method *method = number > 0 && number < BUCKET_METHODS_N ? &METHODS[number] : &METHODS[0];
     struct bucket_volume *volume = bucket_find(bucket, &caller->volume);
-    struct bucket_remote *remote = open_remote(bucket);
+    struct bucket_remote *remote = bucket->remote;
     struct replica_pack_reader reader;
     int rv = 0, refusal;
     if (method->permission != IS_OPERATOR &&
         (volume == NULL || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self)))
         return 0;
-    if (remote == NULL)
-        return REPLICA_E_NOMEM;
     if (remote->working.n == WORKING_MAX || find_working(remote, caller) != NULL) {
         send_answer(bucket, caller, REPLICA_E_AGAIN, NULL, 0);
         return 0;
@@ -398,40 +404,39 @@ static int receive_ask(struct gossip_bucket *bucket, const struct gossip_princip
     return rv;
 }
 
-int bucket_remote_receive(struct gossip_bucket *bucket, const struct gossip_message *message)
+static int receive_ask(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
-    struct bucket_caller caller = {.store = message->from->store};
-    struct replica_pack_reader reader;
-    const uint8_t *payload;
-    size_t items, n;
-    int64_t number;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_read_id(&reader, &caller.volume);
-    replica_pack_read_id(&reader, &caller.call);
-    replica_pack_read_int(&reader, &number);
-    replica_pack_read_bin(&reader, BUCKET_PAYLOAD_MAX, &payload, &n);
-    if (reader.failed || items < MESSAGE_ITEMS)
+    struct envelope ask;
+    (void)update;
+    if (REPLICA_DECODE(message->payload, message->size, code_envelope, &ask) != 0)
         return REPLICA_E_MALFORMED;
-    if (message->type == MESSAGE_ASK)
-        return receive_ask(bucket, message->from, &caller, number, payload, n);
-    if (message->type == MESSAGE_ANSWER)
-        return receive_answer(bucket, message->from, &caller, number, payload, n);
-    return REPLICA_E_MALFORMED;
+    const struct bucket_caller caller = {message->from->store, ask.volume, ask.call};
+    return run_method(context, message->from, &caller, ask.number, ask.payload, ask.n);
+}
+
+static const struct gossip_rpc_handler HANDLERS[] = {
+    {GOSSIP_MODULE_BUCKET, MESSAGE_ASK, .receive = receive_ask},
+    {GOSSIP_MODULE_BUCKET, MESSAGE_ANSWER, .receive = receive_answer},
+    {0},
+};
+
+int bucket_remote_open(struct gossip_bucket *bucket)
+{
+    bucket->remote = calloc(1, sizeof *bucket->remote);
+    if (bucket->remote == NULL)
+        return REPLICA_E_NOMEM;
+    gossip_rpc_serve(bucket->rpc, HANDLERS, bucket);
+    return 0;
 }
 
 void bucket_remote_close(struct gossip_bucket *bucket)
 {
     struct bucket_remote *remote = bucket->remote;
-    if (remote == NULL)
-        return;
-    while (remote->asking_n > 0)
-        remove_asking(remote, 0);
-    free(remote->asking);
-    for (size_t i = 0; i < remote->working.buckets_n; i++)
-        while (remote->working.buckets[i] != NULL)
-            end_working(remote, &SWARM_ITEM(remote->working.buckets[i], struct working, node)->caller);
-    swarm_table_close(&remote->working);
+    REPLICA_LIST_EACH (struct asking, asking, &bucket->remote->asking, link)
+        drop_asking(asking);
+    REPLICA_TABLE_EACH (struct working, working, &remote->working, slot)
+        end_working(remote, &working->caller);
+    replica_table_close(&remote->working);
     free(remote);
     bucket->remote = NULL;
 }

@@ -157,6 +157,7 @@ static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_option
     const struct gossip_bucket wiring = {.options = options->bucket,
                                          .self = peer->self,
                                          .running = &peer->running,
+                                         .rpc = &peer->rpc,
                                          .log = peer->log,
                                          .map = peer->map,
                                          .contents = peer->contents,
@@ -177,6 +178,7 @@ static int make_retention(struct gossip_peer *peer, const struct gossip_peer_opt
 {
     peer->retention = (struct gossip_retention){.self = peer->self,
                                                 .running = &peer->running,
+                                                .rpc = &peer->rpc,
                                                 .log = peer->log,
                                                 .map = peer->map,
                                                 .contents = peer->contents,
@@ -216,6 +218,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     if (rv == 0)
         rv =
             gossip_control_new(&control, peer->log, peer->member, &peer->self, options->seed, &peer->control);
+    peer->rpc = (struct gossip_rpc){.member = peer->member, .control = peer->control};
     if (rv == 0)
         rv = replica_view_table_new(peer->log, peer->map, &peer->views);
     if (rv == 0)
@@ -231,6 +234,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
+    peer->quorum.rpc = &peer->rpc;
     peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
     peer->quorum.bucket_ops = &bucket_interfaces_quorum;
     peer->swarm->bucket_ops = &bucket_interfaces_swarm;
@@ -281,6 +285,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
 {
     if (*peer == NULL)
         return;
+    gossip_rpc_stop_all(&(*peer)->rpc);
     bucket_destroy(&(*peer)->bucket);
     gossip_quorum_close(&(*peer)->quorum);
     subscription_close(&(*peer)->replication);
@@ -290,13 +295,18 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
     free((*peer)->edits);
-    free((*peer)->readiness);
+    peer_readiness_close(*peer);
     retention_close(&(*peer)->retention);
     free(*peer);
     *peer = NULL;
 }
 
 /* What the shell reads between steps */
+
+struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer)
+{
+    return (struct gossip_rpc *)&peer->rpc;
+}
 
 const struct gossip_member *gossip_peer_member(const struct gossip_peer *peer)
 {

@@ -4,6 +4,7 @@
 
 #include "gossip/group.h"
 #include "gossip/peer.h"
+#include "gossip/rpc.h"
 #include "replica/rewind.h"
 #include "retention/retention.h"
 #include "volume/quorum/quorum.h"
@@ -39,6 +40,7 @@ struct gossip_peer {
     struct gossip_swarm *swarm;
     struct gossip_bucket *bucket;
     struct gossip_running running;
+    struct gossip_rpc rpc;
     struct replica_views *views;
     struct attached_volume_table table;
     struct gossip_replication replication;
@@ -74,6 +76,7 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
 /* Ends the running check, if there is one, with that error. */
 void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
                          struct gossip_update *update);
+void peer_readiness_close(struct gossip_peer *peer);
 
 /* takeover.c */
 int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,

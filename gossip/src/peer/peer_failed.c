@@ -59,7 +59,6 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
     switch (event->kind) {
     case GOSSIP_PEER_EVENT_MESSAGE:
         return event->module == GOSSIP_MODULE_MEMBER || event->module == GOSSIP_MODULE_SWARM ||
-               (event->module == GOSSIP_MODULE_REPLICATION && event->message.type == MESSAGE_VIEWS_ASK) ||
                (event->module == GOSSIP_MODULE_QUORUM && /* to refuse it */
                 (event->message.type == QUORUM_PREPARE || event->message.type == QUORUM_ASK));
     case GOSSIP_PEER_EVENT_START:

@@ -104,9 +104,9 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
 static int open_cut(struct gossip_peer *peer, const struct gossip_peer_event *event,
                     const struct gossip_quorum_event *open, struct gossip_update *update)
 {
-    const size_t requests_before = peer->retention.history.requests_n;
+    const size_t requests_before = peer->retention.history.requests.n;
     const int rv = retention_history_request(&peer->retention, event->request, update);
-    return rv != 0 || peer->retention.history.requests_n == requests_before
+    return rv != 0 || peer->retention.history.requests.n == requests_before
                ? rv
                : gossip_quorum_step(&peer->quorum, open, update);
 }

@@ -232,23 +232,6 @@ static int deliver_all(struct gossip_peer *peer, const struct gossip_peer_event 
 
 /* Steps */
 
-static int replication_message(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                               struct gossip_update *update)
-{
-    switch (event->message.type) {
-    case MESSAGE_VIEWS_ASK:
-        return retention_shown_receive_ask(&peer->retention, &event->message, update);
-    case MESSAGE_VIEWS:
-        return retention_shown_receive(&peer->retention, &event->message, update);
-    case MESSAGE_HISTORY_ASK:
-        return retention_history_receive_ask(&peer->retention, &event->message, update);
-    case MESSAGE_HISTORY:
-        return retention_history_receive(&peer->retention, &event->message, update);
-    default:
-        return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
-    }
-}
-
 /* Commits are pushed to recent readers. A reader may since have got a narrower credential, or its volume another name. */
 static void review_reader(struct gossip_peer *peer, const struct gossip_principal *from)
 {
@@ -272,13 +255,12 @@ static int message(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_MODULE_CONTROL:
         return to_control(peer, GOSSIP_CONTROL_EVENT_MESSAGE, event, NULL, NULL, update);
     case GOSSIP_MODULE_REPLICATION:
-        return replication_message(peer, event, update);
+        return to_replication(peer, GOSSIP_REPLICATION_EVENT_MESSAGE, event, NULL, update);
     case GOSSIP_MODULE_QUORUM:
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_MESSAGE, event, NULL, update);
     case GOSSIP_MODULE_SWARM:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MESSAGE, event, NULL, update);
     case GOSSIP_MODULE_BUCKET:
-        return bucket_remote_receive(peer->bucket, &event->message);
     case GOSSIP_MODULE_N:
         break;
     }
@@ -463,8 +445,12 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     peer->running.update = update;
     peer->running.batch = event->batch;
     peer->running.synced = event->synced;
+    gossip_rpc_begin_step(&peer->rpc, event->time.now_ms, update);
     bucket_begin_step(peer->bucket, event->time, update);
-    if (peer->running.failed == 0 || peer_failed_takes(peer, event, update))
+    const bool is_handled =
+        event->kind == GOSSIP_PEER_EVENT_MESSAGE &&
+        gossip_rpc_route(&peer->rpc, event->module, &event->message, peer->running.failed != 0, &rv);
+    if (!is_handled && (peer->running.failed == 0 || peer_failed_takes(peer, event, update)))
         rv = route(peer, event, update);
     if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
         peer_readiness_receive(peer, event, update);
@@ -477,6 +463,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     if (rv == 0)
         rv = deliver_all(peer, event, update);
     bucket_call_take_answers(peer->bucket);
+    gossip_rpc_end_step(&peer->rpc);
     if (update->renew && !peer->ended) {
         peer->ended = true;
         gossip_control_end(peer->control, update);

@@ -29,21 +29,34 @@
 struct poll {
     bool is_log;
     bool needs_spare; /* false for a volume that was created with a single voter */
-    struct replica_id volume;
+    struct gossip_peer *peer;
     char title[GOSSIP_VOLUME_NAME_MAX + 16];
     struct gossip_configuration configuration;
-    uint64_t round;
+    struct gossip_rpc_call call;
     gossip_seat_set replied;
     struct replica_vector target, progress[GOSSIP_VOTERS_MAX];
 };
 
 struct peer_readiness {
     uint64_t token;
-    uint64_t repeat_at_ms, until_ms;
+    uint64_t until_ms;
     size_t volumes_n, next_volume; /* in the registry */
     size_t polls_n;
     struct poll polls[POLLS_MAX];
 };
+
+static void close_polls(struct peer_readiness *readiness)
+{
+    while (readiness != NULL && readiness->polls_n > 0)
+        gossip_rpc_close(&readiness->polls[--readiness->polls_n].call);
+}
+
+void peer_readiness_close(struct gossip_peer *peer)
+{
+    close_polls(peer->readiness);
+    free(peer->readiness);
+    peer->readiness = NULL;
+}
 
 static void finish(struct gossip_peer *peer, int code, const char *reason, struct gossip_update *update)
 {
@@ -51,8 +64,7 @@ static void finish(struct gossip_peer *peer, int code, const char *reason, struc
         gossip_update_answer(update, peer->readiness->token, 0, NULL, false);
     else
         quorum_answer_code(update, peer->readiness->token, code, reason, false);
-    free(peer->readiness);
-    peer->readiness = NULL;
+    peer_readiness_close(peer);
 }
 
 /* Judging */
@@ -125,59 +137,57 @@ static void note_log_end(struct poll *poll, size_t seat, uint64_t term, uint64_t
         poll->target = *progress;
 }
 
-static void ask_log_member(struct gossip_peer *peer, struct poll *poll, size_t seat,
-                           struct gossip_update *update)
+static void note_own_log(const struct gossip_peer *peer, struct poll *poll)
 {
     const struct gossip_control *control = peer->control;
     uint64_t last = control_log_last(&control->log), term = 0;
-    if (!replica_id_equal(&poll->configuration.voters[seat], &peer->self)) {
-        control_amnesia_ask(control, &poll->configuration.voters[seat], poll->round, update);
-    } else if (!control->is_checking && control_log_term(&control->log, last, &term)) {
-        note_log_end(poll, seat, term, last);
+    if (gossip_configuration_is_voter(&poll->configuration, &peer->self) && !control->is_checking &&
+        control_log_term(&control->log, last, &term))
+        note_log_end(poll, (size_t)quorum_seat(&poll->configuration, &peer->self), term, last);
+}
+
+/* No reply is final, because a later reply of another voter can raise the target. */
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
+{
+    const struct poll *poll = call->context;
+    if (poll->is_log)
+        control_amnesia_encode_return(poll->peer->control, gossip_rpc_number(call), out);
+    else
+        quorum_audit_encode_ask(&call->volume, gossip_rpc_number(call), out);
+    return !is_current(poll, (size_t)quorum_seat(&poll->configuration, to));
+}
+
+static const struct gossip_rpc_kind LOG_POLL = {.module = GOSSIP_MODULE_CONTROL,
+                                                .type = CONTROL_RETURN,
+                                                .repeat_ms = REPEAT_MS,
+                                                .encode = encode_question};
+static const struct gossip_rpc_kind VOLUME_POLL = {
+    .module = GOSSIP_MODULE_QUORUM, .type = QUORUM_ASK, .repeat_ms = REPEAT_MS, .encode = encode_question};
+
+/* volume: NULL for the control log. */
+static void start_poll(struct gossip_peer *peer, const struct gossip_volume *volume, uint64_t now_ms)
+{
+    struct poll *poll = &peer->readiness->polls[peer->readiness->polls_n++];
+    assert(peer->readiness->polls_n <= POLLS_MAX);
+    peer->readiness->until_ms = now_ms + POLL_MS;
+    *poll = (struct poll){
+        .peer = peer,
+        .is_log = volume == NULL,
+        .needs_spare = volume == NULL || volume->voters_wanted > 1,
+        .title = "control log",
+        .configuration = volume == NULL ? peer->control->members : volume->configuration,
+        .call = {.kind = &LOG_POLL, .context = poll, .id = gossip_rpc_id(++peer->quorum.rounds)},
+    };
+    if (volume != NULL) {
+        poll->call.kind = &VOLUME_POLL;
+        poll->call.volume = volume->id;
+        snprintf(poll->title, sizeof poll->title, "volume %s", volume->name);
     }
-}
-
-static void ask_voter(const struct poll *poll, size_t seat, struct gossip_update *update)
-{
-    const struct replica_vector no_target = {.n = 0};
-    const struct replica_id no_holder = {{0}};
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &poll->volume);
-    replica_pack_uint(&payload, poll->round);
-    replica_vector_pack(&payload, &no_target);
-    replica_pack_id(&payload, &no_holder);
-    gossip_update_send(update, &poll->configuration.voters[seat], GOSSIP_MODULE_QUORUM, QUORUM_ASK, &payload,
-                       false);
-    replica_buffer_close(&payload);
-}
-
-static void ask_stragglers(struct gossip_peer *peer, struct gossip_update *update)
-{
-    for (size_t i = 0; i < peer->readiness->polls_n; i++) {
-        struct poll *poll = &peer->readiness->polls[i];
-        for (size_t seat = 0; seat < poll->configuration.voters_n; seat++) {
-            if (is_current(poll, seat))
-                continue;
-            if (poll->is_log)
-                ask_log_member(peer, poll, seat, update);
-            else
-                ask_voter(poll, seat, update);
-        }
-    }
-}
-
-static struct poll *add_poll(struct gossip_peer *peer, const struct gossip_configuration *configuration,
-                             uint64_t now_ms)
-{
-    struct peer_readiness *readiness = peer->readiness;
-    struct poll *poll = &readiness->polls[readiness->polls_n++];
-    assert(readiness->polls_n <= POLLS_MAX);
-    *poll = (struct poll){.configuration = *configuration, .round = ++peer->quorum.rounds};
-    readiness->repeat_at_ms = now_ms;
-    readiness->until_ms = now_ms + POLL_MS;
-    return poll;
+    for (size_t i = 0; i < poll->configuration.voters_n; i++)
+        if (!poll->is_log || !replica_id_equal(&poll->configuration.voters[i], &peer->self))
+            peer->rpc.update->failed |= gossip_rpc_add(&poll->call, &poll->configuration.voters[i]) == NULL;
+    peer->rpc.update->failed |= gossip_rpc_start(&peer->rpc, &poll->call) != 0;
 }
 
 static void poll_next_volumes(struct gossip_peer *peer, uint64_t now_ms)
@@ -187,17 +197,12 @@ static void poll_next_volumes(struct gossip_peer *peer, uint64_t now_ms)
     if (volumes_n < readiness->volumes_n) /* A volume was purged, and the later ones have moved up. */
         readiness->next_volume = 0;
     readiness->volumes_n = volumes_n;
-    readiness->polls_n = 0;
+    close_polls(readiness);
     while (readiness->next_volume < volumes_n && readiness->polls_n < POLLS_MAX) {
         const struct gossip_volume *volume =
             gossip_control_volume_at(peer->control, readiness->next_volume++);
-        struct poll *poll;
-        if (volume->deleted)
-            continue;
-        poll = add_poll(peer, &volume->configuration, now_ms);
-        poll->volume = volume->id;
-        poll->needs_spare = volume->voters_wanted > 1;
-        snprintf(poll->title, sizeof poll->title, "volume %s", volume->name);
+        if (!volume->deleted)
+            start_poll(peer, volume, now_ms);
     }
 }
 
@@ -219,6 +224,8 @@ void peer_readiness_continue(struct gossip_peer *peer, uint64_t now_ms, struct g
     char text[TEXT_MAX];
     if (readiness == NULL)
         return;
+    if (readiness->polls[0].is_log)
+        note_own_log(peer, &readiness->polls[0]);
     if (find_unfinished(peer) == NULL)
         poll_next_volumes(peer, now_ms);
     poll = find_unfinished(peer);
@@ -230,12 +237,8 @@ void peer_readiness_continue(struct gossip_peer *peer, uint64_t now_ms, struct g
     } else if (now_ms >= readiness->until_ms) {
         explain(peer, poll, text);
         finish(peer, REPLICA_E_UNAVAILABLE, text, update);
-    } else if (now_ms >= readiness->repeat_at_ms) {
-        readiness->repeat_at_ms = now_ms + REPEAT_MS;
-        ask_stragglers(peer, update);
-        update->again = true; /* This node's own reply may have been enough. */
     } else {
-        gossip_update_wake(update, readiness->repeat_at_ms);
+        gossip_update_wake(update, now_ms + REPEAT_MS);
     }
 }
 
@@ -266,7 +269,6 @@ int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_
                          struct gossip_update *update)
 {
     const char *reason;
-    struct poll *poll;
     int code = find_obstacle(peer, &reason);
     if (code != 0) {
         quorum_answer_code(update, token, code, reason, false);
@@ -276,9 +278,7 @@ int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_
     if (peer->readiness == NULL)
         return REPLICA_E_NOMEM;
     peer->readiness->token = token;
-    poll = add_poll(peer, &peer->control->members, now_ms);
-    poll->is_log = poll->needs_spare = true;
-    snprintf(poll->title, sizeof poll->title, "control log");
+    start_poll(peer, NULL, now_ms);
     peer_readiness_continue(peer, now_ms, update);
     return 0;
 }
@@ -290,17 +290,6 @@ void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
 }
 
 /* Replies */
-
-/* reader: behind the round of a RETURNED. */
-static void read_returned(struct poll *poll, size_t seat, struct replica_pack_reader *reader)
-{
-    uint64_t term, last, last_term;
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &term);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &last);
-    replica_pack_read_uint(reader, CONTROL_NUMBER_MAX, &last_term);
-    if (!reader->failed)
-        note_log_end(poll, seat, last_term, last);
-}
 
 /* reader: behind the round of a HELD. */
 static void read_held(struct poll *poll, size_t seat, struct replica_pack_reader *reader)
@@ -331,6 +320,7 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
     bool is_held = event->module == GOSSIP_MODULE_QUORUM && message->type == QUORUM_HELD;
     struct replica_pack_reader reader;
     struct replica_id subject; /* the cluster or the volume */
+    struct control_returned returned;
     uint64_t round;
     size_t n;
     if (peer->readiness == NULL || !(is_log || is_held) || message->from->role != GOSSIP_ROLE_VOTER)
@@ -339,18 +329,15 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
     replica_pack_read_array(&reader, 32, &n);
     replica_pack_read_id(&reader, &subject);
     replica_pack_read_uint(&reader, UINT64_MAX, &round);
-    for (size_t i = 0; i < peer->readiness->polls_n && !reader.failed; i++) {
-        struct poll *poll = &peer->readiness->polls[i];
-        int seat;
-        if (poll->round != round || poll->is_log != is_log ||
-            !gossip_configuration_is_voter(&poll->configuration, &message->from->store))
-            continue;
-        seat = quorum_seat(&poll->configuration, &message->from->store);
-        if (is_log)
-            read_returned(poll, (size_t)seat, &reader);
-        else
-            read_held(poll, (size_t)seat, &reader);
-        peer_readiness_continue(peer, event->time.now_ms, update);
+    const struct gossip_rpc_call *call = gossip_rpc_match(&peer->rpc, is_log ? &LOG_POLL : &VOLUME_POLL,
+                                                          gossip_rpc_id(round), &message->from->store);
+    if (call == NULL)
         return;
-    }
+    struct poll *poll = call->context;
+    const size_t seat = (size_t)quorum_seat(&poll->configuration, &message->from->store);
+    if (!is_log)
+        read_held(poll, seat, &reader);
+    else if (CONTROL_READ(message, control_amnesia_code_returned, &returned) == 0)
+        note_log_end(poll, seat, returned.last_term, returned.last);
+    peer_readiness_continue(peer, event->time.now_ms, update);
 }

@@ -6,7 +6,6 @@
 #include "retention/retention.h"
 
 #include "gossip/access.h"
-#include "gossip/scope.h"
 #include "replica/error.h"
 #include "volume/quorum/quorum_cut.h"
 
@@ -20,22 +19,57 @@
 #define CATCH_UP_MS       3000 /* A job waits this long for the commits that its asker has. */
 #define JOB_POLL_MS       10
 
+struct history_question {
+    struct replica_id volume;
+    uint64_t round;
+    bool frees;
+    struct replica_vector applied;
+};
+
 struct history_answer {
+    struct replica_id volume;
+    uint64_t round;
     bool is_final;
-    uint64_t heard_ms;
     struct replica_horizon horizon;
     uint64_t freed;
     struct gossip_space_holders holders;
 };
 
 struct history_request {
-    uint64_t token, round, ask_ms;
-    struct replica_id volume;
+    struct gossip_rpc_call call; /* Its context is the module. */
+    struct replica_link link;
+    uint64_t token;
     bool frees;
     bool is_for_cut; /* The token is that of a VIEW_OPEN, which waits for the horizon. */
     struct gossip_seats seats;
-    struct history_answer answers[GOSSIP_SEATS_MAX];
 };
+
+static void code_question(struct replica_codec *c, struct history_question *question)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &question->volume);
+    replica_codec_uint(c, &question->round, UINT64_MAX);
+    replica_codec_bool(c, &question->frees);
+    replica_codec_vector(c, &question->applied);
+    replica_codec_end(c);
+}
+
+static void code_answer(struct replica_codec *c, struct history_answer *answer)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &answer->volume);
+    replica_codec_uint(c, &answer->round, UINT64_MAX);
+    replica_codec_bool(c, &answer->is_final);
+    replica_codec_uint(c, &answer->horizon.expired_hlc, UINT64_MAX);
+    replica_codec_uint(c, &answer->horizon.freed_hlc, UINT64_MAX);
+    replica_codec_uint(c, &answer->horizon.history_bytes, UINT64_MAX);
+    replica_codec_uint(c, &answer->freed, UINT64_MAX / GOSSIP_SEATS_MAX);
+    if (replica_codec_count(c, 1))
+        gossip_space_read_holders(c->reader, &answer->holders);
+    else
+        gossip_space_pack_holders(c->out, &answer->holders);
+    replica_codec_end(c);
+}
 
 /* The voter */
 
@@ -43,24 +77,16 @@ static void send_answer(const struct gossip_retention *retention, const struct h
                         struct gossip_update *update)
 {
     const struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
-    struct replica_horizon horizon;
-    struct replica_buffer payload;
     if (attached == NULL)
         return;
-    horizon = replica_volume_horizon_own(attached->volume);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 8);
-    replica_pack_id(&payload, &job->volume);
-    replica_pack_uint(&payload, job->round);
-    replica_pack_bool(&payload, job->state == JOB_DONE);
-    replica_pack_uint(&payload, horizon.expired_hlc);
-    replica_pack_uint(&payload, horizon.freed_hlc);
-    replica_pack_uint(&payload, horizon.history_bytes);
-    replica_pack_uint(&payload, job->freed);
-    gossip_space_pack_holders(&payload, &job->holders);
-    gossip_update_send(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, &payload,
-                       job->freed > 0);
-    replica_buffer_close(&payload);
+    const struct history_answer answer = {.volume = job->volume,
+                                          .round = job->round,
+                                          .is_final = job->state == JOB_DONE,
+                                          .horizon = replica_volume_horizon_own(attached->volume),
+                                          .freed = job->freed,
+                                          .holders = job->holders};
+    GOSSIP_RPC_SEND(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, code_answer, &answer,
+                    job->freed > 0);
 }
 
 /* The job that the request repeats, or a new one in the place of the oldest that is done. NULL: all are busy. */
@@ -80,32 +106,29 @@ static const struct history_job *remember_job(struct retention_history *history,
     return spare;
 }
 
-int retention_history_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
-                                  struct gossip_update *update)
+static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
-    struct history_job asked = {.asker = message->from->store, .began_ms = retention->running->time.now_ms};
-    const struct gossip_volume *volume;
+    struct gossip_retention *retention = context;
     const struct history_job *job = NULL;
-    struct replica_pack_reader reader;
-    bool frees;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &asked.volume);
-    replica_pack_read_uint(&reader, UINT64_MAX, &asked.round);
-    replica_pack_read_bool(&reader, &frees);
-    replica_vector_read(&reader, &asked.applied);
-    if (replication_finish_fields(&reader, n, 4) != 0)
+    struct history_question question;
+    if (REPLICA_DECODE(message->payload, message->size, code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
-    volume = gossip_control_volume(retention->control, &asked.volume);
+    const bool frees = question.frees;
+    const struct history_job asked = {.state = frees ? JOB_WAITING : JOB_DONE,
+                                      .asker = message->from->store,
+                                      .volume = question.volume,
+                                      .round = question.round,
+                                      .applied = question.applied,
+                                      .began_ms = retention->running->time.now_ms};
+    const struct gossip_volume *volume = gossip_control_volume(retention->control, &asked.volume);
     if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return 0;
-    if (!gossip_scope_allows(message->from, volume, frees))
+    if (!gossip_rpc_permits(retention->rpc, message->from, &volume->id,
+                            frees ? GOSSIP_RPC_MAY_WRITE : GOSSIP_RPC_MAY_READ))
         return REPLICA_E_DENIED;
     if (frees && gossip_access_check_request(retention->control, &volume->id, &message->from->store,
                                              "free_history", true) != 0)
         return 0;
-    asked.state = frees ? JOB_WAITING : JOB_DONE;
     if (frees && retention->history.jobs == NULL)
         retention->history.jobs = calloc(HISTORY_JOBS_MAX, sizeof *retention->history.jobs);
     if (frees && retention->history.jobs == NULL)
@@ -154,47 +177,45 @@ void retention_history_freed(struct gossip_retention *retention, uint64_t bytes,
 
 /* The asker */
 
-static bool is_older(const struct gossip_retention *retention, const struct replica_id *store)
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
 {
-    struct gossip_member_record record;
-    return gossip_member_find(retention->member, store, &record) &&
-           (record.features & GOSSIP_FEATURE_VERSIONS) == 0;
+    const struct gossip_retention *retention = call->context;
+    const struct attached_volume *attached = attached_volume_find(retention->table, &call->volume);
+    struct history_question question = {.volume = call->volume,
+                                        .round = gossip_rpc_number(call),
+                                        .frees = ((const struct history_request *)call)->frees};
+    (void)to;
+    if (attached != NULL)
+        question.applied = replica_volume_state(attached->volume)->applied;
+    REPLICA_ENCODE(out, code_question, &question);
+    return true;
 }
 
-static bool is_awaited(const struct gossip_retention *retention, const struct history_request *request,
-                       size_t seat, uint64_t now_ms)
-{
-    const struct history_answer *answer = &request->answers[seat];
-    return !answer->is_final && gossip_member_is_alive(retention->member, &request->seats.stores[seat]) &&
-           !is_older(retention, &request->seats.stores[seat]) &&
-           now_ms < answer->heard_ms + (request->frees ? FREE_SILENT_MS : HORIZON_SILENT_MS);
-}
+static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICATION,
+                                                .type = MESSAGE_HISTORY_ASK,
+                                                .audience = GOSSIP_RPC_SEATS,
+                                                .features = GOSSIP_FEATURE_VERSIONS,
+                                                .repeat_ms = ASK_AGAIN_MS,
+                                                .encode = encode_question};
 
-static void send_ask(const struct gossip_retention *retention, const struct history_request *request,
-                     const struct replica_id *to, struct gossip_update *update)
+static const struct history_answer *answer_of(const struct history_request *request, size_t seat)
 {
-    const struct attached_volume *attached = attached_volume_find(retention->table, &request->volume);
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &request->volume);
-    replica_pack_uint(&payload, request->round);
-    replica_pack_bool(&payload, request->frees);
-    replica_vector_pack(&payload, attached == NULL ? &(struct replica_vector){0}
-                                                   : &replica_volume_state(attached->volume)->applied);
-    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, &payload, false);
-    replica_buffer_close(&payload);
+    static const struct history_answer NONE;
+    const struct history_answer *answer =
+        gossip_rpc_find(&request->call, &request->seats.stores[seat])->answer;
+    return answer != NULL ? answer : &NONE;
 }
 
 static int adopt_horizon(struct gossip_retention *retention, const struct history_request *request,
                          struct gossip_update *update)
 {
-    struct attached_volume *attached = attached_volume_find(retention->table, &request->volume);
+    struct attached_volume *attached = attached_volume_find(retention->table, &request->call.volume);
     struct replica_horizon earliest = {.expired_hlc = UINT64_MAX, .freed_hlc = UINT64_MAX};
     bool is_answered = false;
     for (size_t i = 0; i < request->seats.n; i++) {
-        const struct replica_horizon *horizon = &request->answers[i].horizon;
-        if (!request->answers[i].is_final)
+        const struct replica_horizon *horizon = &answer_of(request, i)->horizon;
+        if (!answer_of(request, i)->is_final)
             continue;
         is_answered = true;
         if (horizon->history_bytes > earliest.history_bytes)
@@ -219,32 +240,19 @@ static void answer_caller(const struct history_request *request, struct gossip_u
     replica_pack_array(&payload, 4 * request->seats.n);
     for (size_t i = 0; i < request->seats.n; i++) {
         replica_pack_id(&payload, &request->seats.stores[i]);
-        replica_pack_bool(&payload, request->answers[i].is_final);
-        replica_pack_uint(&payload, request->answers[i].freed);
-        gossip_space_pack_holders(&payload, &request->answers[i].holders);
+        replica_pack_bool(&payload, answer_of(request, i)->is_final);
+        replica_pack_uint(&payload, answer_of(request, i)->freed);
+        gossip_space_pack_holders(&payload, &answer_of(request, i)->holders);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);
     replica_buffer_close(&payload);
 }
 
-/* Asks the voters that have yet to answer, if that is due. Returns whether there are any. */
-static bool ask_voters(const struct gossip_retention *retention, struct history_request *request,
-                       uint64_t now_ms, struct gossip_update *update)
+static void drop_request(struct retention_history *history, struct history_request *request)
 {
-    const bool is_due = now_ms >= request->ask_ms;
-    bool waits = false;
-    for (size_t i = 0; i < request->seats.n; i++) {
-        if (!is_awaited(retention, request, i, now_ms))
-            continue;
-        waits = true;
-        if (is_due)
-            send_ask(retention, request, &request->seats.stores[i], update);
-    }
-    if (is_due)
-        request->ask_ms = now_ms + ASK_AGAIN_MS;
-    if (waits)
-        gossip_update_wake(update, request->ask_ms);
-    return waits;
+    replica_list_remove(&history->requests, &request->link);
+    gossip_rpc_close(&request->call);
+    free(request);
 }
 
 int retention_history_continue(struct gossip_retention *retention, uint64_t now_ms,
@@ -253,9 +261,8 @@ int retention_history_continue(struct gossip_retention *retention, uint64_t now_
     struct retention_history *history = &retention->history;
     int rv = 0;
     start_jobs(retention, now_ms, update);
-    for (size_t i = history->requests_n; rv == 0 && i > 0; i--) {
-        struct history_request *request = &history->requests[i - 1];
-        if (ask_voters(retention, request, now_ms, update))
+    REPLICA_LIST_EACH (struct history_request, request, &history->requests, link) {
+        if (rv != 0 || gossip_rpc_is_running(&request->call))
             continue;
         if (update->reads >= GOSSIP_STEP_READS_MAX) {
             update->again = true;
@@ -264,7 +271,7 @@ int retention_history_continue(struct gossip_retention *retention, uint64_t now_
         rv = adopt_horizon(retention, request, update);
         if (!request->is_for_cut)
             answer_caller(request, update);
-        *request = history->requests[--history->requests_n];
+        drop_request(history, request);
     }
     return rv;
 }
@@ -285,74 +292,62 @@ int retention_history_request(struct gossip_retention *retention, const struct g
     }
     if (!quorum_may(retention->quorum, &volume->id, frees, token, update))
         return 0;
-    if (history->requests_n == REQUESTS_MAX) {
+    if (history->requests.n == REQUESTS_MAX) {
         quorum_answer_code(update, token, REPLICA_E_BUSY,
                            "too many requests about history at once; try again", false);
         return 0;
     }
-    if (replica_grow(&history->requests, history->requests_n, &history->requests_capacity, sizeof *request) !=
-        0)
+    request = malloc(sizeof *request);
+    if (request == NULL)
         return REPLICA_E_NOMEM;
-    request = &history->requests[history->requests_n++];
-    *request = (struct history_request){.token = token,
-                                        .round = gossip_random_next(retention->random),
-                                        .volume = volume->id,
-                                        .frees = frees,
-                                        .is_for_cut = is_for_cut};
+    *request = (struct history_request){.token = token, .frees = frees, .is_for_cut = is_for_cut};
+    request->call = (struct gossip_rpc_call){.kind = &QUESTION,
+                                             .context = retention,
+                                             .id = gossip_rpc_id(gossip_random_next(retention->random)),
+                                             .volume = volume->id,
+                                             .silence_ms = frees ? FREE_SILENT_MS : HORIZON_SILENT_MS};
     gossip_configuration_seats(&volume->configuration, &request->seats);
-    for (size_t i = 0; i < request->seats.n; i++)
-        request->answers[i].heard_ms = retention->running->time.now_ms;
-    update->again = true;
-    return 0;
+    replica_list_append(&history->requests, &request->link);
+    return gossip_rpc_start(retention->rpc, &request->call);
 }
 
-int retention_history_receive(struct gossip_retention *retention, const struct gossip_message *message,
-                              struct gossip_update *update)
+static int receive_answer(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
-    const struct gossip_principal *from = message->from;
-    struct history_answer answer = {.heard_ms = retention->running->time.now_ms};
-    struct replica_pack_reader reader;
-    struct replica_id volume;
-    uint64_t round;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &volume);
-    replica_pack_read_uint(&reader, UINT64_MAX, &round);
-    replica_pack_read_bool(&reader, &answer.is_final);
-    replica_pack_read_uint(&reader, UINT64_MAX, &answer.horizon.expired_hlc);
-    replica_pack_read_uint(&reader, UINT64_MAX, &answer.horizon.freed_hlc);
-    replica_pack_read_uint(&reader, UINT64_MAX, &answer.horizon.history_bytes);
-    replica_pack_read_uint(&reader, UINT64_MAX / GOSSIP_SEATS_MAX, &answer.freed);
-    gossip_space_read_holders(&reader, &answer.holders);
-    if (replication_finish_fields(&reader, n, 8) != 0)
+    struct gossip_retention *retention = context;
+    const struct replica_id *from = &message->from->store;
+    struct history_answer answer;
+    (void)update;
+    if (REPLICA_DECODE(message->payload, message->size, code_answer, &answer) != 0)
         return REPLICA_E_MALFORMED;
-    if (!gossip_control_from_seat(retention->control, &volume, from))
+    if (!gossip_rpc_permits(retention->rpc, message->from, &answer.volume, GOSSIP_RPC_HAS_SEAT))
         return REPLICA_E_DENIED;
-    for (size_t i = 0; i < retention->history.requests_n; i++) {
-        struct history_request *request = &retention->history.requests[i];
-        if (request->round != round || !replica_id_equal(&request->volume, &volume))
-            continue;
-        for (size_t seat = 0; seat < request->seats.n; seat++)
-            if (replica_id_equal(&request->seats.stores[seat], &from->store) &&
-                !request->answers[seat].is_final)
-                request->answers[seat] = answer;
-        update->again = update->again || answer.is_final;
-    }
-    return 0;
+    struct gossip_rpc_call *call =
+        gossip_rpc_match(retention->rpc, &QUESTION, gossip_rpc_id(answer.round), from);
+    if (call == NULL || !replica_id_equal(&call->volume, &answer.volume))
+        return 0;
+    gossip_rpc_progress(call, from);
+    return answer.is_final ? gossip_rpc_accept_copy(call, from, &answer, sizeof answer) : 0;
 }
+
+const struct gossip_rpc_handler retention_history_handlers[] = {
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, .receive = receive_question},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, .receive = receive_answer},
+    {0},
+};
 
 void retention_history_fail(struct gossip_retention *retention, int code, const char *reason,
                             struct gossip_update *update)
 {
-    for (size_t i = 0; i < retention->history.requests_n; i++)
-        if (!retention->history.requests[i].is_for_cut)
-            quorum_answer_code(update, retention->history.requests[i].token, code, reason, false);
-    retention->history.requests_n = 0;
+    REPLICA_LIST_EACH (struct history_request, request, &retention->history.requests, link) {
+        if (!request->is_for_cut)
+            quorum_answer_code(update, request->token, code, reason, false);
+        drop_request(&retention->history, request);
+    }
 }
 
 void retention_history_close(struct retention_history *history)
 {
-    free(history->requests);
+    REPLICA_LIST_EACH (struct history_request, request, &history->requests, link)
+        drop_request(history, request);
     free(history->jobs);
 }

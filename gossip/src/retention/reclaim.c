@@ -324,7 +324,7 @@ static int begin_polling(struct gossip_retention *retention, uint64_t now_ms, st
     }
     run->phase = RECLAIM_POLLING;
     update->again = true;
-    return retention_shown_poll(retention, run->retries > 0, now_ms, update);
+    return retention_shown_poll(retention, run->retries > 0);
 }
 
 static void give_up(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
@@ -341,7 +341,7 @@ static void give_up(struct gossip_retention *retention, uint64_t now_ms, struct 
 static void await_poll(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
     struct reclaim_run *run = &retention->reclaim.run;
-    if (!retention_shown_is_known(retention, now_ms, update)) {
+    if (!retention_shown_is_known(retention)) {
         if (now_ms >= run->waiting_since_ms + WAIT_MS)
             give_up(retention, now_ms, update);
         return;

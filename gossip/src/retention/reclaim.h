@@ -9,6 +9,7 @@
 #define GOSSIP_SRC_RECLAIM_H
 
 #include "gossip/request.h"
+#include "gossip/rpc.h"
 #include "gossip/space.h"
 #include "replica/horizon.h"
 #include "replica/reclaim.h"
@@ -24,7 +25,6 @@ enum { MESSAGE_VIEWS_ASK = 16, MESSAGE_VIEWS = 17, MESSAGE_HISTORY_ASK = 18, MES
 struct shown_report {
     struct replica_id store;
     struct replica_buffer entries; /* as it sent them; empty: it has never answered */
-    bool is_fresh;                 /* It answers the current poll. */
     bool is_silent;                /* The last poll ended without its answer. */
     bool is_behind;                /* It lacked commits when its entries were last read. */
     uint64_t excused_until_ms;     /* Until then, nothing is kept for the commits that it lacks. */
@@ -34,8 +34,7 @@ struct retention_shown {
     struct shown_report *reports; /* sorted by store */
     size_t reports_n;
     struct shown_report own;
-    size_t awaited_n; /* reports that are neither fresh nor silent */
-    uint64_t round, began_ms, check_ms;
+    struct gossip_rpc_call poll; /* Its targets are in the order of the reports. */
     bool hurries;
     struct replica_id older;  /* a live node that cannot report; zero: none */
     struct replica_id silent; /* a live node that has not answered; zero: none */
@@ -46,11 +45,9 @@ struct retention_shown {
 };
 
 /* Asks all live nodes. hurries: nodes that lack commits should pull them now. Errors: NOMEM. */
-int retention_shown_poll(struct gossip_retention *retention, bool hurries, uint64_t now_ms,
-                         struct gossip_update *update);
+int retention_shown_poll(struct gossip_retention *retention, bool hurries);
 /* Whether the poll has a result. It then has one for every live node, if only from an earlier poll. */
-bool retention_shown_is_known(struct gossip_retention *retention, uint64_t now_ms,
-                              struct gossip_update *update);
+bool retention_shown_is_known(struct gossip_retention *retention);
 /* What must stay of a volume, as of the last poll. It is valid until the next call. Errors: NOMEM. */
 int retention_shown_scope(struct gossip_retention *retention, const struct attached_volume *attached,
                           uint64_t now_ms, struct replica_reclaim_scope *ret_scope);
@@ -60,11 +57,7 @@ const struct replica_id *retention_shown_older_reader(const struct gossip_retent
                                                       uint64_t now_ms);
 /* The nodes that lack commits have had time enough to catch up. */
 void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms);
-/* Errors of both: MALFORMED, DENIED, NOMEM. */
-int retention_shown_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
-                                struct gossip_update *update);
-int retention_shown_receive(struct gossip_retention *retention, const struct gossip_message *message,
-                            struct gossip_update *update);
+extern const struct gossip_rpc_handler retention_shown_handlers[];
 void retention_shown_close(struct retention_shown *shown);
 
 /* reclaim.c */
@@ -142,8 +135,7 @@ struct history_job {
 };
 
 struct retention_history {
-    struct history_request *requests;
-    size_t requests_n, requests_capacity;
+    struct replica_list requests;
     struct history_job *jobs; /* HISTORY_JOBS_MAX; NULL until the first one */
 };
 
@@ -154,11 +146,7 @@ int retention_history_continue(struct gossip_retention *retention, uint64_t now_
                                struct gossip_update *update);
 void retention_history_freed(struct gossip_retention *retention, uint64_t bytes,
                              const struct gossip_space_holders *holders, struct gossip_update *update);
-/* Errors of both: MALFORMED, DENIED, NOMEM. */
-int retention_history_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
-                                  struct gossip_update *update);
-int retention_history_receive(struct gossip_retention *retention, const struct gossip_message *message,
-                              struct gossip_update *update);
+extern const struct gossip_rpc_handler retention_history_handlers[];
 /* Ends all requests with that error. */
 void retention_history_fail(struct gossip_retention *retention, int code, const char *reason,
                             struct gossip_update *update);

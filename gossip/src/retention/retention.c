@@ -7,6 +7,8 @@
 
 int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed)
 {
+    gossip_rpc_serve(retention->rpc, retention_shown_handlers, retention);
+    gossip_rpc_serve(retention->rpc, retention_history_handlers, retention);
     const int rv = retention_pins_load(retention);
     retention->evict.limit = limit;
     return rv != 0 ? rv : retention_usage_init(retention, limit, seed);

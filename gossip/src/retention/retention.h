@@ -120,6 +120,7 @@ struct gossip_retention {
     struct replica_contents *contents;
     struct gossip_member *member;
     struct gossip_control *control;
+    struct gossip_rpc *rpc;
     struct gossip_swarm *swarm;
     struct attached_volume_table *table;
     struct gossip_replication *replication;

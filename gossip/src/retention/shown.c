@@ -9,10 +9,13 @@
  * had been replaced before the last poll that all nodes answered. */
 #include "retention/retention.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/view_shown.h"
+#include "runtime/record.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define ASK_AGAIN_MS 250
@@ -25,10 +28,69 @@
 #define ENTRIES_SIZE_MAX     (128 * 1024) /* A longer answer is replaced by one that protects everything. */
 #define SHOWN_MAX            4096 /* different snapshots of one volume; the last one protects everything */
 
-#define OWN_FIELDS 3
+#define ENTRY_ITEMS 3
 
 static const struct replica_id ALL_VOLUMES;
 static const struct replica_vector BEGINNING;
+
+struct views_question {
+    uint64_t round;
+    bool hurries;
+};
+
+struct views_answer {
+    uint64_t round;
+    struct record_items entries; /* ENTRY_ITEMS for each */
+};
+
+struct views_entry {
+    struct replica_id volume;
+    struct replica_shown shown;
+};
+
+static void code_question(struct replica_codec *c, struct views_question *question)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &question->round, UINT64_MAX);
+    replica_codec_bool(c, &question->hurries);
+    replica_codec_end(c);
+}
+
+static void code_answer(struct replica_codec *c, struct views_answer *answer)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &answer->round, UINT64_MAX);
+    record_code_items(c, &answer->entries, ENTRIES_SIZE_MAX);
+    replica_codec_end(c);
+    replica_codec_require(c, answer->entries.reader.size <= ENTRIES_SIZE_MAX);
+}
+
+static void code_own(struct replica_codec *c, struct replica_shown *shown)
+{
+    size_t size = shown->own_n * REPLICA_ID_SIZE;
+    replica_codec_begin(c);
+    replica_codec_vector(c, &shown->vector);
+    replica_codec_bin(c, &shown->own, &size, (size_t)REPLICA_VIEW_OWN_MAX * REPLICA_ID_SIZE);
+    replica_codec_bool(c, &shown->is_own_complete);
+    replica_codec_end_exact(c);
+    if (replica_codec_is_decoding(c) && replica_codec_require(c, size % REPLICA_ID_SIZE == 0))
+        shown->own_n = size / REPLICA_ID_SIZE;
+}
+
+/* A decoded entry borrows from the input. */
+static void code_entry(struct replica_codec *c, struct views_entry *entry)
+{
+    if (replica_codec_is_decoding(c))
+        entry->shown = (struct replica_shown){.own_n = 0};
+    replica_codec_id(c, &entry->volume);
+    replica_codec_uint(c, &entry->shown.kind, REPLICA_SHOWN_KINDS - 1);
+    if (entry->shown.kind == REPLICA_SHOWN_CUT)
+        replica_codec_stamp(c, &entry->shown.stamp);
+    else if (entry->shown.kind == REPLICA_SHOWN_WITH_OWN)
+        code_own(c, &entry->shown);
+    else
+        replica_codec_vector(c, &entry->shown.vector);
+}
 
 /* Answering */
 
@@ -40,17 +102,16 @@ struct entries {
 static void add_entry(struct entries *entries, const struct replica_id *volume, enum replica_shown_kind kind,
                       const struct replica_vector *vector)
 {
-    replica_pack_id(&entries->bytes, volume);
-    replica_pack_uint(&entries->bytes, kind);
-    replica_vector_pack(&entries->bytes, vector);
+    const struct views_entry entry = {*volume, {.kind = kind, .vector = *vector}};
+    REPLICA_ENCODE(&entries->bytes, code_entry, &entry);
     entries->n++;
 }
 
 static void add_cut(struct entries *entries, const struct replica_view_options *options)
 {
-    replica_pack_id(&entries->bytes, &options->volume);
-    replica_pack_uint(&entries->bytes, REPLICA_SHOWN_CUT);
-    replica_pack_stamp(&entries->bytes, &options->version.stamp);
+    const struct views_entry entry = {options->volume,
+                                      {.kind = REPLICA_SHOWN_CUT, .stamp = options->version.stamp}};
+    REPLICA_ENCODE(&entries->bytes, code_entry, &entry);
     entries->n++;
 }
 
@@ -61,12 +122,13 @@ static void add_own(struct entries *entries, const struct replica_view *view)
     struct replica_id commits[REPLICA_VIEW_OWN_MAX];
     const size_t n = replica_view_shown_own(view, commits);
     const bool fits = entries->bytes.size < ENTRIES_SIZE_MAX / 2;
-    replica_pack_id(&entries->bytes, &options->volume);
-    replica_pack_uint(&entries->bytes, REPLICA_SHOWN_WITH_OWN);
-    replica_pack_array(&entries->bytes, OWN_FIELDS);
-    replica_vector_pack(&entries->bytes, &options->vector);
-    replica_pack_bin(&entries->bytes, commits, fits ? n * REPLICA_ID_SIZE : 0);
-    replica_pack_bool(&entries->bytes, fits && n < REPLICA_VIEW_OWN_MAX);
+    const struct views_entry entry = {options->volume,
+                                      {.kind = REPLICA_SHOWN_WITH_OWN,
+                                       .vector = options->vector,
+                                       .own = (const uint8_t *)commits,
+                                       .own_n = fits ? n : 0,
+                                       .is_own_complete = fits && n < REPLICA_VIEW_OWN_MAX}};
+    REPLICA_ENCODE(&entries->bytes, code_entry, &entry);
     entries->n++;
 }
 
@@ -178,74 +240,51 @@ static void add_catching_up(const struct gossip_retention *retention, const stru
     }
 }
 
-static int pack_entries(const struct gossip_retention *retention, const struct replica_id *voter,
-                        struct replica_buffer *out)
+static int list_entries(const struct gossip_retention *retention, const struct replica_id *voter,
+                        struct entries *entries)
 {
-    struct entries entries = {.n = 0};
-    const int rv = add_views(retention, voter, &entries);
-    add_catching_up(retention, voter, &entries);
-    if (entries.bytes.size > ENTRIES_SIZE_MAX) {
-        replica_buffer_clear(&entries.bytes);
-        entries.n = 0;
-        add_entry(&entries, &ALL_VOLUMES, REPLICA_SHOWN_SINCE, &BEGINNING);
+    const int rv = add_views(retention, voter, entries);
+    add_catching_up(retention, voter, entries);
+    if (entries->bytes.size > ENTRIES_SIZE_MAX) {
+        replica_buffer_clear(&entries->bytes);
+        entries->n = 0;
+        add_entry(entries, &ALL_VOLUMES, REPLICA_SHOWN_SINCE, &BEGINNING);
     }
-    replica_pack_array(out, entries.n * 3);
-    replica_buffer_append(out, entries.bytes.data, entries.bytes.size);
-    out->failed = out->failed || entries.bytes.failed;
-    replica_buffer_close(&entries.bytes);
-    return out->failed ? REPLICA_E_NOMEM : rv;
+    return entries->bytes.failed ? REPLICA_E_NOMEM : rv;
 }
 
-int retention_shown_receive_ask(struct gossip_retention *retention, const struct gossip_message *message,
-                                struct gossip_update *update)
+static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
+    struct gossip_retention *retention = context;
     const struct replica_id *voter = &message->from->store;
-    struct replica_pack_reader reader;
-    struct replica_buffer payload;
-    uint64_t round;
-    bool hurries;
-    size_t n;
-    int rv;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &round);
-    replica_pack_read_bool(&reader, &hurries);
-    if (replication_finish_fields(&reader, n, 2) != 0)
+    struct entries entries = {.n = 0};
+    struct views_question question;
+    if (REPLICA_DECODE(message->payload, message->size, code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
-    if (message->from->role != GOSSIP_ROLE_VOTER)
-        return REPLICA_E_DENIED;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_uint(&payload, round);
-    rv = pack_entries(retention, voter, &payload);
+    const int rv = list_entries(retention, voter, &entries);
+    const struct views_answer answer = {question.round,
+                                        record_items_of(&entries.bytes, entries.n * ENTRY_ITEMS)};
     /* It is durable, because a crash could otherwise take a view back to an earlier snapshot. */
     if (rv == 0)
-        gossip_update_send(update, voter, GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, &payload,
-                           retention->running->failed == 0);
-    replica_buffer_close(&payload);
-    if (hurries && retention->running->failed == 0)
+        GOSSIP_RPC_SEND(update, voter, GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, code_answer, &answer,
+                        retention->running->failed == 0);
+    replica_buffer_close(&entries.bytes);
+    if (question.hurries && retention->running->failed == 0)
         digest_send_to(retention->replication, voter, update);
     return rv;
 }
 
 /* Polling */
 
-static int compare_reports(const void *a, const void *b)
-{
-    return replica_id_compare(&((const struct shown_report *)a)->store,
-                              &((const struct shown_report *)b)->store);
-}
-
 static struct shown_report *find_report(const struct retention_shown *shown, const struct replica_id *store)
 {
-    const struct shown_report key = {.store = *store};
-    return shown->reports_n == 0
-               ? NULL
-               : bsearch(&key, shown->reports, shown->reports_n, sizeof key, compare_reports);
+    const struct gossip_rpc_target *target = gossip_rpc_find(&shown->poll, store);
+    return target == NULL ? NULL : &shown->reports[target - shown->poll.targets];
 }
 
 static void free_reports(struct retention_shown *shown)
 {
+    gossip_rpc_close(&shown->poll);
     for (size_t i = 0; i < shown->reports_n; i++)
         replica_buffer_close(&shown->reports[i].entries);
     free(shown->reports);
@@ -274,78 +313,50 @@ static int list_nodes(struct gossip_retention *retention)
             reports[n++].store = record.store;
         }
     }
-    qsort(reports, n, sizeof *reports, compare_reports);
+    qsort(reports, n, sizeof *reports, replica_array_by_id);
     free_reports(shown);
     shown->reports = reports;
     shown->reports_n = n;
     return 0;
 }
 
-static void ask(const struct retention_shown *shown, const struct replica_id *store,
-                struct gossip_update *update)
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_uint(&payload, shown->round);
-    replica_pack_bool(&payload, shown->hurries);
-    gossip_update_send(update, store, GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS_ASK, &payload, false);
-    replica_buffer_close(&payload);
+    const struct gossip_retention *retention = call->context;
+    const struct views_question question = {gossip_rpc_number(call), retention->shown.hurries};
+    REPLICA_ENCODE(out, code_question, &question);
+    return gossip_member_is_alive(retention->member, to);
 }
 
-int retention_shown_poll(struct gossip_retention *retention, bool hurries, uint64_t now_ms,
-                         struct gossip_update *update)
+static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICATION,
+                                                .type = MESSAGE_VIEWS_ASK,
+                                                .repeat_ms = ASK_AGAIN_MS,
+                                                .encode = encode_question};
+
+int retention_shown_poll(struct gossip_retention *retention, bool hurries)
 {
     struct retention_shown *shown = &retention->shown;
     const int rv = list_nodes(retention);
     if (rv != 0)
         return rv;
-    shown->round = gossip_random_next(retention->random);
+    shown->poll = (struct gossip_rpc_call){.kind = &QUESTION,
+                                           .context = retention,
+                                           .id = gossip_rpc_id(gossip_random_next(retention->random)),
+                                           .silence_ms = SILENT_MS};
     shown->hurries = hurries;
-    shown->began_ms = now_ms;
-    shown->awaited_n = 0;
     shown->volume = shown->silent = (struct replica_id){{0}};
     for (size_t i = 0; i < retention->table->n; i++)
         retention->table->items[i]->trim.polled_seq =
             replica_volume_state(retention->table->items[i]->volume)->applied_seq;
     for (size_t i = 0; i < shown->reports_n; i++) {
-        shown->reports[i].is_fresh = shown->reports[i].is_behind = false;
-        shown->awaited_n += !shown->reports[i].is_silent;
-        ask(shown, &shown->reports[i].store, update);
+        struct gossip_rpc_target *target = gossip_rpc_add(&shown->poll, &shown->reports[i].store);
+        if (target == NULL)
+            return REPLICA_E_NOMEM;
+        target->is_optional = shown->reports[i].is_silent;
+        shown->reports[i].is_behind = false;
     }
-    shown->check_ms = shown->awaited_n == 0 ? now_ms : now_ms + ASK_AGAIN_MS;
-    return 0;
-}
-
-static void read_own(struct replica_pack_reader *reader, struct replica_shown *shown)
-{
-    size_t n, size;
-    replica_pack_read_array(reader, OWN_FIELDS, &n);
-    replica_vector_read(reader, &shown->vector);
-    replica_pack_read_bin(reader, (size_t)REPLICA_VIEW_OWN_MAX * REPLICA_ID_SIZE, &shown->own, &size);
-    replica_pack_read_bool(reader, &shown->is_own_complete);
-    shown->own_n = size / REPLICA_ID_SIZE;
-    reader->failed = reader->failed || n != OWN_FIELDS || size % REPLICA_ID_SIZE != 0;
-}
-
-/* The entry borrows from the reader's bytes. */
-static int read_entry(struct replica_pack_reader *reader, struct replica_id *ret_volume,
-                      struct replica_shown *ret_shown)
-{
-    uint64_t kind;
-    replica_pack_read_id(reader, ret_volume);
-    replica_pack_read_uint(reader, REPLICA_SHOWN_KINDS - 1, &kind);
-    replica_vector_clear(&ret_shown->vector);
-    ret_shown->stamp = (struct replica_stamp){0};
-    ret_shown->own_n = 0;
-    if (kind == REPLICA_SHOWN_CUT)
-        replica_pack_read_stamp(reader, &ret_shown->stamp);
-    else if (kind == REPLICA_SHOWN_WITH_OWN)
-        read_own(reader, ret_shown);
-    else
-        replica_vector_read(reader, &ret_shown->vector);
-    ret_shown->kind = (enum replica_shown_kind)kind;
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
+    return gossip_rpc_start(retention->rpc, &shown->poll);
 }
 
 /* Whether the sender may read any volume that this node votes for. */
@@ -363,91 +374,81 @@ static void store_entries(const struct gossip_retention *retention, const struct
 {
     replica_buffer_clear(&report->entries);
     replica_pack_nil(&report->entries); /* An answer without entries is not empty. */
-    for (size_t i = 0; i < count; i += 3) {
+    for (size_t i = 0; i < count; i += ENTRY_ITEMS) {
         const size_t offset = reader.offset;
-        struct replica_shown shown;
-        struct replica_id volume;
-        (void)read_entry(&reader, &volume, &shown);
-        if (replica_id_is_zero(&volume) ? count == 3 && reads_any(retention, from)
-                                        : replication_may_read(retention->replication, &volume, from))
+        struct views_entry entry;
+        (void)REPLICA_READ(&reader, code_entry, &entry);
+        if (replica_id_is_zero(&entry.volume)
+                ? count == ENTRY_ITEMS && reads_any(retention, from)
+                : replication_may_read(retention->replication, &entry.volume, from))
             replica_buffer_append(&report->entries, reader.data + offset, reader.offset - offset);
     }
 }
 
-int retention_shown_receive(struct gossip_retention *retention, const struct gossip_message *message,
-                            struct gossip_update *update)
+static int receive_answer(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
+    struct gossip_retention *retention = context;
     struct retention_shown *shown = &retention->shown;
     struct shown_report *report = find_report(shown, &message->from->store);
-    struct replica_pack_reader reader, entries;
-    struct replica_shown entry;
-    struct replica_id volume;
-    uint64_t round;
-    size_t n, count;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &round);
-    replica_pack_read_array(&reader, ENTRIES_SIZE_MAX, &count);
-    entries = reader;
-    for (size_t i = 0; i < count && !reader.failed; i += 3)
-        (void)read_entry(&reader, &volume, &entry);
-    if (count % 3 != 0 || reader.offset - entries.offset > ENTRIES_SIZE_MAX ||
-        replication_finish_fields(&reader, n, 2) != 0)
+    struct views_answer answer;
+    struct views_entry entry;
+    (void)update;
+    if (REPLICA_DECODE(message->payload, message->size, code_answer, &answer) != 0)
         return REPLICA_E_MALFORMED;
-    if (report == NULL || round != shown->round || report->is_fresh)
+    for (struct replica_pack_reader reader = answer.entries.reader; reader.offset < reader.size;)
+        if (REPLICA_READ(&reader, code_entry, &entry) != 0)
+            return REPLICA_E_MALFORMED;
+    if (report == NULL || answer.round != gossip_rpc_number(&shown->poll) ||
+        !gossip_rpc_accept(&shown->poll, &report->store))
         return 0;
-    store_entries(retention, message->from, entries, count, report);
+    store_entries(retention, message->from, answer.entries.reader, answer.entries.n, report);
     shown->volume = (struct replica_id){{0}};
-    shown->awaited_n -= !report->is_silent;
-    report->is_fresh = true;
     report->is_silent = false;
-    if (shown->awaited_n == 0) {
-        shown->check_ms = 0;
-        update->again = true;
-    }
     return report->entries.failed ? REPLICA_E_NOMEM : 0;
 }
 
-/* Asks again those that have not answered, or gives up on them. Returns whether any is still waited for. */
-static bool check_missing(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
+const struct gossip_rpc_handler retention_shown_handlers[] = {
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS_ASK, .receive = receive_question, .needs_voter = true,
+     .survives_failure = true},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, .receive = receive_answer},
+    {0},
+};
+
+/* Reviews the nodes that have not answered the poll. Returns whether each live one has an earlier answer. */
+static bool review_missing(struct gossip_retention *retention)
 {
     struct retention_shown *shown = &retention->shown;
-    bool waits = false;
+    bool is_complete = true;
+    assert(shown->poll.n == shown->reports_n);
     shown->silent = (struct replica_id){{0}};
     for (size_t i = 0; i < shown->reports_n; i++) {
         struct shown_report *report = &shown->reports[i];
-        if (report->is_fresh)
+        struct gossip_rpc_target *target = &shown->poll.targets[i];
+        if (target->state == GOSSIP_RPC_ANSWERED)
             continue;
-        if (!gossip_member_is_alive(retention->member, &report->store)) {
+        if (gossip_member_is_alive(retention->member, &report->store)) {
+            shown->silent = report->store;
+            is_complete = is_complete && report->entries.size > 0;
+        } else {
             replica_buffer_close(&report->entries);
-            continue;
         }
-        shown->silent = report->store;
-        if (!report->is_silent && report->entries.size > 0 && now_ms >= shown->began_ms + SILENT_MS) {
-            report->is_silent = true;
-            shown->awaited_n--;
-        }
-        if (!report->is_silent || report->entries.size == 0) {
-            waits = true;
-            ask(shown, &report->store, update);
-        }
+        target->is_optional = report->is_silent = report->entries.size > 0;
     }
-    return waits;
+    return is_complete;
 }
 
-bool retention_shown_is_known(struct gossip_retention *retention, uint64_t now_ms,
-                              struct gossip_update *update)
+bool retention_shown_is_known(struct gossip_retention *retention)
 {
     struct retention_shown *shown = &retention->shown;
-    if (now_ms >= shown->check_ms && !check_missing(retention, now_ms, update)) {
-        for (size_t i = 0; i < retention->table->n && replica_id_is_zero(&shown->silent); i++)
-            retention->table->items[i]->trim.answered_seq = retention->table->items[i]->trim.polled_seq;
-        return true;
+    if (gossip_rpc_is_running(&shown->poll))
+        return false;
+    if (!review_missing(retention)) {
+        (void)gossip_rpc_start(retention->rpc, &shown->poll); /* It has its targets. */
+        return false;
     }
-    if (now_ms >= shown->check_ms)
-        shown->check_ms = now_ms + ASK_AGAIN_MS;
-    gossip_update_wake(update, shown->check_ms);
-    return false;
+    for (size_t i = 0; i < retention->table->n && replica_id_is_zero(&shown->silent); i++)
+        retention->table->items[i]->trim.answered_seq = retention->table->items[i]->trim.polled_seq;
+    return true;
 }
 
 void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms)
@@ -501,16 +502,17 @@ static int add_report(struct gossip_retention *retention, const struct attached_
                       struct shown_report *report, struct replica_pack_reader *reader, uint64_t now_ms)
 {
     const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
-    struct replica_shown entry = {.node = report->store};
-    struct replica_id volume;
+    struct views_entry entry;
     int rv = 0;
-    while (rv == 0 && reader->offset < reader->size && read_entry(reader, &volume, &entry) == 0) {
-        if ((!replica_id_is_zero(&volume) && !replica_id_equal(&volume, &attached->id)) ||
-            (entry.kind != REPLICA_SHOWN_UP_TO && replica_vector_covers(&entry.vector, applied)) ||
-            (entry.kind == REPLICA_SHOWN_SOON && now_ms < report->excused_until_ms))
+    while (rv == 0 && reader->offset < reader->size && REPLICA_READ(reader, code_entry, &entry) == 0) {
+        if ((!replica_id_is_zero(&entry.volume) && !replica_id_equal(&entry.volume, &attached->id)) ||
+            (entry.shown.kind != REPLICA_SHOWN_UP_TO &&
+             replica_vector_covers(&entry.shown.vector, applied)) ||
+            (entry.shown.kind == REPLICA_SHOWN_SOON && now_ms < report->excused_until_ms))
             continue;
-        report->is_behind = report->is_behind || entry.kind == REPLICA_SHOWN_SOON;
-        rv = add_shown(&retention->shown, &entry);
+        report->is_behind = report->is_behind || entry.shown.kind == REPLICA_SHOWN_SOON;
+        entry.shown.node = report->store;
+        rv = add_shown(&retention->shown, &entry.shown);
     }
     return rv;
 }
@@ -535,13 +537,14 @@ static int add_local(struct gossip_retention *retention, const struct attached_v
 {
     struct shown_report *own = &retention->shown.own;
     struct replica_pack_reader reader;
-    size_t n;
+    struct entries entries = {.bytes = own->entries};
     int rv;
     own->store = retention->self;
-    replica_buffer_clear(&own->entries);
-    rv = pack_entries(retention, &retention->self, &own->entries);
+    replica_buffer_clear(&entries.bytes);
+    rv = list_entries(retention, &retention->self, &entries);
+    own->entries = entries.bytes;
     replica_pack_reader_init(&reader, own->entries.data, own->entries.size);
-    if (rv == 0 && replica_pack_read_array(&reader, SIZE_MAX, &n) == 0)
+    if (rv == 0)
         rv = add_report(retention, attached, own, &reader, now_ms);
     return rv;
 }

@@ -513,8 +513,8 @@ int control_fetch_message(struct gossip_control *control, const struct gossip_me
 struct control_returned {
     uint64_t round, term, last, last_term;
 };
-void control_amnesia_ask(const struct gossip_control *control, const struct replica_id *to, uint64_t round,
-                         struct gossip_update *update);
+void control_amnesia_encode_return(const struct gossip_control *control, uint64_t round,
+                                   struct replica_buffer *out);
 void control_amnesia_code_returned(struct replica_codec *c, struct control_returned *returned);
 void control_amnesia_check(struct gossip_control *control);
 void control_amnesia_timer(struct gossip_control *control, struct gossip_update *update);

@@ -39,10 +39,13 @@ void control_amnesia_code_returned(struct replica_codec *c, struct control_retur
     replica_codec_uint(c, &returned->last_term, CONTROL_NUMBER_MAX);
 }
 
-void control_amnesia_ask(const struct gossip_control *control, const struct replica_id *to, uint64_t round,
-                         struct gossip_update *update)
+void control_amnesia_encode_return(const struct gossip_control *control, uint64_t round,
+                                   struct replica_buffer *out)
 {
-    CONTROL_SEND(control, to, CONTROL_RETURN, code_round, &round, false, update);
+    struct replica_codec c = {.out = out};
+    control_begin_message(control, &c);
+    code_round(&c, &round);
+    replica_codec_end(&c);
 }
 
 static void ask_members(struct gossip_control *control, struct gossip_update *update)
@@ -51,7 +54,8 @@ static void ask_members(struct gossip_control *control, struct gossip_update *up
     control->check_ms = control->now_ms + (uint64_t)control->options.heartbeat_ms;
     for (size_t i = 0; i < control->seats.n; i++)
         if ((int)i != control->self_index && !control->peers[i].answered)
-            control_amnesia_ask(control, &control->seats.stores[i], control->check_round, update);
+            CONTROL_SEND(control, &control->seats.stores[i], CONTROL_RETURN, code_round,
+                         &control->check_round, false, update);
 }
 
 /* Enough members have answered. In the newest term that any of them is in, this one may have voted before it

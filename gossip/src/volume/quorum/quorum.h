@@ -152,6 +152,7 @@ struct gossip_quorum {
     struct gossip_replication *replication;
     const struct gossip_member *member;
     const struct gossip_control *control;
+    struct gossip_rpc *rpc;
     struct replica_views *views;
     struct gossip_bucket *bucket; /* uploads the data of commits */
     const struct quorum_bucket_ops *bucket_ops;
@@ -308,6 +309,8 @@ bool quorum_mint_awaits_majority(const struct attached_volume *attached, const s
 
 /* quorum_audit.c: begins and continues the audits that are due. */
 void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, struct gossip_update *update);
+/* Appends an ASK that only requests a voter's HELD. */
+void quorum_audit_encode_ask(const struct replica_id *volume, uint64_t round, struct replica_buffer *out);
 /* A seat has answered a round under the current configuration. */
 void quorum_audit_hear(struct attached_volume *attached, int seat, uint64_t round,
                        const struct replica_vector *held, const struct replica_vector *committed,

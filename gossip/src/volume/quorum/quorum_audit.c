@@ -6,6 +6,8 @@
  * voters can never lack it. */
 #include "volume/quorum/quorum.h"
 
+#include "gossip/rpc.h"
+
 #include <string.h>
 
 #define ASK_MS  500
@@ -14,23 +16,36 @@
  * none. */
 #define UNCHECKED_MS 10000
 
-static void send_question(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                          const struct gossip_configuration *configuration, struct gossip_update *update)
+void quorum_audit_encode_ask(const struct replica_id *volume, uint64_t round, struct replica_buffer *out)
 {
-    struct replica_buffer payload;
-    struct gossip_seats seats;
-    const size_t asked = quorum_asked(configuration, &seats);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, attached->audit.round);
-    replica_vector_pack(&payload, &(struct replica_vector){.n = 0});
-    replica_pack_id(&payload, &(struct replica_id){{0}});
-    for (size_t i = 0; i < asked; i++)
-        if (!replica_id_equal(&seats.stores[i], &quorum->table->self))
-            gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_ASK, &payload, false);
-    replica_buffer_close(&payload);
+    replica_pack_array(out, 4);
+    replica_pack_id(out, volume);
+    replica_pack_uint(out, round);
+    replica_vector_pack(out, &(struct replica_vector){.n = 0});
+    replica_pack_id(out, &(struct replica_id){{0}});
 }
+
+/* A voter that lacks commits may catch up, so all are asked for as long as the audit lasts. */
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
+{
+    const struct gossip_quorum *quorum = call->context;
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &call->volume);
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &call->volume);
+    struct gossip_seats seats;
+    if (attached == NULL || volume == NULL || quorum->failed != 0 || attached->audit.phase != AUDIT_ASKING ||
+        attached->audit.round != gossip_rpc_number(call) || replica_id_equal(to, &quorum->table->self))
+        return false;
+    seats.n = quorum_asked(&volume->configuration, &seats);
+    quorum_audit_encode_ask(&call->volume, attached->audit.round, out);
+    return gossip_seats_index(&seats, to) >= 0;
+}
+
+static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_QUORUM,
+                                                .type = QUORUM_ASK,
+                                                .audience = GOSSIP_RPC_SEATS,
+                                                .repeat_ms = ASK_MS,
+                                                .encode = encode_question};
 
 static void begin_audit(struct gossip_quorum *quorum, struct attached_volume *attached, uint64_t now_ms)
 {
@@ -38,7 +53,6 @@ static void begin_audit(struct gossip_quorum *quorum, struct attached_volume *at
     audit->phase = AUDIT_ASKING;
     audit->baseline = replica_volume_state(attached->volume)->applied;
     audit->round = ++quorum->rounds;
-    audit->ask_at_ms = now_ms;
     audit->until_ms = now_ms + quorum->options.away_ms;
     audit->answered = audit->behind = 0;
     audit->agreed = false;
@@ -87,11 +101,9 @@ static void continue_audit(struct gossip_quorum *quorum, struct attached_volume 
         end_audit(audit, now_ms, update);
         return;
     }
-    if (now_ms >= audit->ask_at_ms) {
-        send_question(quorum, attached, configuration, update);
-        audit->ask_at_ms = now_ms + ASK_MS;
-    }
-    gossip_update_wake(update, audit->ask_at_ms);
+    const struct gossip_rpc_call call = {
+        .kind = &QUESTION, .context = quorum, .id = gossip_rpc_id(audit->round), .volume = attached->id};
+    gossip_rpc_ensure(quorum->rpc, &call);
 }
 
 void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, struct gossip_update *update)

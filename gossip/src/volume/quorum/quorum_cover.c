@@ -3,6 +3,7 @@
  * retired object finds the content, either in a need record or in the map. */
 #include "volume/quorum/quorum_voter.h"
 
+#include "gossip/rpc.h"
 #include "replica/backlog.h"
 #include "replica/catalog.h"
 #include "replica/error.h"
@@ -54,28 +55,32 @@ void quorum_cover_hear(struct attached_volume *attached, const struct gossip_con
 }
 
 /* Any one voter's answer is enough, because an object is deleted only after all voters have applied its retirement. */
-static void ask_voters(const struct gossip_quorum *quorum, struct attached_volume *attached,
-                       const struct gossip_configuration *configuration, struct gossip_update *update)
+static bool needs_target(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                         const struct gossip_configuration *configuration)
 {
-    struct cover *cover = &attached->voting->cover;
-    struct replica_buffer payload;
-    if (cover->has_target || gossip_configuration_is_voter(configuration, &quorum->table->self))
-        return;
-    if (quorum->time.now_ms >= cover->ask_at_ms) {
-        cover->ask_at_ms = quorum->time.now_ms + ASK_MS;
-        replica_buffer_init(&payload);
-        replica_pack_array(&payload, 4);
-        replica_pack_id(&payload, &attached->id);
-        replica_pack_uint(&payload, 0);
-        replica_vector_pack(&payload, &(struct replica_vector){.n = 0});
-        replica_pack_id(&payload, &(struct replica_id){{0}});
-        for (size_t i = 0; i < configuration->voters_n; i++)
-            gossip_update_send(update, &configuration->voters[i], GOSSIP_MODULE_QUORUM, QUORUM_ASK, &payload,
-                               false);
-        replica_buffer_close(&payload);
-    }
-    gossip_update_wake(update, cover->ask_at_ms);
+    return attached->voting != NULL && !attached->voting->cover.has_target &&
+           gossip_configuration_has_seat(configuration, &quorum->table->self) &&
+           !gossip_configuration_is_voter(configuration, &quorum->table->self);
 }
+
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
+{
+    const struct gossip_quorum *quorum = call->context;
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &call->volume);
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &call->volume);
+    quorum_audit_encode_ask(&call->volume, 0, out);
+    return attached != NULL && volume != NULL && quorum->failed == 0 &&
+           volume->configuration.epoch == gossip_rpc_number(call) &&
+           needs_target(quorum, attached, &volume->configuration) &&
+           gossip_configuration_is_voter(&volume->configuration, to);
+}
+
+static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_QUORUM,
+                                                .type = QUORUM_ASK,
+                                                .audience = GOSSIP_RPC_SEATS,
+                                                .repeat_ms = ASK_MS,
+                                                .encode = encode_question};
 
 /* Counting */
 
@@ -265,7 +270,12 @@ int quorum_cover_continue(const struct gossip_quorum *quorum, struct attached_vo
         return 0;
     if (!voting->cover.is_started)
         start(attached, update);
-    ask_voters(quorum, attached, &volume->configuration, update);
+    if (needs_target(quorum, attached, &volume->configuration))
+        gossip_rpc_ensure(quorum->rpc,
+                          &(struct gossip_rpc_call){.kind = &QUESTION,
+                                                    .context = (void *)quorum,
+                                                    .id = gossip_rpc_id(volume->configuration.epoch),
+                                                    .volume = volume->id});
     for (size_t i = 0; rv == 0 && i < voting->prepares_n; i++)
         rv = continue_closure(quorum, attached, &voting->prepares[i].closure, &voting->prepares[i].pass,
                               update);

@@ -11,7 +11,6 @@ struct cover {
     /* A seat that is not a voter yet trusts its map once it has applied what one voter knew to be committed. */
     bool has_target;
     struct replica_vector target;
-    uint64_t ask_at_ms;
     /* What has been added to the backlog since the node started. Contents may be counted more than once. */
     uint64_t added_n, added_bytes;
 };

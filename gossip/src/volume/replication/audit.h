@@ -50,7 +50,7 @@ struct attached_audit {
     bool unchecked;
     bool foreign; /* it has applied dots that do not exist under the registry's configuration */
     struct replica_vector baseline; /* what was applied when this audit began */
-    uint64_t round, ask_at_ms, until_ms, rest_until_ms, probe_at_ms;
+    uint64_t round, until_ms, rest_until_ms, probe_at_ms;
 };
 
 /* Whether this store's replica is audited: it has no seat, or is unchecked. */

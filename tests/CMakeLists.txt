@@ -60,7 +60,7 @@ target_link_options(test_node_file_ahead PRIVATE LINKER:--wrap=node_request LINK
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_bench_answer PRIVATE LINKER:--wrap=node_now_ms LINKER:--wrap=node_get_config LINKER:--wrap=node_wire_tell)
 set(REVOKER_WRAPS node_get_keyring node_get_transport node_get_peer node_transport_drop_revoked node_wire_tell store_record_write
-    gossip_peer_member gossip_member_changes gossip_member_pick)
+    gossip_peer_rpc gossip_peer_member gossip_member_changes gossip_member_pick)
 list(TRANSFORM REVOKER_WRAPS PREPEND LINKER:--wrap=)
 target_link_options(test_node_revoker PRIVATE ${REVOKER_WRAPS})
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)

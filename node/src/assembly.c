@@ -10,10 +10,8 @@
 #include "services/api/api.h"
 #include "services/bench/link.h"
 #include "services/dashboard/dashboard.h"
-#include "services/lease/lease.h"
 #include "services/mirror/mirror.h"
 #include "services/overview/overview.h"
-#include "services/purge/survey.h"
 
 #include <stdlib.h>
 
@@ -23,9 +21,7 @@ struct parts {
     struct node_audit *audit;
     struct node_files *files;
     struct node_mounts *mounts;
-    struct node_leases *leases;
     struct node_overview *overview;
-    struct node_surveys *surveys, surveys_storage;
     struct node_dashboard *dashboard; /* NULL without --http */
     struct mirror *mirror;            /* NULL without --hub */
     struct node_api *api;
@@ -38,9 +34,7 @@ static void register_services(struct node *node, struct parts *parts)
     node_service_register(node, &NODE_AUDIT_SERVICE, &parts->audit);
     node_service_register(node, &NODE_FILES_SERVICE, &parts->files);
     node_service_register(node, &NODE_MOUNTS_SERVICE, &parts->mounts);
-    node_service_register(node, &NODE_LEASE_SERVICE, &parts->leases);
     node_service_register(node, &NODE_OVERVIEW_SERVICE, &parts->overview);
-    node_service_register(node, &NODE_SURVEY_SERVICE, &parts->surveys);
     node_service_register(node, &NODE_DASHBOARD_SERVICE, &parts->dashboard);
     node_service_register(node, &NODE_MIRROR_SERVICE, &parts->mirror);
     node_service_register(node, &NODE_API_SERVICE, &parts->api);
@@ -99,10 +93,6 @@ static int start_with_store(struct node *node, struct parts *parts, char **ret_m
 static int start_serving(struct node *node, struct parts *parts, char **ret_message)
 {
     int rv = node_files_new(node, &parts->files);
-    parts->surveys = &parts->surveys_storage;
-    parts->surveys->node = node;
-    if (rv == 0)
-        rv = node_lease_new(node, node_get_principal(node), &parts->leases);
     if (rv == 0)
         rv = node_overview_new(node, &parts->overview);
     if (rv == 0)
@@ -149,7 +139,6 @@ static void end_stage(void *context, enum node_end_stage stage)
     case NODE_END_REQUESTS:
         node_mounts_destroy(&parts->mounts);
         node_files_destroy(&parts->files);
-        node_lease_destroy(&parts->leases);
         node_overview_destroy(&parts->overview);
         node_bench_link_destroy(&parts->bench_link);
         node_revoker_destroy(&parts->revoker);

@@ -11,13 +11,13 @@ static void check_ask(const uint8_t *data, size_t n)
 {
     struct bench_ask ask, again;
     struct replica_buffer written;
-    if (bench_message_read_ask(data, n, &ask) != 0)
+    if (REPLICA_DECODE(data, n, bench_message_code_ask, &ask) != 0)
         return;
     assert(ask.test != 0 && ask.phase <= BENCH_PHASE_END);
     assert(ask.duration_ms >= NODE_BENCH_DURATION_MS_MIN && ask.duration_ms <= NODE_BENCH_DURATION_MS_MAX);
     replica_buffer_init(&written);
-    bench_message_pack_ask(&written, &ask);
-    assert(bench_message_read_ask(written.data, written.size, &again) == 0);
+    REPLICA_ENCODE(&written, bench_message_code_ask, &ask);
+    assert(REPLICA_DECODE(written.data, written.size, bench_message_code_ask, &again) == 0);
     assert(again.test == ask.test && again.sent_us == ask.sent_us && again.phase == ask.phase &&
            again.duration_ms == ask.duration_ms);
     replica_buffer_close(&written);
@@ -27,14 +27,14 @@ static void check_answer(const uint8_t *data, size_t n)
 {
     struct bench_answer answer, again;
     struct replica_buffer written;
-    if (bench_message_read_answer(data, n, &answer) != 0)
+    if (REPLICA_DECODE(data, n, bench_message_code_answer, &answer) != 0)
         return;
     assert(answer.phase <= BENCH_PHASE_END && answer.refusal <= BENCH_REFUSED_BUDGET &&
            answer.sender <= BENCH_SENDER_BROKEN);
     assert(answer.reading.bytes <= UINT64_MAX / 1000000);
     replica_buffer_init(&written);
-    bench_message_pack_answer(&written, &answer);
-    assert(bench_message_read_answer(written.data, written.size, &again) == 0);
+    REPLICA_ENCODE(&written, bench_message_code_answer, &answer);
+    assert(REPLICA_DECODE(written.data, written.size, bench_message_code_answer, &again) == 0);
     assert(again.test == answer.test && again.sent_us == answer.sent_us && again.phase == answer.phase &&
            again.refusal == answer.refusal && again.upload_limit == answer.upload_limit &&
            again.download_limit == answer.download_limit && again.sender == answer.sender);

@@ -1,5 +1,5 @@
 /* The decoders of purges: a peer's report, and the digests of a record. */
-#include "services/purge/survey.h"
+#include "gossip/survey.h"
 #include "versions/purge/purge.h"
 
 #include <assert.h>
@@ -7,13 +7,11 @@
 
 static void check_report(const uint8_t *data, size_t n)
 {
-    struct replica_pack_reader reader;
-    struct node_survey_report report;
-    replica_pack_reader_init(&reader, data, n);
-    if (!node_survey_read_report(&reader, &report))
+    struct gossip_survey_answer answer;
+    if (REPLICA_DECODE(data, n, gossip_survey_code_answer, &answer) != 0)
         return;
-    assert(report.progress <= GOSSIP_PURGE_WIPING);
-    assert(report.bucket_reason[NODE_SURVEY_REASON_MAX] == '\0');
+    assert(answer.report.progress <= GOSSIP_PURGE_WIPING);
+    assert(strlen(answer.report.bucket_reason) <= GOSSIP_SURVEY_REASON_MAX);
 }
 
 static struct purge_digests read_record(const uint8_t *xattrs, size_t n)

@@ -6,11 +6,6 @@
 
 static const struct replica_id WATCHED = {{1}};
 
-static void on_stored(void *context, const struct replica_id *store)
-{
-    assert(replica_id_equal(store, &STRANGER.store));
-}
-
 static void pack_valid(uint8_t type, struct replica_buffer *out)
 {
     replica_pack_array(out, 2);
@@ -23,7 +18,7 @@ static void pack_valid(uint8_t type, struct replica_buffer *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct node_revoker_watcher watcher = {.id = WATCHED, .on_stored = on_stored};
+    struct node_revoker_push push = {.call.id = WATCHED};
     struct replica_buffer payload = {.size = 0};
     if (fixture.revoker == NULL)
         fixture_open(REVOKED);
@@ -37,9 +32,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
             payload.data[at] ^= data[i];
     }
     node_revoker_tick(fixture.revoker);
-    node_revoker_watch(fixture.revoker, &watcher);
+    gossip_rpc_add(&push.call, &PARTNER.store);
+    gossip_rpc_add(&push.call, &STRANGER.store);
+    node_revoker_push(fixture.revoker, &push);
     fixture_receive(&STRANGER, data[0], &payload);
-    node_revoker_unwatch(fixture.revoker, &watcher);
+    assert(gossip_rpc_find(&push.call, &PARTNER.store)->state != GOSSIP_RPC_ANSWERED);
+    gossip_rpc_close(&push.call);
     assert(node_revoked_count(node_revoker_set(fixture.revoker)) == REVOKED);
     return 0;
 }

@@ -35,11 +35,9 @@ static void read_sheet(const uint8_t *data, size_t n)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct node_subject subjects[NODE_SUBJECTS_MAX];
-    uint64_t number;
-    size_t subjects_n;
+    struct node_sheet_question question;
     read_sheet(data, n);
-    if (node_sheet_read_question(data, n, &number, subjects, &subjects_n) == 0)
-        assert(subjects_n <= NODE_SUBJECTS_MAX);
+    if (REPLICA_DECODE(data, n, node_sheet_code_question, &question) == 0)
+        assert(question.n <= NODE_SUBJECTS_MAX);
     return 0;
 }

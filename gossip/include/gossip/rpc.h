@@ -45,8 +45,8 @@ enum gossip_rpc_state {
     GOSSIP_RPC_AWAITED,
     GOSSIP_RPC_ANSWERED,
     GOSSIP_RPC_SILENT,
-    GOSSIP_RPC_OFFLINE,
-    GOSSIP_RPC_OLDER, /* The node lacks the kind's features. */
+    GOSSIP_RPC_OFFLINE, /* This is also the state of a target that has not been considered yet. */
+    GOSSIP_RPC_OLDER,   /* The node lacks the kind's features. */
 };
 
 struct gossip_rpc_target {

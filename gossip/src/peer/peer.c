@@ -9,6 +9,7 @@
 #include "cluster/control/control.h"
 #include "gossip/access.h"
 #include "gossip/bucket_wipe.h"
+#include "gossip/lease.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
@@ -219,6 +220,9 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
         rv =
             gossip_control_new(&control, peer->log, peer->member, &peer->self, options->seed, &peer->control);
     peer->rpc = (struct gossip_rpc){.member = peer->member, .control = peer->control};
+    gossip_rpc_serve(&peer->rpc, peer_survey_handlers, peer);
+    if (rv == 0)
+        rv = gossip_lease_new(&peer->rpc, &peer->self, options->seed, &peer->leases);
     if (rv == 0)
         rv = replica_view_table_new(peer->log, peer->map, &peer->views);
     if (rv == 0)
@@ -286,6 +290,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     if (*peer == NULL)
         return;
     gossip_rpc_stop_all(&(*peer)->rpc);
+    gossip_lease_destroy(&(*peer)->leases);
     bucket_destroy(&(*peer)->bucket);
     gossip_quorum_close(&(*peer)->quorum);
     subscription_close(&(*peer)->replication);
@@ -306,6 +311,11 @@ void gossip_peer_destroy(struct gossip_peer **peer)
 struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer)
 {
     return (struct gossip_rpc *)&peer->rpc;
+}
+
+struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer)
+{
+    return peer->leases;
 }
 
 const struct gossip_member *gossip_peer_member(const struct gossip_peer *peer)

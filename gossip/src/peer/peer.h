@@ -4,7 +4,7 @@
 
 #include "gossip/group.h"
 #include "gossip/peer.h"
-#include "gossip/rpc.h"
+#include "gossip/survey.h"
 #include "replica/rewind.h"
 #include "retention/retention.h"
 #include "volume/quorum/quorum.h"
@@ -41,6 +41,9 @@ struct gossip_peer {
     struct gossip_bucket *bucket;
     struct gossip_running running;
     struct gossip_rpc rpc;
+    struct gossip_leases *leases;
+    gossip_survey_examine_fn *examine;
+    void *examine_context;
     struct replica_views *views;
     struct attached_volume_table table;
     struct gossip_replication replication;
@@ -77,6 +80,9 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
 void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
                          struct gossip_update *update);
 void peer_readiness_close(struct gossip_peer *peer);
+
+/* survey.c */
+extern const struct gossip_rpc_handler peer_survey_handlers[];
 
 /* takeover.c */
 int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,

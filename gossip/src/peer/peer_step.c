@@ -264,7 +264,9 @@ static int message(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_MODULE_N:
         break;
     }
-    return REPLICA_E_MALFORMED;
+    /* The modules that have only handlers ignore the message types of newer versions. */
+    return event->module > GOSSIP_MODULE_N && gossip_rpc_is_peer_module(event->module) ? 0
+                                                                                       : REPLICA_E_MALFORMED;
 }
 
 static int start_modules(struct gossip_peer *peer, const struct gossip_peer_event *event,

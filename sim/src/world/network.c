@@ -140,7 +140,7 @@ bool network_arrives(struct world *world, struct event *event)
         return false;
     }
     world->fates.received++;
-    if (event->kind == EVENT_MESSAGE) {
+    if (event->kind == EVENT_MESSAGE && event->module < GOSSIP_MODULE_N) {
         node->traffic.received[event->module].messages++;
         node->traffic.received[event->module].bytes += event->size;
     }
@@ -169,6 +169,8 @@ static void count(struct world *world, size_t from, size_t to, const struct goss
         return;
     world->fates.sent++;
     world->fates.unknown += to == WORLD_NODE_NONE;
+    if (send->module >= GOSSIP_MODULE_N) /* Leases and surveys are not counted. */
+        return;
     traffic->sent[send->module].messages++;
     traffic->sent[send->module].bytes += send->size;
 }

@@ -45,6 +45,12 @@ const struct gossip_peer *__wrap_node_get_peer(struct node *node)
     return NULL;
 }
 
+struct gossip_rpc *__wrap_gossip_peer_rpc(const struct gossip_peer *peer)
+{
+    static struct gossip_rpc rpc;
+    return &rpc;
+}
+
 const struct gossip_member *__wrap_gossip_peer_member(const struct gossip_peer *peer)
 {
     return NULL;

@@ -39,7 +39,7 @@ struct gossip_rpc_target *gossip_rpc_find(const struct gossip_rpc_call *call, co
 /* Before the start, targets are appended and then sorted once, because a cluster has thousands of members. */
 struct gossip_rpc_target *gossip_rpc_add(struct gossip_rpc_call *call, const struct replica_id *store)
 {
-    struct gossip_rpc_target target = {.store = *store};
+    struct gossip_rpc_target target = {.store = *store, .state = GOSSIP_RPC_OFFLINE};
     size_t at = call->n;
     if (gossip_rpc_is_running(call)) {
         assert(gossip_rpc_find(call, store) == NULL);

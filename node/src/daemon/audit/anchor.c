@@ -13,6 +13,7 @@
 #define HEADS_PER_TICK 2048
 #define HEADS_PER_SLOT 64
 #define SLOTS          256
+#define ASK_AGAIN_MS   1000
 
 struct audit_anchor {
     struct audit_anchor_options options;
@@ -23,7 +24,6 @@ struct audit_anchor {
         struct replica_id voter;
         uint64_t seq;
     } confirmed[GOSSIP_VOTERS_MAX]; /* in the order of the voters */
-    LIST_HEAD(, audit_question) questions;
     unsigned taken, taken_by_slot[SLOTS];
     struct replica_id expiry_position;
 };
@@ -194,31 +194,59 @@ static void note_stored(struct audit_anchor *anchor, const struct replica_id *fr
 
 /* The verifier's node */
 
-void audit_anchor_ask(struct audit_anchor *anchor, struct audit_question *question)
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
 {
-    LIST_INSERT_HEAD(&anchor->questions, question, link);
-    send_message(anchor, &question->voter, &question->message);
+    const struct audit_question *question = call->context;
+    (void)to;
+    audit_message_pack(&question->message, out);
+    return true;
+}
+
+static const struct gossip_rpc_kind ASK_HEADS = {.module = NODE_MODULE_AUDIT,
+                                                 .type = AUDIT_MESSAGE_ASK_HEADS,
+                                                 .repeat_ms = ASK_AGAIN_MS,
+                                                 .encode = encode_question};
+static const struct gossip_rpc_kind ASK_NODES = {.module = NODE_MODULE_AUDIT,
+                                                 .type = AUDIT_MESSAGE_ASK_NODES,
+                                                 .repeat_ms = ASK_AGAIN_MS,
+                                                 .encode = encode_question};
+
+/* An answer repeats the store and the seq of its question. */
+static struct replica_id id_of(const struct audit_message *message)
+{
+    struct replica_id id = message->store;
+    replica_u64_encode(replica_u64_decode(id.bytes) ^ message->seq, id.bytes);
+    return id;
+}
+
+int audit_anchor_ask(struct audit_anchor *anchor, struct audit_question *question)
+{
+    question->call = (struct gossip_rpc_call){
+        .kind = question->message.type == AUDIT_MESSAGE_ASK_HEADS ? &ASK_HEADS : &ASK_NODES,
+        .context = question,
+        .id = id_of(&question->message)};
+    if (gossip_rpc_add(&question->call, &question->voter) == NULL)
+        return REPLICA_E_NOMEM;
+    return gossip_rpc_start(gossip_peer_rpc(node_get_peer(anchor->options.node)), &question->call);
 }
 
 void audit_anchor_cancel(struct audit_question *question)
 {
-    if (question->link.le_prev != NULL)
-        LIST_REMOVE(question, link);
-    question->link.le_prev = NULL;
+    gossip_rpc_close(&question->call);
 }
 
 static void deliver_answer(struct audit_anchor *anchor, const struct replica_id *from,
                            const struct audit_message *answer)
 {
-    for (struct audit_question *question = LIST_FIRST(&anchor->questions); question != NULL;
-         question = LIST_NEXT(question, link))
-        if (replica_id_equal(&question->voter, from) && question->message.type + 1 == answer->type &&
-            question->message.seq == answer->seq &&
-            replica_id_equal(&question->message.store, &answer->store)) {
-            audit_anchor_cancel(question);
-            question->on_answer(question->context, answer->bytes, answer->size);
-            return;
-        }
+    struct gossip_rpc_call *call =
+        gossip_rpc_match(gossip_peer_rpc(node_get_peer(anchor->options.node)),
+                         answer->type == AUDIT_MESSAGE_HEADS ? &ASK_HEADS : &ASK_NODES, id_of(answer), from);
+    if (call == NULL)
+        return;
+    const struct audit_question *question = call->context;
+    gossip_rpc_close(call);
+    question->on_answer(question->context, answer->bytes, answer->size);
 }
 
 void audit_anchor_tick(struct audit_anchor *anchor)
@@ -227,9 +255,6 @@ void audit_anchor_tick(struct audit_anchor *anchor)
     anchor->debt_ticks -= anchor->debt_ticks > 0;
     anchor->taken = 0;
     memset(anchor->taken_by_slot, 0, sizeof anchor->taken_by_slot);
-    for (struct audit_question *question = LIST_FIRST(&anchor->questions); question != NULL;
-         question = LIST_NEXT(question, link))
-        send_message(anchor, &question->voter, &question->message);
 }
 
 void audit_anchor_receive(struct audit_anchor *anchor, const struct gossip_message *received)

@@ -5,8 +5,7 @@
 
 #include "daemon/audit/message.h"
 #include "daemon/shell/node.h"
-
-#include <sys/queue.h>
+#include "gossip/rpc.h"
 
 #define NODE_MODULE_AUDIT 68
 
@@ -40,12 +39,12 @@ struct audit_question {
     void (*on_answer)(void *context, const uint8_t *map,
                       size_t n); /* called at most once, and never from within audit_anchor_ask */
     void *context;
-    LIST_ENTRY(audit_question) link; /* private */
+    struct gossip_rpc_call call; /* private */
 };
 /* A node with a scoped credential may ask only for its own heads. */
 bool audit_anchor_may_ask(const struct gossip_principal *from, const struct audit_message *message);
-/* Sends the question, and repeats it with each tick. */
-void audit_anchor_ask(struct audit_anchor *anchor, struct audit_question *question);
+/* Sends the question, and repeats it until it is answered. Errors: NOMEM. */
+int audit_anchor_ask(struct audit_anchor *anchor, struct audit_question *question);
 /* Has no effect on a question that is not waiting. */
 void audit_anchor_cancel(struct audit_question *question);
 

@@ -1,15 +1,19 @@
 #include "daemon/audit/message.h"
 
-#include "replica/pack.h"
+#include "replica/codec.h"
 
-#define FIELDS 3 /* A later version may add more. */
+static void code_message(struct replica_codec *c, struct audit_message *message)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &message->seq, AUDIT_SEQ_MAX);
+    replica_codec_id(c, &message->store);
+    replica_codec_bin(c, &message->bytes, &message->size, SIZE_MAX);
+    replica_codec_end(c);
+}
 
 void audit_message_pack(const struct audit_message *message, struct replica_buffer *out)
 {
-    replica_pack_array(out, FIELDS);
-    replica_pack_uint(out, message->seq);
-    replica_pack_id(out, &message->store);
-    replica_pack_bin(out, message->bytes, message->size);
+    REPLICA_ENCODE(out, code_message, message);
 }
 
 static bool has_one_map(const struct audit_message *message)
@@ -23,14 +27,9 @@ static bool has_one_map(const struct audit_message *message)
 bool audit_message_read(uint8_t type, const uint8_t *payload, size_t n, struct audit_message *ret_message)
 {
     struct audit_message message = {.type = type};
-    struct replica_pack_reader reader;
-    size_t fields;
-    replica_pack_reader_init(&reader, payload, n);
-    replica_pack_read_array(&reader, n, &fields);
-    replica_pack_read_uint(&reader, AUDIT_SEQ_MAX, &message.seq);
-    replica_pack_read_id(&reader, &message.store);
-    replica_pack_read_bin(&reader, n, &message.bytes, &message.size);
-    if (reader.failed || fields < FIELDS || type < AUDIT_MESSAGE_HEAD || type > AUDIT_MESSAGE_NODES ||
+    struct replica_pack_reader reader = {.data = payload, .size = n};
+    if (REPLICA_READ(&reader, code_message, &message) != 0 || type < AUDIT_MESSAGE_HEAD ||
+        type > AUDIT_MESSAGE_NODES ||
         (type == AUDIT_MESSAGE_HEAD && (message.seq == 0 || message.size != REPLICA_HASH_SIZE)) ||
         ((type == AUDIT_MESSAGE_HEADS || type == AUDIT_MESSAGE_NODES) && !has_one_map(&message)))
         return false;

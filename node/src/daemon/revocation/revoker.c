@@ -12,11 +12,12 @@
 
 #define FILE_NAME     "REVOKED"
 #define FILE_SIZE_MAX ((size_t)64 << 20) /* the full lists of more than 200 cluster keys */
-#define FIELDS_MAX    32                 /* of a later version's message */
+#define PUSH_MS       1000               /* between pushes to a member that has not confirmed */
 /* A change of membership may mean that this node was away. It then asks a voter at so many ticks, in case messages are lost. */
 #define CATCH_UP_TICKS 3
 /* A small message can request a whole list, so the replies in one tick are limited. */
 #define LIST_BYTES_PER_TICK ((size_t)4 << 20)
+#define LIST_HEAD_SIZE      (3 + REPLICA_ID_SIZE) /* of a message, before its list */
 
 struct node_revoker {
     struct node *node;
@@ -29,7 +30,6 @@ struct node_revoker {
     /* The random member of this tick gets one list beyond the limit, so a flood cannot stop revocations from spreading. */
     struct replica_id partner;
     struct gossip_random random;
-    struct node_revoker_watcher *watchers;
 };
 
 int node_revoker_new(struct node *node, struct node_revoker **ret_revoker)
@@ -129,23 +129,34 @@ int node_revoker_add(struct node_revoker *revoker, struct replica_pack_reader *l
     return rv;
 }
 
-/* Sending */
+/* Messages */
 
-static struct replica_buffer begin_payload(size_t fields, const struct replica_id *subject)
+struct revoker_message {
+    enum node_revoker_message type; /* It travels in the frame. */
+    struct replica_id subject, digest;
+    const uint8_t *list; /* borrowed */
+    size_t list_size;
+};
+
+static void code_message(struct replica_codec *c, struct revoker_message *message)
 {
-    struct replica_buffer payload = {.size = 0};
-    replica_pack_array(&payload, fields);
-    replica_pack_id(&payload, subject);
-    return payload;
+    replica_codec_begin(c);
+    replica_codec_id(c, &message->subject);
+    if (message->type == NODE_REVOKER_DIGEST)
+        replica_codec_id(c, &message->digest);
+    else if (message->type != NODE_REVOKER_STORED)
+        replica_codec_raw(c, &message->list, &message->list_size);
+    replica_codec_end(c);
 }
 
-/* Closes the payload. */
-static void send_payload(struct node_revoker *revoker, const struct replica_id *to,
-                         enum node_revoker_message type, struct replica_buffer *payload)
+static void send_message(struct node_revoker *revoker, const struct replica_id *to,
+                         struct revoker_message message)
 {
-    if (!payload->failed)
-        node_wire_tell(revoker->node, to, NODE_MODULE_REVOCATION, (uint8_t)type, payload);
-    replica_buffer_close(payload);
+    struct replica_buffer payload = {0};
+    REPLICA_ENCODE(&payload, code_message, &message);
+    if (!payload.failed)
+        node_wire_tell(revoker->node, to, NODE_MODULE_REVOCATION, (uint8_t)message.type, &payload);
+    replica_buffer_close(&payload);
 }
 
 void node_revoker_compare(struct node_revoker *revoker, const struct replica_id *store)
@@ -154,38 +165,56 @@ void node_revoker_compare(struct node_revoker *revoker, const struct replica_id 
     for (size_t i = 0; i < node_keyring_count(keyring); i++) {
         const struct replica_id *cluster_key = &node_keyring_lineage(keyring, i)->keys[0].id;
         const struct replica_id digest = node_revoked_digest(revoker->set, cluster_key);
-        struct replica_buffer payload = begin_payload(2, cluster_key);
-        replica_pack_id(&payload, &digest);
-        send_payload(revoker, store, NODE_REVOKER_DIGEST, &payload);
+        send_message(revoker, store,
+                     (struct revoker_message){NODE_REVOKER_DIGEST, *cluster_key, .digest = digest});
     }
 }
 
-void node_revoker_push(struct node_revoker *revoker, const struct replica_id *store,
-                       const struct replica_id *id)
+static bool encode_push(const struct gossip_rpc_call *call, const struct replica_id *to,
+                        struct replica_buffer *out)
 {
-    struct replica_buffer payload = begin_payload(2, id);
-    node_revoked_pack(revoker->set, NULL, id, &payload);
-    send_payload(revoker, store, NODE_REVOKER_PUSH, &payload);
+    const struct node_revoker_push *push = REPLICA_ITEM(call, struct node_revoker_push, call);
+    struct replica_buffer list = {0};
+    if (!push->is_needed(call->context, to))
+        return false;
+    node_revoked_pack(push->revoker->set, NULL, &call->id, &list);
+    const struct revoker_message message = {NODE_REVOKER_PUSH, call->id, .list = list.data,
+                                            .list_size = list.size};
+    REPLICA_ENCODE(out, code_message, &message);
+    out->failed |= list.failed;
+    replica_buffer_close(&list);
+    return true;
+}
+
+static const struct gossip_rpc_kind PUSH = {
+    .module = NODE_MODULE_REVOCATION, .type = NODE_REVOKER_PUSH, .repeat_ms = PUSH_MS, .encode = encode_push};
+
+void node_revoker_push(struct node_revoker *revoker, struct node_revoker_push *push)
+{
+    push->revoker = revoker;
+    push->call.kind = &PUSH;
+    (void)gossip_rpc_start(gossip_peer_rpc(node_get_peer(revoker->node)),
+                           &push->call); /* It has its targets. */
 }
 
 /* Sends the list of a cluster key if it has at least `least` revocations. */
 static void send_revocations(struct node_revoker *revoker, const struct replica_id *to,
                              const struct replica_id *cluster_key, size_t least)
 {
-    struct replica_buffer payload;
+    struct replica_buffer list = {0};
     size_t n;
     if (revoker->list_bytes >= LIST_BYTES_PER_TICK) {
         if (!replica_id_equal(to, &revoker->partner))
             return;
         revoker->partner = (struct replica_id){{0}};
     }
-    payload = begin_payload(2, cluster_key);
-    n = node_revoked_pack(revoker->set, cluster_key, NULL, &payload);
-    revoker->list_bytes += payload.size;
-    if (n >= least)
-        send_payload(revoker, to, NODE_REVOKER_LIST, &payload);
-    else
-        replica_buffer_close(&payload);
+    n = node_revoked_pack(revoker->set, cluster_key, NULL, &list);
+    revoker->list_bytes += LIST_HEAD_SIZE + list.size;
+    if (n >= least && !list.failed)
+        send_message(revoker, to,
+                     (struct revoker_message){NODE_REVOKER_LIST, *cluster_key, .list = list.data,
+                                              .list_size = list.size});
+    replica_buffer_close(&list);
 }
 
 /* A stolen credential can fill the membership with invented nodes, but not the control log. */
@@ -227,12 +256,10 @@ void node_revoker_tick(struct node_revoker *revoker)
 /* Receiving */
 
 static void on_peer_digest(struct node_revoker *revoker, const struct replica_id *from,
-                           const struct replica_id *cluster_key, struct replica_pack_reader *reader)
+                           const struct replica_id *cluster_key, const struct replica_id *digest)
 {
     const struct replica_id own = node_revoked_digest(revoker->set, cluster_key);
-    struct replica_id digest;
-    if (replica_pack_read_id(reader, &digest) == 0 && !replica_id_equal(&digest, &own) &&
-        node_keyring_accepts(node_get_keyring(revoker->node), cluster_key))
+    if (!replica_id_equal(digest, &own) && node_keyring_accepts(node_get_keyring(revoker->node), cluster_key))
         send_revocations(revoker, from, cluster_key, 0);
 }
 
@@ -250,48 +277,34 @@ static void on_peer_push(struct node_revoker *revoker, const struct replica_id *
                          const struct replica_id *id, struct replica_pack_reader *reader)
 {
     if (node_revoker_add(revoker, reader) == 0 && node_revoked_find(revoker->set, id) != NULL &&
-        node_revoker_is_stored(revoker)) {
-        struct replica_buffer payload = begin_payload(1, id);
-        send_payload(revoker, from, NODE_REVOKER_STORED, &payload);
-    }
+        node_revoker_is_stored(revoker))
+        send_message(revoker, from, (struct revoker_message){NODE_REVOKER_STORED, .subject = *id});
+}
+
+static void on_peer_stored(struct node_revoker *revoker, const struct replica_id *from,
+                           const struct replica_id *id)
+{
+    struct gossip_rpc_call *call;
+    while ((call = gossip_rpc_match(gossip_peer_rpc(node_get_peer(revoker->node)), &PUSH, *id, from)) != NULL)
+        gossip_rpc_accept(call, from);
 }
 
 void node_revoker_receive(struct node_revoker *revoker, const struct gossip_message *message)
 {
     const struct replica_id *from = &message->from->store;
-    struct replica_pack_reader reader;
-    struct replica_id subject;
-    size_t fields;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, FIELDS_MAX, &fields);
-    if (replica_pack_read_id(&reader, &subject) != 0 || message->from->role == GOSSIP_ROLE_CLIENT)
+    struct replica_pack_reader reader = {.data = message->payload, .size = message->size};
+    struct revoker_message told = {.type = message->type};
+    if (REPLICA_READ(&reader, code_message, &told) != 0 || message->from->role == GOSSIP_ROLE_CLIENT)
         return;
+    replica_pack_reader_init(&reader, told.list, told.list_size);
     if (message->type == NODE_REVOKER_DIGEST)
-        on_peer_digest(revoker, from, &subject, &reader);
+        on_peer_digest(revoker, from, &told.subject, &told.digest);
     else if (message->type == NODE_REVOKER_LIST)
-        on_peer_list(revoker, from, &subject, &reader);
+        on_peer_list(revoker, from, &told.subject, &reader);
     else if (message->type == NODE_REVOKER_PUSH)
-        on_peer_push(revoker, from, &subject, &reader);
+        on_peer_push(revoker, from, &told.subject, &reader);
     else if (message->type == NODE_REVOKER_STORED)
-        for (const struct node_revoker_watcher *watcher = revoker->watchers; watcher != NULL;
-             watcher = watcher->next)
-            if (replica_id_equal(&watcher->id, &subject))
-                watcher->on_stored(watcher->context, from);
-}
-
-void node_revoker_watch(struct node_revoker *revoker, struct node_revoker_watcher *watcher)
-{
-    watcher->next = revoker->watchers;
-    revoker->watchers = watcher;
-}
-
-void node_revoker_unwatch(struct node_revoker *revoker, const struct node_revoker_watcher *watcher)
-{
-    struct node_revoker_watcher **at = &revoker->watchers;
-    while (*at != NULL && *at != watcher)
-        at = &(*at)->next;
-    if (*at != NULL)
-        *at = watcher->next;
+        on_peer_stored(revoker, from, &told.subject);
 }
 
 static void on_receive(void *revoker, const struct gossip_message *message)

@@ -8,6 +8,7 @@
 
 #include "backends/credential/revoked.h"
 #include "daemon/shell/node.h"
+#include "gossip/rpc.h"
 
 enum node_revoker_message {
     NODE_REVOKER_DIGEST = 1, /* cluster key, digest */
@@ -39,20 +40,14 @@ void node_revoker_receive(struct node_revoker *revoker, const struct gossip_mess
 
 /* Starts a comparison with that node. Opening the link also reveals the node's credential to the transport. */
 void node_revoker_compare(struct node_revoker *revoker, const struct replica_id *store);
-/* Sends that node the revocation of a credential. The node confirms once it has stored it. */
-void node_revoker_push(struct node_revoker *revoker, const struct replica_id *store,
-                       const struct replica_id *id);
 
-/* Hears the confirmations for one credential. It is borrowed until node_revoker_unwatch. */
-struct node_revoker_watcher {
-    struct replica_id id;
-    void (*on_stored)(void *context, const struct replica_id *store);
-    void *context;
-    struct node_revoker_watcher *next; /* private */
+/* Sends the revocation of the credential call.id to the call's targets. A node answers once it has stored it. */
+struct node_revoker_push {
+    struct gossip_rpc_call call; /* The caller sets its id, context, silence_ms and targets, and closes it. */
+    bool (*is_needed)(void *context, const struct replica_id *store);
+    struct node_revoker *revoker; /* private */
 };
-void node_revoker_watch(struct node_revoker *revoker, struct node_revoker_watcher *watcher);
-/* Has no effect on a watcher that is not registered. */
-void node_revoker_unwatch(struct node_revoker *revoker, const struct node_revoker_watcher *watcher);
+void node_revoker_push(struct node_revoker *revoker, struct node_revoker_push *push);
 
 #define NODE_MODULE_REVOCATION 66
 

@@ -11,7 +11,6 @@ struct node_roll_member {
     struct replica_id store;
     struct node_transport_peer peer; /* Its lineage is empty while the credential is unknown. */
     bool is_self, is_alive;
-    bool has_confirmed; /* for the caller */
 };
 
 struct node_roll {

@@ -85,8 +85,11 @@ static enum gossip_begin how_to_begin(const struct node_config *config)
     return config->key != NULL ? GOSSIP_BEGIN_WAIT : GOSSIP_BEGIN_ALONE;
 }
 
-static void set_auditor(struct node *node)
+static void set_peer_hooks(struct node *node)
 {
+    gossip_peer_rpc(node->peer)->wake = node_step_soon;
+    gossip_peer_rpc(node->peer)->wake_context = node;
+    gossip_survey_set_examiner(node->peer, node_purge_examine_store, node);
     NODE_SERVICES_EACH (node, admit)
         gossip_peer_set_auditor(node->peer, service->hooks->admit, self);
 }
@@ -131,7 +134,7 @@ static int make_peer(struct node *node, char **ret_message)
             gossip_peer_new(&options, node->store->log, node->store->map, node->store->contents, &node->peer);
     switch (rv) {
     case 0:
-        set_auditor(node);
+        set_peer_hooks(node);
         return 0;
     case REPLICA_E_STALE:
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,

@@ -175,9 +175,6 @@ void node_metrics_write(void *node, struct replica_buffer *page);
 void node_metrics_gauge(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
 void node_metrics_counter(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
 
-/* Whether the last wipe of purged data has failed. */
-bool node_purge_has_failed(const struct node *node);
-
 /* node_make_space.c: an operation that found no space waits here while cached data is evicted, and then tries again.
  *
  * Writes, puts, commits and copies for a descriptor all use it. They hold no lock and no thread while they wait. Loop

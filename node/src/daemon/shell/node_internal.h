@@ -37,6 +37,7 @@
 #include "backends/store/store.h"
 #include "daemon/shell/node_service.h"
 #include "gossip/outbox.h"
+#include "gossip/survey.h"
 #include "platform/process/complain.h"
 #include "platform/process/http.h"
 #include "platform/process/log.h"
@@ -387,6 +388,8 @@ void node_step_close(struct node *node);
  * within a step. */
 void node_step(struct node *node, struct gossip_peer_event *event);
 void node_step_timer(struct node *node);
+/* Posts a TIMER step. context is the node. */
+void node_step_soon(void *context);
 void node_step_on_synced(void *context, uint64_t batch, int code);
 /* A write or a sync failed: said once, to the peer and the operator. */
 void node_step_fail(struct node *node, const char *what, int code);
@@ -540,6 +543,7 @@ void node_lost_close(struct node *node);
 
 /* node_purge.c */
 void node_purge_check(struct node *node);
+gossip_survey_examine_fn node_purge_examine_store;
 
 /* node_tick.c */
 int node_tick_start(struct node *node);

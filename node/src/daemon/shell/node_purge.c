@@ -50,7 +50,9 @@ void node_purge_check(struct node *node)
     node_wipe_start(node, &request);
 }
 
-bool node_purge_has_failed(const struct node *node)
+struct gossip_survey_store node_purge_examine_store(void *context)
 {
-    return node->purge.failures > 0;
+    const struct node *node = context;
+    return (struct gossip_survey_store){.has_failed = node->purge.failures > 0,
+                                        .has_quarantine = store_wipe_has_quarantine(node->store)};
 }

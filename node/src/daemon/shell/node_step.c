@@ -11,6 +11,7 @@
 #include "daemon/shell/node_internal.h"
 
 #include "daemon/shell/node_orders.h"
+#include "gossip/lease.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 
@@ -203,6 +204,15 @@ static void carry_out_orders(struct node *node)
         node_map_sync(node);
 }
 
+void node_step_soon(void *context)
+{
+    struct node *node = context;
+    if (node->again_posted || node->ending)
+        return;
+    node->again_posted = true;
+    node_loop_post(node->loop, &node->again);
+}
+
 static void schedule(struct node *node)
 {
     struct gossip_update *update = &node->update;
@@ -210,10 +220,8 @@ static void schedule(struct node *node)
         node->wake_at_ms = update->wake_ms;
         node_loop_timer_set(node->wake, node->wake_at_ms);
     }
-    if (update->again && !node->again_posted) {
-        node->again_posted = true;
-        node_loop_post(node->loop, &node->again);
-    }
+    if (update->again)
+        node_step_soon(node);
 }
 
 static void carry_out(struct node *node, bool is_edit)
@@ -237,6 +245,7 @@ static void carry_out(struct node *node, bool is_edit)
     if (dropped == 0 && node->outbox.dropped > 0)
         node_log(NODE_LOG_WARNING, "sends_dropped", "reason=\"more than %zu bytes wait for the disk\"",
                  GOSSIP_OUTBOX_BYTES_MAX);
+    gossip_lease_deliver(gossip_peer_leases(node->peer));
     carry_out_orders(node);
     if (node->failed == 0 && (durable || node->update.sync || node->contents_dirty))
         request_sync(node);

@@ -154,7 +154,7 @@ void node_wire_on_message(void *context, enum node_channel channel, const struct
     if (channel == NODE_CHANNEL_DATA)
         node_arrivals_on_frame(node, from, bytes, n);
     else if (n >= FRAME_HEADER_SIZE && n <= FRAME_HEADER_SIZE + GOSSIP_MESSAGE_SIZE_MAX &&
-             (bytes[0] < GOSSIP_MODULE_N || node_service_of_module(node, bytes[0]) != NULL))
+             (gossip_rpc_is_peer_module(bytes[0]) || node_service_of_module(node, bytes[0]) != NULL))
         push(node, from, bytes[0], bytes[1], bytes + FRAME_HEADER_SIZE, n - FRAME_HEADER_SIZE);
     else
         node_log(NODE_LOG_DEBUG, "malformed", "size=%zu text=\"the message belongs to no known module\"", n);
@@ -170,9 +170,11 @@ static void step_message(struct node *node, const struct node_message *message)
                     .payload = message->payload,
                     .size = message->size},
     };
-    if (message->module < GOSSIP_MODULE_N) {
+    if (message->module >= GOSSIP_MODULE_N && !node->has_started) /* Peers ask again. */
+        return;
+    if (gossip_rpc_is_peer_module(message->module)) {
         node_step(node, &event);
-    } else if (node->has_started) { /* Otherwise peers ask again. */
+    } else {
         const struct node_registration *service = node_service_of_module(node, message->module);
         service->hooks->receive(node_service_self(service), &event.message);
     }

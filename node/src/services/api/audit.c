@@ -131,8 +131,9 @@ static void ask_voter(struct api_call *call, enum audit_message_type type)
                       "a node with a scoped credential can only check its own audit log; use a voter");
     } else if (!gossip_member_is_alive(gossip_peer_member(api_peer(call)), &question->voter)) {
         fail_silent_voter(call);
+    } else if (audit_anchor_ask(audit_life_anchor(audit_of(call)), question) != 0) {
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
     } else {
-        audit_anchor_ask(audit_life_anchor(audit_of(call)), question);
         api_call_later(call, wait_ms(call), fail_silent_voter);
     }
 }

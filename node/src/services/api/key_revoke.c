@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #define CONFIRM_MS 10000
-#define PUSH_MS    1000 /* between pushes to a member that has not confirmed */
 #define QUORUM_ADVICE                                                                                        \
     "; first give those voters new credentials or start the voters that are down, or use --force"
 
@@ -17,17 +16,16 @@ static const char *const STANDING_KEYS[STANDINGS] = {"confirmed", "excluded", "o
 
 struct revoking {
     struct node_revoker *revoker;
-    struct node_revoker_watcher watcher;
+    struct node_revoker_push push;
     struct node_roll roll;
     struct node_revoked *proposed; /* verified, but not in force */
     bool is_forced;
-    uint64_t push_ms, until_ms;
 };
 
 static void free_revoking(void *state)
 {
     struct revoking *revoking = state;
-    node_revoker_unwatch(revoking->revoker, &revoking->watcher);
+    gossip_rpc_close(&revoking->push.call);
     node_roll_close(&revoking->roll);
     node_revoked_destroy(&revoking->proposed);
     free(revoking);
@@ -37,7 +35,8 @@ static void free_revoking(void *state)
 
 static enum standing standing_of(const struct revoking *revoking, const struct node_roll_member *member)
 {
-    if (member->is_self ? node_revoker_is_stored(revoking->revoker) : member->has_confirmed)
+    if (member->is_self ? node_revoker_is_stored(revoking->revoker)
+                        : gossip_rpc_find(&revoking->push.call, &member->store)->state == GOSSIP_RPC_ANSWERED)
         return CONFIRMED;
     if (node_revoked_covers(node_revoker_set(revoking->revoker), &member->peer.lineage))
         return EXCLUDED;
@@ -60,7 +59,7 @@ static void reply_standings(struct api_call *call, const struct revoking *revoki
     struct replica_buffer reply;
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 1 + STANDINGS);
-    api_pack_id(&reply, "id", &revoking->watcher.id);
+    api_pack_id(&reply, "id", &revoking->push.call.id);
     for (enum standing standing = CONFIRMED; standing < STANDINGS; standing++) {
         api_pack_key(&reply, STANDING_KEYS[standing]);
         replica_pack_array(&reply, count_standing(revoking, standing));
@@ -72,29 +71,31 @@ static void reply_standings(struct api_call *call, const struct revoking *revoki
     api_call_reply(call, &reply);
 }
 
-static void on_confirmed(void *context, const struct replica_id *store)
+static bool needs_push(void *context, const struct replica_id *store)
 {
-    struct node_roll_member *member = node_roll_find(context, store);
-    if (member != NULL)
-        member->has_confirmed = true;
+    const struct revoking *revoking = context;
+    return standing_of(revoking, node_roll_find(&revoking->roll, store)) == UNCONFIRMED;
 }
 
-static void push_until_confirmed(struct api_call *call)
+static void await_confirmations(struct api_call *call)
 {
     struct revoking *revoking = call->state;
-    const uint64_t now_ms = node_now_ms();
     (void)node_roll_continue(&revoking->roll);
-    if (count_standing(revoking, UNCONFIRMED) == 0 || now_ms >= revoking->until_ms) {
+    if (count_standing(revoking, UNCONFIRMED) > 0 && gossip_rpc_is_running(&revoking->push.call))
+        api_call_later(call, NODE_ROLL_POLL_MS, await_confirmations);
+    else
         reply_standings(call, revoking);
-        return;
-    }
-    if (now_ms >= revoking->push_ms) {
-        revoking->push_ms = now_ms + PUSH_MS;
-        for (size_t i = 0; i < revoking->roll.n; i++)
-            if (standing_of(revoking, &revoking->roll.members[i]) == UNCONFIRMED)
-                node_revoker_push(revoking->revoker, &revoking->roll.members[i].store, &revoking->watcher.id);
-    }
-    api_call_later(call, NODE_ROLL_POLL_MS, push_until_confirmed);
+}
+
+static void start_push(struct api_call *call, struct revoking *revoking)
+{
+    for (size_t i = 0; i < revoking->roll.n; i++)
+        if (gossip_rpc_add(&revoking->push.call, &revoking->roll.members[i].store) == NULL) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+    node_revoker_push(revoking->revoker, &revoking->push);
+    await_confirmations(call);
 }
 
 /* Checks */
@@ -102,11 +103,11 @@ static void push_until_confirmed(struct api_call *call)
 static bool check_credential(struct api_call *call, const struct revoking *revoking)
 {
     const struct node_keyring *keyring = node_get_keyring(revoking->roll.node);
-    if (node_keyring_accepts(keyring, &revoking->watcher.id))
+    if (node_keyring_accepts(keyring, &revoking->push.call.id))
         api_call_fail(
             call, REPLICA_E_REFUSED,
             "a cluster key cannot be revoked; rotate it instead (docs/operations.md, \"Rotating keys\")");
-    else if (node_lineage_find(node_keyring_lineage(keyring, 0), &revoking->watcher.id) != NULL)
+    else if (node_lineage_find(node_keyring_lineage(keyring, 0), &revoking->push.call.id) != NULL)
         api_call_fail(call, REPLICA_E_REFUSED,
                       "this node depends on that credential; give the node another one first, or run the "
                       "command on another node");
@@ -119,9 +120,9 @@ static bool check_quorums(struct api_call *call, const struct revoking *revoking
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
     if (revoking->is_forced ||
-        node_revoked_find(node_revoker_set(revoking->revoker), &revoking->watcher.id) != NULL)
+        node_revoked_find(node_revoker_set(revoking->revoker), &revoking->push.call.id) != NULL)
         return true;
-    if (node_roll_breaks_quorum(&revoking->roll, gossip_control_members(control), &revoking->watcher.id)) {
+    if (node_roll_breaks_quorum(&revoking->roll, gossip_control_members(control), &revoking->push.call.id)) {
         api_call_fail(
             call, REPLICA_E_REFUSED,
             "without that credential, the control log may have no majority of its voters" QUORUM_ADVICE);
@@ -130,7 +131,7 @@ static bool check_quorums(struct api_call *call, const struct revoking *revoking
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         if (!volume->deleted &&
-            node_roll_breaks_quorum(&revoking->roll, &volume->configuration, &revoking->watcher.id)) {
+            node_roll_breaks_quorum(&revoking->roll, &volume->configuration, &revoking->push.call.id)) {
             api_call_fail(
                 call, REPLICA_E_REFUSED,
                 "without that credential, volume \"%s\" may have no majority of its voters" QUORUM_ADVICE,
@@ -147,21 +148,22 @@ static bool is_effective(const struct revoking *revoking)
     for (size_t i = 0; i < revoking->roll.n; i++)
         if (node_revoked_covers(revoking->proposed, &revoking->roll.members[i].peer.lineage))
             return true;
-    return node_roll_find_key(&revoking->roll, &revoking->watcher.id) == NULL &&
-           node_revoked_find(revoking->proposed, &revoking->watcher.id) != NULL;
+    return node_roll_find_key(&revoking->roll, &revoking->push.call.id) == NULL &&
+           node_revoked_find(revoking->proposed, &revoking->push.call.id) != NULL;
 }
 
 /* Takes the caller's signed revocation, or signs one with the node's own cluster key. */
 static bool obtain_signature(struct api_call *call, struct revoking *revoking)
 {
     const struct node_keyring *keyring = node_get_keyring(revoking->roll.node);
-    const struct node_key_info *key = node_roll_find_key(&revoking->roll, &revoking->watcher.id);
+    const struct node_key_info *key = node_roll_find_key(&revoking->roll, &revoking->push.call.id);
     struct replica_buffer own = {.size = 0};
     struct replica_pack_reader list;
     const bool is_given = api_params_find(call, "signed", &list);
     int rv;
     if (!is_given) {
-        node_revoked_sign(keyring, &revoking->watcher.id, key != NULL ? key->name : "", node_wall_ms(), &own);
+        node_revoked_sign(keyring, &revoking->push.call.id, key != NULL ? key->name : "", node_wall_ms(),
+                          &own);
         replica_pack_reader_init(&list, own.data, own.size);
     }
     rv = node_revoked_merge(revoking->proposed, keyring, &list);
@@ -180,7 +182,7 @@ static bool put_in_force(struct api_call *call, struct revoking *revoking)
     struct replica_buffer list = {.size = 0};
     struct replica_pack_reader reader;
     int rv;
-    node_revoked_pack(revoking->proposed, NULL, &revoking->watcher.id, &list);
+    node_revoked_pack(revoking->proposed, NULL, &revoking->push.call.id, &list);
     replica_pack_reader_init(&reader, list.data, list.size);
     rv = list.failed ? REPLICA_E_NOMEM : node_revoker_add(revoking->revoker, &reader);
     replica_buffer_close(&list);
@@ -199,9 +201,7 @@ static void revoke_when_complete(struct api_call *call)
         api_call_later(call, NODE_ROLL_POLL_MS, revoke_when_complete);
     } else if (check_credential(call, revoking) && obtain_signature(call, revoking) &&
                check_quorums(call, revoking) && put_in_force(call, revoking)) {
-        revoking->until_ms = node_now_ms() + CONFIRM_MS;
-        node_revoker_watch(revoking->revoker, &revoking->watcher);
-        push_until_confirmed(call);
+        start_push(call, revoking);
     }
 }
 
@@ -212,10 +212,11 @@ void api_key_revoke(struct api_call *call)
     if (revoking == NULL)
         return;
     revoking->revoker = node_get_revoker(api_node(call->api));
-    revoking->watcher = (struct node_revoker_watcher){.on_stored = on_confirmed, .context = &revoking->roll};
+    revoking->push = (struct node_revoker_push){.call = {.context = revoking, .silence_ms = CONFIRM_MS},
+                                                .is_needed = needs_push};
     if (api_params_get_bool(call, "force", &revoking->is_forced) != 0)
         return;
-    if (!api_params_find(call, "id", &id) || replica_pack_read_id(&id, &revoking->watcher.id) != 0)
+    if (!api_params_find(call, "id", &id) || replica_pack_read_id(&id, &revoking->push.call.id) != 0)
         api_call_fail(call, REPLICA_E_INVALID, "\"id\" must be the 16 bytes of a credential's id");
     else if (node_keyring_is_loopback(node_get_keyring(api_node(call->api))))
         api_call_fail(call, REPLICA_E_REFUSED, "this node runs without --key, so it accepts no credentials");

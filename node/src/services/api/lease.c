@@ -1,28 +1,29 @@
-/* lease.acquire, lease.release and lease.query: the advisory leases of lease/lease.h for programs. */
+/* lease.acquire, lease.release and lease.query: the advisory leases of gossip/lease.h for programs. */
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
 
+#include "gossip/lease.h"
 #include "replica/error.h"
-#include "services/lease/lease.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define TTL_MS_DEFAULT 10000
 
 struct asking {
-    struct node_lease_call lease;
+    struct gossip_lease_call lease;
     bool locks;
 };
 
 static void free_asking(void *state)
 {
     struct asking *asking = state;
-    node_lease_cancel(&asking->lease);
+    gossip_lease_cancel(&asking->lease);
     free(asking);
 }
 
-static bool is_locked_by_another(const struct api_call *call, const struct node_lease_request *request)
+static bool is_locked_by_another(const struct api_call *call, const struct gossip_lease_request *request)
 {
     for (const struct api_session *session = call->api->sessions; session != NULL; session = session->next)
         if (session != call->session && replica_id_equal(&session->locked_key, &request->key) &&
@@ -31,10 +32,10 @@ static bool is_locked_by_another(const struct api_call *call, const struct node_
     return false;
 }
 
-static void reply_state(struct api_call *call, const struct node_lease_answer *answer)
+static void reply_state(struct api_call *call, const struct gossip_lease_answer *answer)
 {
     static const char *const STATES[] = {
-        [NODE_LEASE_FREE] = "free", [NODE_LEASE_GRANTED] = "granted", [NODE_LEASE_HELD] = "held"};
+        [GOSSIP_LEASE_FREE] = "free", [GOSSIP_LEASE_GRANTED] = "granted", [GOSSIP_LEASE_HELD] = "held"};
     struct replica_buffer reply;
     api_call_reply_begin(call, &reply);
     replica_pack_map(&reply, 3);
@@ -53,12 +54,12 @@ static void reply_locked(struct api_call *call)
 {
     struct gossip_member_record self;
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
-    reply_state(call, &(struct node_lease_answer){.state = NODE_LEASE_HELD, .store = self.store});
+    reply_state(call, &(struct gossip_lease_answer){.state = GOSSIP_LEASE_HELD, .store = self.store});
 }
 
 /* Another connection may have got the lock while the request was in flight. */
-static void lock_and_reply(struct api_call *call, const struct node_lease_request *request,
-                           const struct node_lease_answer *answer)
+static void lock_and_reply(struct api_call *call, const struct gossip_lease_request *request,
+                           const struct gossip_lease_answer *answer)
 {
     if (is_locked_by_another(call, request)) {
         reply_locked(call);
@@ -69,33 +70,33 @@ static void lock_and_reply(struct api_call *call, const struct node_lease_reques
     reply_state(call, answer);
 }
 
-static void on_lease_answer(struct node_lease_call *lease, const struct node_lease_answer *answer)
+static void on_lease_answer(struct gossip_lease_call *lease, const struct gossip_lease_answer *answer)
 {
     struct api_call *call = lease->context;
     const struct asking *asking = call->state;
     if (!api_call_goes_on(call))
         return;
-    if (answer->state == NODE_LEASE_DENIED)
+    if (answer->state == GOSSIP_LEASE_DENIED)
         api_call_fail(call, REPLICA_E_DENIED, "this node's credential does not allow it to %s the volume",
-                      lease->request.action == NODE_LEASE_QUERY ? "read" : "write to");
-    else if (answer->state == NODE_LEASE_FULL)
+                      lease->request.action == GOSSIP_LEASE_QUERY ? "read" : "write to");
+    else if (answer->state == GOSSIP_LEASE_FULL)
         api_call_fail(call, REPLICA_E_BUSY, "too many leases are held; try again when some have ended");
-    else if (answer->state == NODE_LEASE_GRANTED && asking->locks)
+    else if (answer->state == GOSSIP_LEASE_GRANTED && asking->locks)
         lock_and_reply(call, &lease->request, answer);
     else
         reply_state(call, answer);
 }
 
 /* Returns 0, or answers the call. */
-static int read_note(struct api_call *call, struct node_lease_note *ret_note)
+static int read_note(struct api_call *call, struct gossip_lease_note *ret_note)
 {
     struct replica_pack_reader reader;
     const uint8_t *bytes;
     if (!api_params_find(call, "note", &reader))
         return 0;
-    if (replica_pack_read_bin(&reader, NODE_LEASE_NOTE_MAX, &bytes, &ret_note->size) != 0) {
+    if (replica_pack_read_bin(&reader, GOSSIP_LEASE_NOTE_MAX, &bytes, &ret_note->size) != 0) {
         api_call_fail(call, REPLICA_E_INVALID, "note must be binary data of at most %d bytes",
-                      NODE_LEASE_NOTE_MAX);
+                      GOSSIP_LEASE_NOTE_MAX);
         return REPLICA_E_INVALID;
     }
     if (ret_note->size > 0)
@@ -103,10 +104,17 @@ static int read_note(struct api_call *call, struct node_lease_note *ret_note)
     return 0;
 }
 
-static void ask_arbiter(struct api_call *call, enum node_lease_action action)
+static struct replica_id lease_key(const void *name, size_t n)
+{
+    struct replica_id key;
+    (void)crypto_generichash(key.bytes, sizeof key.bytes, name, n, NULL, 0);
+    return key;
+}
+
+static void ask_arbiter(struct api_call *call, enum gossip_lease_action action)
 {
     const struct gossip_volume *volume;
-    struct node_lease_request request = {.action = action};
+    struct gossip_lease_request request = {.action = action};
     struct asking *asking;
     bool locks = false;
     const char *name, *owner = "";
@@ -114,14 +122,14 @@ static void ask_arbiter(struct api_call *call, enum node_lease_action action)
     uint64_t ttl_ms = TTL_MS_DEFAULT;
     if (api_params_get_volume(call, "name", &volume) != 0 ||
         api_params_get_text(call, "lease", true, &name, &name_n) != 0 ||
-        api_params_get_text(call, "owner", action != NODE_LEASE_QUERY, &owner, &owner_n) != 0 ||
-        api_params_get_uint(call, "ttl_ms", false, NODE_LEASE_TTL_MS_MAX, &ttl_ms) != 0 ||
-        (action == NODE_LEASE_ACQUIRE && api_params_get_bool(call, "lock", &locks) != 0) ||
+        api_params_get_text(call, "owner", action != GOSSIP_LEASE_QUERY, &owner, &owner_n) != 0 ||
+        api_params_get_uint(call, "ttl_ms", false, GOSSIP_LEASE_TTL_MS_MAX, &ttl_ms) != 0 ||
+        (action == GOSSIP_LEASE_ACQUIRE && api_params_get_bool(call, "lock", &locks) != 0) ||
         read_note(call, &request.note) != 0)
         return;
     request.volume = volume->id;
-    request.key = node_lease_key(name, name_n);
-    request.owner = node_lease_key(owner, owner_n);
+    request.key = lease_key(name, name_n);
+    request.owner = lease_key(owner, owner_n);
     request.ttl_ms = (uint32_t)ttl_ms;
     if (locks && is_locked_by_another(call, &request)) {
         reply_locked(call);
@@ -132,20 +140,21 @@ static void ask_arbiter(struct api_call *call, enum node_lease_action action)
         return;
     *asking = (struct asking){.lease = {.request = request, .done = on_lease_answer, .context = call},
                               .locks = locks};
-    node_lease_ask(node_get_leases(api_node(call->api)), &asking->lease);
+    if (gossip_lease_ask(gossip_peer_leases(api_peer(call)), &asking->lease) != 0)
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
 }
 
 void api_lease_acquire(struct api_call *call)
 {
-    ask_arbiter(call, NODE_LEASE_ACQUIRE);
+    ask_arbiter(call, GOSSIP_LEASE_ACQUIRE);
 }
 
 void api_lease_release(struct api_call *call)
 {
-    ask_arbiter(call, NODE_LEASE_RELEASE);
+    ask_arbiter(call, GOSSIP_LEASE_RELEASE);
 }
 
 void api_lease_query(struct api_call *call)
 {
-    ask_arbiter(call, NODE_LEASE_QUERY);
+    ask_arbiter(call, GOSSIP_LEASE_QUERY);
 }

@@ -1,14 +1,13 @@
 /* volume.purge_status: which nodes have carried out all purges of a volume, and whether its bucket is clean. */
 #include "services/api/methods.h"
 
+#include "gossip/survey.h"
 #include "replica/hlc.h"
 #include "replica/purge.h"
-#include "services/purge/survey.h"
 
 #include <stdlib.h>
 
-#define STATUS_POLL_MS   10
-#define STATUS_ANSWER_MS 2000 /* A first message to a member needs a handshake. */
+#define STATUS_POLL_MS 10
 #define STATUS_START_MS                                                                                      \
     30000 /* for this node to read the purges, which it cannot do while it takes an image */
 
@@ -16,7 +15,7 @@ struct purge_status {
     struct replica_id volume;
     struct replica_purge_state expected;
     bool has_bucket;
-    struct node_survey survey;
+    struct gossip_rpc_call survey;
     uint64_t until_ms;
 };
 
@@ -39,10 +38,10 @@ struct standing {
 };
 
 static const struct standing BY_REACH[] = {
-    [NODE_SURVEY_SILENT] = {STATE_ERASING, "it has not answered"},
-    [NODE_SURVEY_OFFLINE] =
-        {STATE_OFFLINE, "it erases the data when it returns; if it is revoked or retired, wipe its disk"},
-    [NODE_SURVEY_OLDER] = {STATE_OUTDATED, "it runs an older version, and erases the data after an upgrade"},
+    [GOSSIP_RPC_SILENT] = {STATE_ERASING, "it has not answered"},
+    [GOSSIP_RPC_OFFLINE] = {STATE_OFFLINE,
+                            "it erases the data when it returns; if it is revoked or retired, wipe its disk"},
+    [GOSSIP_RPC_OLDER] = {STATE_OUTDATED, "it runs an older version, and erases the data after an upgrade"},
 };
 
 static const struct standing BY_PROGRESS[] = {
@@ -56,18 +55,17 @@ static const struct standing BY_PROGRESS[] = {
     [GOSSIP_PURGE_WIPING] = {STATE_ERASING, "it is rewriting its databases and data files"},
 };
 
-static bool is_up_to_date(const struct purge_status *status, const struct node_survey_member *member)
+static bool is_up_to_date(const struct purge_status *status, const struct gossip_rpc_target *member)
 {
-    return member->reach == NODE_SURVEY_ANSWERED &&
-           replica_id_equal(&member->report.digest, &status->expected.digest);
+    const struct gossip_survey_report *report = member->answer;
+    return report != NULL && replica_id_equal(&report->digest, &status->expected.digest);
 }
 
-static struct standing judge_member(const struct purge_status *status,
-                                    const struct node_survey_member *member)
+static struct standing judge_member(const struct purge_status *status, const struct gossip_rpc_target *member)
 {
-    const struct node_survey_report *report = &member->report;
-    if (member->reach != NODE_SURVEY_ANSWERED)
-        return BY_REACH[member->reach];
+    const struct gossip_survey_report *report = member->answer;
+    if (member->state != GOSSIP_RPC_ANSWERED)
+        return BY_REACH[member->state];
     if (report->progress != GOSSIP_PURGE_NO_REPLICA && !is_up_to_date(status, member))
         return BY_PROGRESS[GOSSIP_PURGE_STARTING];
     if (report->progress == GOSSIP_PURGE_DONE && report->copies_n > 0)
@@ -94,13 +92,14 @@ static bool pack_bucket_state(const struct purge_status *status, bool lacks_vote
         return true;
     }
     for (size_t i = 0; i < status->survey.n; i++) {
-        const struct node_survey_member *member = &status->survey.members[i];
-        if (!member->is_voter || !is_up_to_date(status, member))
+        const struct gossip_rpc_target *member = &status->survey.targets[i];
+        const struct gossip_survey_report *report = member->answer;
+        if (!member->has_seat || !is_up_to_date(status, member))
             continue;
         voters++;
-        clean += member->report.is_bucket_clean;
-        if (member->report.bucket_reason[0] != '\0')
-            reason = member->report.bucket_reason;
+        clean += report->is_bucket_clean;
+        if (report->bucket_reason[0] != '\0')
+            reason = report->bucket_reason;
     }
     if (lacks_voter)
         reason = "a voter is offline; nothing can be deleted until it returns or is replaced";
@@ -123,14 +122,14 @@ static void reply_purge_status(struct api_call *call)
     api_pack_key(&reply, "nodes");
     replica_pack_array(&reply, status->survey.n);
     for (size_t i = 0; i < status->survey.n; i++) {
-        const struct node_survey_member *member = &status->survey.members[i];
+        const struct gossip_rpc_target *member = &status->survey.targets[i];
         const struct standing standing = judge_member(status, member);
         counts[standing.state]++;
-        lacks_voter = lacks_voter || (member->is_voter && standing.state == STATE_OFFLINE);
+        lacks_voter = lacks_voter || (member->has_seat && standing.state == STATE_OFFLINE);
         replica_pack_map(&reply, 4);
         api_pack_key(&reply, "node");
         api_pack_store_name(&reply, gossip_peer_member(api_peer(call)), &member->store);
-        api_pack_bool(&reply, "voter", member->is_voter);
+        api_pack_bool(&reply, "voter", member->has_seat);
         api_pack_cstr(&reply, "state", STATE_NAMES[standing.state]);
         api_pack_cstr(&reply, "reason", standing.reason);
     }
@@ -144,7 +143,7 @@ static void reply_purge_status(struct api_call *call)
 static void await_reports(struct api_call *call)
 {
     const struct purge_status *status = call->state;
-    if (status->survey.silent_n > 0 && node_now_ms() < status->until_ms)
+    if (gossip_rpc_is_running(&status->survey))
         api_call_later(call, STATUS_POLL_MS, await_reports);
     else
         reply_purge_status(call);
@@ -157,9 +156,8 @@ static void start_survey(struct api_call *call, const struct gossip_volume *volu
     api_random_id(&id);
     status->expected = *replica_purge_state(gossip_peer_volume(api_peer(call), &volume->id));
     status->has_bucket = volume->bucket.address[0] != '\0';
-    status->until_ms = node_now_ms() + STATUS_ANSWER_MS;
     if (status->expected.records_n > 0 &&
-        node_survey_start(&status->survey, api_node(call->api), volume, &id) != 0)
+        gossip_survey_start(gossip_peer_rpc(api_peer(call)), &volume->id, &id, &status->survey) != 0)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
     else
         await_reports(call);
@@ -184,7 +182,7 @@ static void await_own_start(struct api_call *call)
 
 static void free_purge_status(void *state)
 {
-    node_survey_close(&((struct purge_status *)state)->survey);
+    gossip_rpc_close(&((struct purge_status *)state)->survey);
     free(state);
 }
 

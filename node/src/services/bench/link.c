@@ -22,6 +22,7 @@ void node_bench_link_destroy(struct node_bench_link **link)
     if (*link == NULL)
         return;
     bench_flow_sender_destroy(&(*link)->sender);
+    gossip_rpc_close(&(*link)->asker.call);
     pthread_mutex_destroy(&(*link)->meter.lock);
     free(*link);
     *link = NULL;
@@ -41,6 +42,7 @@ void bench_link_reset(struct node_bench_link *link, const struct replica_id *pee
     link->peer = *peer;
     link->phase = BENCH_PHASE_PING;
     link->heard_ms = node_now_ms();
+    gossip_rpc_close(&link->asker.call);
     link->asker = (struct bench_asker){0};
 }
 
@@ -52,9 +54,10 @@ void node_bench_link_heard(struct node_bench_link *link, const struct gossip_pri
     if (from->role == GOSSIP_ROLE_CLIENT ||
         !gossip_member_is_alive(gossip_peer_member(node_get_peer(link->node)), &from->store))
         return;
-    if (type == BENCH_MESSAGE_ASK && bench_message_read_ask(payload, n, &ask) == 0)
+    if (type == BENCH_MESSAGE_ASK && REPLICA_DECODE(payload, n, bench_message_code_ask, &ask) == 0)
         bench_link_answer_on_ask(link, &from->store, &ask);
-    else if (type == BENCH_MESSAGE_ANSWER && bench_message_read_answer(payload, n, &answer) == 0)
+    else if (type == BENCH_MESSAGE_ANSWER &&
+             REPLICA_DECODE(payload, n, bench_message_code_answer, &answer) == 0)
         bench_link_ask_on_answer(link, &from->store, &answer);
 }
 

@@ -4,7 +4,7 @@
  *   PING ──▶ RECEIVE ──▶ SEND ──▶ END
  *
  * The asking node repeats its ASK throughout, and each ANSWER has the peer's whole state, so lost messages do no harm
- * and neither side needs a timer. A node takes part in one test at a time. Loop thread only, unless noted. */
+ * and the peer needs no timer. A node takes part in one test at a time. Loop thread only, unless noted. */
 #ifndef NODE_BENCH_LINK_H
 #define NODE_BENCH_LINK_H
 
@@ -25,7 +25,7 @@ bool node_bench_link_take_filler(struct node_bench_link *link, const struct goss
                                  const uint8_t head[NODE_PIECE_HEAD_SIZE], size_t n);
 
 /* Starts a test. report is borrowed until node_bench_link_ask_end; its `peer` must be set, and the test fills in the
- * rest of what concerns the link. Errors: BUSY (a peer is testing its link to this node). */
+ * rest of what concerns the link. Errors: BUSY (a peer is testing its link to this node), NOMEM. */
 int node_bench_link_ask_begin(struct node_bench_link *link, const struct replica_id *peer,
                               uint32_t duration_ms, struct node_bench_report *report);
 /* Call it every few tens of milliseconds. Returns true once each direction has a rate or a problem. */

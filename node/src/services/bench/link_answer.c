@@ -90,7 +90,7 @@ void bench_link_answer_on_ask(struct node_bench_link *link, const struct replica
         answer.reading = bench_flow_meter_read(&link->meter);
     }
     replica_buffer_init(&payload);
-    bench_message_pack_answer(&payload, &answer);
+    REPLICA_ENCODE(&payload, bench_message_code_answer, &answer);
     if (!payload.failed && ask->phase != BENCH_PHASE_END)
         node_wire_tell(link->node, from, NODE_MODULE_BENCH, BENCH_MESSAGE_ANSWER, &payload);
     replica_buffer_close(&payload);

@@ -1,6 +1,7 @@
 /* The asking side of a link test: it moves through the phases, and gives each direction a rate or a problem. */
 #include "services/bench/link_internal.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <sodium.h>
@@ -21,19 +22,34 @@ static uint64_t process_cpu_us(void)
     return (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000;
 }
 
-static void send_ask(struct node_bench_link *link)
+static bool encode_ask(const struct gossip_rpc_call *call, const struct replica_id *to,
+                       struct replica_buffer *out)
 {
+    const struct node_bench_link *link = call->context;
     const struct bench_ask ask = {.test = link->test,
                                   .sent_us = node_now_us(),
                                   .phase = link->phase,
                                   .duration_ms = link->asker.duration_ms};
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    bench_message_pack_ask(&payload, &ask);
-    if (!payload.failed)
+    (void)to;
+    REPLICA_ENCODE(out, bench_message_code_ask, &ask);
+    return true;
+}
+
+static const struct gossip_rpc_kind ASK = {
+    .module = NODE_MODULE_BENCH, .type = BENCH_MESSAGE_ASK, .repeat_ms = ASK_AGAIN_MS, .encode = encode_ask};
+
+/* END is not answered, so it is sent only once. */
+static void send_ask(struct node_bench_link *link)
+{
+    struct replica_buffer payload = {0};
+    if (link->phase != BENCH_PHASE_END) {
+        (void)gossip_rpc_start(gossip_peer_rpc(node_get_peer(link->node)), &link->asker.call);
+        return;
+    }
+    if (encode_ask(&link->asker.call, &link->peer, &payload) && !payload.failed)
         node_wire_tell(link->node, &link->peer, NODE_MODULE_BENCH, BENCH_MESSAGE_ASK, &payload);
     replica_buffer_close(&payload);
-    link->asker.asked_ms = node_now_ms();
+    gossip_rpc_close(&link->asker.call);
 }
 
 static void enter_phase(struct node_bench_link *link, enum bench_phase phase)
@@ -152,7 +168,7 @@ bool node_bench_link_ask_poll(struct node_bench_link *link)
     const struct bench_answer *answer = &link->asker.answer;
     if (link->phase == BENCH_PHASE_END)
         return true;
-    if (node_now_ms() - link->heard_ms > BENCH_TIMEOUT_MS)
+    if (!gossip_rpc_is_running(&link->asker.call))
         fail_for_silence(link);
     else if (answer->refusal != BENCH_ACCEPTED)
         fail_for_refusal(link);
@@ -162,15 +178,7 @@ bool node_bench_link_ask_poll(struct node_bench_link *link)
         fail_phases(link, link->phase, "this node is out of memory");
     else if (link->phase == BENCH_PHASE_SEND)
         check_direction(link, bench_flow_sender_poll(link->sender), answer->reading);
-    if (node_now_ms() - link->asker.asked_ms >= ASK_AGAIN_MS)
-        send_ask(link);
     return false;
-}
-
-static int compare_times(const void *a, const void *b)
-{
-    const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
-    return (first > second) - (first < second);
 }
 
 /* The median ignores the first ping, which may have had to open the control link. */
@@ -182,7 +190,7 @@ static void add_round_trip(struct node_bench_link *link, uint64_t took_us)
         send_ask(link);
         return;
     }
-    qsort(asker->round_trips_us, asker->round_trips_n, sizeof asker->round_trips_us[0], compare_times);
+    qsort(asker->round_trips_us, asker->round_trips_n, sizeof asker->round_trips_us[0], replica_array_by_u64);
     asker->report->round_trip_us = asker->round_trips_us[asker->round_trips_n / 2];
     enter_phase(link, BENCH_PHASE_RECEIVE);
 }
@@ -191,10 +199,11 @@ void bench_link_ask_on_answer(struct node_bench_link *link, const struct replica
                               const struct bench_answer *answer)
 {
     struct node_bench_report *report = link->asker.report;
-    if (report == NULL || answer->test != link->test || answer->phase != link->phase ||
-        !replica_id_equal(from, &link->peer) || answer->sent_us > node_now_us())
+    if (!gossip_rpc_is_running(&link->asker.call) || answer->test != link->test ||
+        answer->phase != link->phase || !replica_id_equal(from, &link->peer) ||
+        answer->sent_us > node_now_us())
         return;
-    link->heard_ms = node_now_ms();
+    gossip_rpc_progress(&link->asker.call, from);
     link->asker.answer = *answer;
     report->link[NODE_BENCH_RECEIVE].peer_limit = answer->upload_limit;
     report->link[NODE_BENCH_SEND].peer_limit = answer->download_limit;
@@ -205,12 +214,15 @@ void bench_link_ask_on_answer(struct node_bench_link *link, const struct replica
 int node_bench_link_ask_begin(struct node_bench_link *link, const struct replica_id *peer,
                               uint32_t duration_ms, struct node_bench_report *report)
 {
+    struct gossip_rpc_call call = {.kind = &ASK, .context = link, .silence_ms = BENCH_TIMEOUT_MS};
     uint64_t test;
     if (bench_link_is_busy(link))
         return REPLICA_E_BUSY;
+    if (gossip_rpc_add(&call, peer) == NULL)
+        return REPLICA_E_NOMEM;
     randombytes_buf(&test, sizeof test);
     bench_link_reset(link, peer, test | 1);
-    link->asker = (struct bench_asker){.report = report, .duration_ms = duration_ms};
+    link->asker = (struct bench_asker){.report = report, .duration_ms = duration_ms, .call = call};
     enter_phase(link, BENCH_PHASE_PING);
     return 0;
 }

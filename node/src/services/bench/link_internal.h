@@ -2,6 +2,7 @@
 #ifndef NODE_BENCH_LINK_INTERNAL_H
 #define NODE_BENCH_LINK_INTERNAL_H
 
+#include "gossip/rpc.h"
 #include "services/bench/flow.h"
 #include "services/bench/link.h"
 
@@ -11,7 +12,7 @@
 struct bench_asker {
     struct node_bench_report *report; /* NULL: this node is not asking. */
     uint32_t duration_ms;
-    uint64_t asked_ms;
+    struct gossip_rpc_call call;     /* It ends when the peer falls silent. */
     uint64_t phase_us, phase_cpu_us; /* The clock and the process's CPU time when the phase began. */
     struct bench_answer answer;      /* The latest of this phase; zeros before the first. */
     uint64_t round_trips_us[BENCH_PINGS];
@@ -24,7 +25,7 @@ struct node_bench_link {
     uint64_t test; /* 0: none. */
     struct replica_id peer;
     enum bench_phase phase; /* Only the asking node advances it. */
-    uint64_t heard_ms;      /* The peer's latest message. */
+    uint64_t heard_ms;      /* The latest ASK of a peer's test. */
     struct bench_sender *sender;
     struct bench_meter meter;
     struct bench_asker asker;

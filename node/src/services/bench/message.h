@@ -2,6 +2,7 @@
 #ifndef NODE_BENCH_MESSAGE_H
 #define NODE_BENCH_MESSAGE_H
 
+#include "replica/codec.h"
 #include "replica/pack.h"
 
 enum bench_message_type { BENCH_MESSAGE_ASK = 1, BENCH_MESSAGE_ANSWER = 2 };
@@ -39,10 +40,7 @@ struct bench_answer {
     struct bench_reading reading;
 };
 
-void bench_message_pack_ask(struct replica_buffer *out, const struct bench_ask *ask);
-void bench_message_pack_answer(struct replica_buffer *out, const struct bench_answer *answer);
-/* Errors: MALFORMED. */
-int bench_message_read_ask(const uint8_t *payload, size_t n, struct bench_ask *ret_ask);
-int bench_message_read_answer(const uint8_t *payload, size_t n, struct bench_answer *ret_answer);
+void bench_message_code_ask(struct replica_codec *c, struct bench_ask *ask);
+void bench_message_code_answer(struct replica_codec *c, struct bench_answer *answer);
 
 #endif

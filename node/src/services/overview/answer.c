@@ -77,21 +77,19 @@ void overview_answer(struct node_overview *overview, const struct gossip_princip
 {
     const struct gossip_peer *peer = node_get_peer(overview->node);
     struct reader reader = {overview, from};
-    struct node_subject subjects[NODE_SUBJECTS_MAX];
-    uint64_t number, now_ms = node_now_ms();
+    struct node_sheet_question question;
+    uint64_t now_ms = node_now_ms();
     struct replica_buffer answer;
-    size_t subjects_n;
     uint8_t *bitmaps;
-    if (node_sheet_read_question(payload, n, &number, subjects, &subjects_n) != 0 ||
-        is_too_many(overview, now_ms))
+    if (REPLICA_DECODE(payload, n, node_sheet_code_question, &question) != 0 || is_too_many(overview, now_ms))
         return;
     bitmaps = malloc(BITMAPS_MAX);
     if (bitmaps == NULL)
         return;
     overview_own_look(overview, now_ms);
-    tell_haves(gossip_peer_swarm(peer), from, subjects, subjects_n, bitmaps, &overview->haves);
+    tell_haves(gossip_peer_swarm(peer), from, question.subjects, question.n, bitmaps, &overview->haves);
     replica_buffer_init(&answer);
-    node_sheet_pack(&answer, number, &overview->own, may_know, &reader, &overview->haves);
+    node_sheet_pack(&answer, question.number, &overview->own, may_know, &reader, &overview->haves);
     if (!answer.failed)
         node_wire_tell(overview->node, &from->store, NODE_MODULE_OVERVIEW, OVERVIEW_SHEET, &answer);
     replica_buffer_close(&answer);

@@ -108,7 +108,7 @@ size_t node_overview_copies_count(struct node_overview *overview,
                                   struct node_overview_content ret_contents[NODE_SUBJECTS_MAX])
 {
     struct overview_counted *counted = &overview->counted;
-    bool waiting = overview_is_waiting(overview, node_now_ms());
+    bool waiting = gossip_rpc_is_running(&overview->round);
     if (counted->number != overview->number || counted->looked_ms != overview->looked_ms ||
         counted->waiting != waiting) {
         counted->n = count(overview, counted->contents);

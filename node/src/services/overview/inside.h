@@ -9,6 +9,7 @@
 #ifndef NODE_OVERVIEW_INSIDE_H
 #define NODE_OVERVIEW_INSIDE_H
 
+#include "gossip/rpc.h"
 #include "replica/merkle.h"
 #include "services/overview/rarest.h"
 #include "services/overview/sheet.h"
@@ -23,7 +24,6 @@ struct overview_other {
     uint64_t asked_ms, heard_ms;        /* 0: never */
     uint64_t number;                    /* of the last question */
     bool open;                          /* it has not answered that one */
-    bool silent;                        /* … nor the one before: nobody waits for it */
     bool stranger;                      /* when asked that, nobody knew yet what it may read */
     bool busy;                          /* contents moved to or from it */
     struct gossip_principal *principal; /* as whom it sent its last sheet; NULL: it has sent none lately */
@@ -46,7 +46,7 @@ struct node_overview {
     size_t sheets_bytes;
     /* the round */
     uint64_t began_ms, number;
-    size_t asked;
+    struct gossip_rpc_call round;
     bool again; /* contents that turned up in the answers were asked about as well */
     struct node_subject subjects[NODE_SUBJECTS_MAX]; /* of the last question */
     size_t subjects_n;
@@ -64,8 +64,6 @@ struct node_overview {
 
 /* overview.c. Reads the sheet of others[i] into overview->sheet and ->haves. False: there is none. */
 bool overview_read(struct node_overview *overview, size_t i);
-/* For answers of the round. */
-bool overview_is_waiting(const struct node_overview *overview, uint64_t now_ms);
 
 /* own.c. Makes overview->own anew, unless that was done a moment ago. */
 void overview_own_look(struct node_overview *overview, uint64_t now_ms);

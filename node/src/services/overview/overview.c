@@ -10,6 +10,7 @@
 #include "services/overview/inside.h"
 
 #include "daemon/shell/node_service.h"
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -50,6 +51,7 @@ void node_overview_destroy(struct node_overview **overview)
         free((*overview)->others[i].sheet);
         free((*overview)->others[i].principal);
     }
+    gossip_rpc_close(&(*overview)->round);
     free((*overview)->others);
     free(*overview);
     *overview = NULL;
@@ -57,40 +59,26 @@ void node_overview_destroy(struct node_overview **overview)
 
 /* Who was asked */
 
-/* Where it is, or belongs. */
-static size_t place_of(const struct node_overview *overview, const struct replica_id *store)
-{
-    size_t low = 0, high = overview->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (memcmp(overview->others[middle].store.bytes, store->bytes, sizeof store->bytes) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 static struct overview_other *find_other(const struct node_overview *overview, const struct replica_id *store)
 {
-    size_t at = place_of(overview, store);
-    return at < overview->n && replica_id_equal(&overview->others[at].store, store) ? &overview->others[at]
-                                                                                    : NULL;
+    size_t at;
+    if (!replica_array_find(overview->others, overview->n, sizeof *overview->others, store,
+                            replica_array_by_id, &at))
+        return NULL;
+    return &overview->others[at];
 }
 
 static struct overview_other *take_other(struct node_overview *overview, const struct replica_id *store)
 {
-    struct overview_other *other = find_other(overview, store);
-    size_t at = place_of(overview, store);
-    if (other != NULL)
-        return other;
-    if (overview->n == OTHERS_MAX ||
-        replica_grow(&overview->others, overview->n, &overview->capacity, sizeof *overview->others) != 0)
+    const struct overview_other added = {.store = *store};
+    size_t at;
+    if (!replica_array_find(overview->others, overview->n, sizeof *overview->others, store,
+                            replica_array_by_id, &at) &&
+        (overview->n == OTHERS_MAX ||
+         replica_array_insert(&overview->others, &overview->n, &overview->capacity, sizeof added, at,
+                              &added) != 0))
         return NULL;
-    other = &overview->others[at];
-    memmove(other + 1, other, (overview->n++ - at) * sizeof *other);
-    *other = (struct overview_other){.store = *store};
-    return other;
+    return &overview->others[at];
 }
 
 static void forget_old(struct node_overview *overview, uint64_t now_ms)
@@ -156,34 +144,35 @@ static size_t choose_others(const struct node_overview *overview, uint64_t now_m
 
 /* Asking */
 
-/* Only what it may read: who may write any volume and knows the id of a content can commit a file that names it, and
- * so gets its bytes. What that is, is known once it has answered. */
-static size_t subjects_for(const struct node_overview *overview, const struct overview_other *other,
-                           struct node_subject ret_subjects[NODE_SUBJECTS_MAX])
+/* A node is asked only about what it may read, which is known once it has answered. A node that may write any volume and
+ * knows the id of a content could otherwise commit a file that references it, and so get its bytes. */
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
 {
-    size_t n = 0;
-    for (size_t i = 0; other->principal != NULL && i < overview->subjects_n; i++)
-        if (overview_may_know(overview, other->principal, &overview->subjects[i].volume))
-            ret_subjects[n++] = overview->subjects[i];
-    return n;
+    const struct node_overview *overview = call->context;
+    const struct gossip_principal *principal = find_other(overview, to)->principal;
+    struct node_sheet_question question = {.number = overview->number};
+    for (size_t i = 0; principal != NULL && i < overview->subjects_n; i++)
+        if (overview_may_know(overview, principal, &overview->subjects[i].volume))
+            question.subjects[question.n++] = overview->subjects[i];
+    REPLICA_ENCODE(out, node_sheet_code_question, &question);
+    return true;
 }
+
+static const struct gossip_rpc_kind QUESTION = {
+    .module = NODE_MODULE_OVERVIEW, .type = OVERVIEW_ASK, .repeat_ms = WAIT_MS, .encode = encode_question};
 
 static void ask_other(struct node_overview *overview, struct overview_other *other, uint64_t now_ms)
 {
-    struct node_subject subjects[NODE_SUBJECTS_MAX];
-    size_t n = subjects_for(overview, other, subjects);
-    struct replica_buffer question;
+    struct gossip_rpc_target *target = gossip_rpc_add(&overview->round, &other->store);
     assert(other->number < overview->number); /* once in a round */
-    other->silent = other->open;
+    if (target == NULL)
+        return;
+    target->is_optional = other->open; /* It has not answered the last question either. */
     other->open = true;
     other->stranger = other->principal == NULL;
     other->asked_ms = now_ms;
     other->number = overview->number;
-    replica_buffer_init(&question);
-    node_sheet_pack_question(&question, overview->number, subjects, n);
-    if (!question.failed)
-        node_wire_tell(overview->node, &other->store, NODE_MODULE_OVERVIEW, OVERVIEW_ASK, &question);
-    replica_buffer_close(&question);
 }
 
 static void ask(struct node_overview *overview, uint64_t now_ms)
@@ -192,22 +181,15 @@ static void ask(struct node_overview *overview, uint64_t now_ms)
     size_t n = choose_others(overview, now_ms, chosen);
     overview->began_ms = now_ms;
     overview->number++;
-    overview->asked = n;
+    gossip_rpc_close(&overview->round);
+    overview->round = (struct gossip_rpc_call){.kind = &QUESTION, .context = overview, .silence_ms = WAIT_MS};
     for (size_t i = 0; i < n; i++) {
         struct overview_other *other = take_other(overview, &chosen[i].store);
         if (other != NULL)
             ask_other(overview, other, now_ms);
     }
-}
-
-bool overview_is_waiting(const struct node_overview *overview, uint64_t now_ms)
-{
-    for (size_t i = 0; now_ms < overview->began_ms + WAIT_MS && i < overview->n; i++) {
-        const struct overview_other *other = &overview->others[i];
-        if (other->number == overview->number && other->open && !other->silent)
-            return true;
-    }
-    return false;
+    if (overview->round.n > 0)
+        (void)gossip_rpc_start(gossip_peer_rpc(node_get_peer(overview->node)), &overview->round);
 }
 
 /* Contents of which others spoke, and that were not asked about. */
@@ -244,7 +226,7 @@ bool node_overview_refresh(struct node_overview *overview, bool others)
     overview_own_look(overview, now_ms);
     if (!others)
         return true;
-    if (overview_is_waiting(overview, now_ms))
+    if (gossip_rpc_is_running(&overview->round))
         return false;
     if (overview->number == 0 || now_ms >= overview->began_ms + OVERVIEW_FRESH_MS) {
         forget_old(overview, now_ms);
@@ -256,12 +238,12 @@ bool node_overview_refresh(struct node_overview *overview, bool others)
         if (has_new_subjects(overview) || has_met_strangers(overview))
             ask(overview, now_ms);
     }
-    return !overview_is_waiting(overview, now_ms);
+    return !gossip_rpc_is_running(&overview->round);
 }
 
 size_t node_overview_asked(const struct node_overview *overview)
 {
-    return overview->asked;
+    return overview->round.n;
 }
 
 /* Hearing */
@@ -275,7 +257,8 @@ static void take_sheet(struct node_overview *overview, const struct gossip_princ
         node_sheet_read(payload, n, &number, &overview->sheet, &overview->haves) != 0 ||
         number != other->number)
         return; /* nobody asked, or too long ago */
-    other->open = other->silent = false;
+    gossip_rpc_accept(&overview->round, &from->store);
+    other->open = false;
     other->heard_ms = node_now_ms();
     other->busy =
         overview->sheet.fetching > 0 || overview->sheet.rates.received > 0 || overview->sheet.rates.sent > 0;

@@ -2,6 +2,7 @@
 #ifndef NODE_OVERVIEW_SHEET_H
 #define NODE_OVERVIEW_SHEET_H
 
+#include "replica/codec.h"
 #include "services/overview/overview.h"
 
 /* A content, and the volume in whose name it is asked about. */
@@ -23,11 +24,12 @@ struct node_sheet_haves {
     size_t n;
 };
 
-void node_sheet_pack_question(struct replica_buffer *out, uint64_t number,
-                              const struct node_subject *subjects, size_t n);
-/* Errors: MALFORMED. */
-int node_sheet_read_question(const uint8_t *bytes, size_t size, uint64_t *ret_number,
-                             struct node_subject ret_subjects[NODE_SUBJECTS_MAX], size_t *ret_n);
+struct node_sheet_question {
+    uint64_t number;
+    size_t n;
+    struct node_subject subjects[NODE_SUBJECTS_MAX];
+};
+void node_sheet_code_question(struct replica_codec *c, struct node_sheet_question *question);
 
 /* may: whether the reader may know of a volume. Of the sheet's transfers only those in such volumes are told. */
 void node_sheet_pack(struct replica_buffer *out, uint64_t number, const struct node_sheet *sheet,

@@ -129,26 +129,24 @@ static void later_versions_are_understood(void **state)
 
 static void questions(void **state)
 {
-    struct node_subject asked[NODE_SUBJECTS_MAX] = {{.content = {.length = 9}}}, heard[NODE_SUBJECTS_MAX];
+    struct node_sheet_question asked = {42, NODE_SUBJECTS_MAX, {{.content = {.length = 9}}}}, heard;
     struct replica_buffer bytes;
-    uint64_t number;
-    size_t n;
     (void)state;
     replica_buffer_init(&bytes);
-    node_sheet_pack_question(&bytes, 42, asked, NODE_SUBJECTS_MAX);
-    assert_int_equal(node_sheet_read_question(bytes.data, bytes.size, &number, heard, &n), 0);
-    assert_int_equal(n, NODE_SUBJECTS_MAX);
-    assert_int_equal(heard[0].content.length, 9);
+    REPLICA_ENCODE(&bytes, node_sheet_code_question, &asked);
+    assert_int_equal(REPLICA_DECODE(bytes.data, bytes.size, node_sheet_code_question, &heard), 0);
+    assert_int_equal(heard.n, NODE_SUBJECTS_MAX);
+    assert_int_equal(heard.subjects[0].content.length, 9);
     replica_buffer_clear(&bytes);
     replica_pack_array(&bytes, 2); /* by hand, since no node of ours asks about so many */
     replica_pack_uint(&bytes, 42);
     replica_pack_array(&bytes, NODE_SUBJECTS_MAX + 1);
     for (size_t i = 0; i <= NODE_SUBJECTS_MAX; i++) {
         replica_pack_array(&bytes, 2);
-        replica_pack_id(&bytes, &asked[0].volume);
-        replica_pack_content_id(&bytes, &asked[0].content);
+        replica_pack_id(&bytes, &asked.subjects[0].volume);
+        replica_pack_content_id(&bytes, &asked.subjects[0].content);
     }
-    assert_int_equal(node_sheet_read_question(bytes.data, bytes.size, &number, heard, &n),
+    assert_int_equal(REPLICA_DECODE(bytes.data, bytes.size, node_sheet_code_question, &heard),
                      REPLICA_E_MALFORMED);
     replica_buffer_close(&bytes);
 }

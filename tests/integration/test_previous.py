@@ -6,6 +6,7 @@ import unittest
 import bucket_cluster
 import buckets
 import remora
+from test_leases import ask
 from test_purge import MIB, found, put
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
@@ -37,12 +38,23 @@ class Previous(unittest.TestCase):
         files |= self.commit_as_group([writer, other], volume)
         secret = put(writer, "/secret", 2 * MIB, volume)
         writer.cli("tag", volume, writer.name)
-        other.cli("tag", volume, writer.name, check=6)
+        other.cli("tag", volume, writer.name, check=2)
         self.assert_files(cluster.nodes, f"{volume}@{writer.name}", {**files, "/secret": secret})
         purger.cli("purge", volume, "/secret", "--force")
         for node in cluster.nodes:
             self.assertEqual(found(node, secret), [])
         return files
+
+    def ask_each_other(self, cluster):
+        """Leases and the polls of history and views, in both directions."""
+        for owner, other in (cluster[1], cluster[3]), (cluster[3], cluster[1]):
+            self.assertEqual(ask(owner, "acquire", lease=owner.name, note=b"half")[0], "granted")
+            self.assertEqual(ask(other, "acquire", lease=owner.name), ("held", owner.name, b"half"))
+            put(owner, "/replaced", MIB, "plain")
+            put(owner, "/replaced", MIB, "plain")
+            with owner.api() as api:
+                voters = api.call("volume.free_history", name="plain")["voters"]
+            self.assertEqual([voter["bytes"] >= MIB for voter in voters], [True] * 3, voters)
 
     def check(self, majority, minority):
         server = self.enterContext(buckets.Minio())
@@ -56,6 +68,7 @@ class Previous(unittest.TestCase):
             cluster.create("v")
             for volume in "plain", "v":
                 files = self.work(cluster, volume, first, second, cluster[3]) | self.work(cluster, volume, second, first, cluster[1])
+            self.ask_each_other(cluster)
             for node in cluster[1], cluster[3]:
                 node.cli("volume", "bucket", "v", "--wait")
                 node.cli("volume", "verify", "v")

@@ -71,7 +71,6 @@ struct gossip_lease_call {
     struct replica_link link; /* among the answered calls */
 };
 
-struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer);
 /* rpc is borrowed. Errors: NOMEM. */
 int gossip_lease_new(struct gossip_rpc *rpc, const struct replica_id *self, uint64_t seed,
                      struct gossip_leases **ret_leases);

@@ -99,6 +99,10 @@ struct gossip_peer_event {
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
                      struct gossip_update *update);
 
+/* The shell starts its own calls (gossip/rpc.h) and asks for leases (gossip/lease.h) between steps. */
+struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer);
+struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer);
+
 /* Read-only access for the shell's own answers (status, listings); valid between steps. */
 const struct gossip_member *gossip_peer_member(const struct gossip_peer *peer);
 const struct gossip_control *gossip_peer_control(const struct gossip_peer *peer);

@@ -124,9 +124,6 @@ struct gossip_rpc {
     size_t routes_n;
 };
 
-struct gossip_peer;
-struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer);
-
 /* Converts between an id and the number that stands for it in a message. */
 struct replica_id gossip_rpc_id(uint64_t number);
 uint64_t gossip_rpc_number(const struct gossip_rpc_call *call);

@@ -459,11 +459,6 @@ const struct node_store *node_get_store(struct node *node)
     return node->store;
 }
 
-const struct gossip_principal *node_get_principal(struct node *node)
-{
-    return &node->principal;
-}
-
 const struct node_keyring *node_get_keyring(struct node *node)
 {
     return node->keyring;

@@ -64,7 +64,6 @@ const struct node_keyring *node_get_keyring(struct node *node);
 struct node_transport *node_get_transport(struct node *node);
 
 const struct node_store *node_get_store(struct node *node);
-const struct gossip_principal *node_get_principal(struct node *node);
 struct node_loop *node_get_loop(struct node *node);
 struct node_workers *node_get_workers(struct node *node);
 /* For whatever touches a descriptor that an app gave us: only others of that kind wait for its file

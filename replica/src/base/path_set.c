@@ -1,5 +1,6 @@
 #include "replica/path_set.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -17,25 +18,18 @@ void replica_path_set_close(struct replica_path_set *set)
     *set = (struct replica_path_set){0};
 }
 
+static int compare_path(const void *key, const void *at)
+{
+    const struct replica_path_set_item *item = *(struct replica_path_set_item *const *)at;
+    const struct replica_path *path = key;
+    return replica_bytes_compare(path->text, path->size, item->text, item->size);
+}
+
 /* Binary search. ret_index: where path is, or belongs, in set->sorted. */
 static bool find_path(const struct replica_path_set *set, struct replica_path path, size_t *ret_index)
 {
-    size_t low = 0, high = set->n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        const struct replica_path_set_item *item = set->sorted[middle];
-        const int order = replica_bytes_compare(item->text, item->size, path.text, path.size);
-        if (order == 0) {
-            *ret_index = middle;
-            return true;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_index = low;
-    return false;
+    return replica_array_find(set->sorted, set->n, sizeof(struct replica_path_set_item *), &path,
+                              compare_path, ret_index);
 }
 
 bool replica_path_set_covers(const struct replica_path_set *set, size_t n, struct replica_path path)

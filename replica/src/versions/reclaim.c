@@ -317,46 +317,36 @@ static int remember_record(struct scan *scan, const uint8_t *value, size_t n)
     return reclaim->key.failed || reclaim->value.failed ? REPLICA_E_NOMEM : 0;
 }
 
-static int scan_records(struct scan *scan, struct replica_kv_cursor *cursor)
+static int scan_records(struct scan *scan)
 {
     const struct replica_buffer *last = &scan->reclaim->key;
     struct map_key prefix;
-    size_t records = 0;
-    int rv = 0;
+    size_t n = 0;
     map_key_start(&prefix, 'e', &scan->volume->state.id);
-    if (last->size > 0)
-        replica_kv_cursor_seek(cursor, last->data, last->size);
-    else
-        replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-    for (; rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, 1 + MAP_VERSION_SIZE,
-                                               &scan->key, &scan->key_size);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *value;
-        size_t n;
+    struct replica_scan records = MAP_SCAN(scan->volume->map.kv, prefix, 1 + MAP_VERSION_SIZE,
+                                           .from = last->data, .from_n = last->size);
+    while (replica_scan_next(&records)) {
+        scan->key = records.key;
+        scan->key_size = records.key_n;
         if (replica_bytes_compare(last->data, last->size, scan->key, scan->key_size) == 0)
             continue;
-        if (scan->reads >= SCAN_READS_MAX)
-            return REPLICA_E_AGAIN;
-        scan->reads += ++records % RECORDS_PER_READ == 0;
-        replica_kv_cursor_value(cursor, &value, &n);
-        rv = scan_record(scan, value, n);
-        if (rv == 0)
-            rv = remember_record(scan, value, n);
+        if (scan->reads >= SCAN_READS_MAX) {
+            records.rv = REPLICA_E_AGAIN;
+            break;
+        }
+        scan->reads += ++n % RECORDS_PER_READ == 0;
+        records.rv = scan_record(scan, records.value, records.value_n);
+        if (records.rv == 0)
+            records.rv = remember_record(scan, records.value, records.value_n);
     }
-    return rv;
+    return replica_scan_end(&records);
 }
 
 int replica_reclaim_scan(struct replica_reclaim *reclaim, const struct replica_volume *volume,
                          const struct replica_reclaim_scope *scope, size_t *reads)
 {
     struct scan scan = {.reclaim = reclaim, .volume = volume, .scope = scope};
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(volume->map.kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_version_init(&scan.version);
-    replica_version_init(&scan.successor);
-    rv = replica_kv_cursor_end(&cursor, scan_records(&scan, cursor));
+    const int rv = scan_records(&scan);
     replica_version_close(&scan.version);
     replica_version_close(&scan.successor);
     *reads += 1 + scan.reads;

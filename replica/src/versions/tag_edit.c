@@ -1,7 +1,9 @@
 #include "replica/tag_edit.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 #include "replica/hlc.h"
+#include "replica/table.h"
 #include "replica/tag_note.h"
 #include "replica/tree.h"
 #include "view/view.h"
@@ -33,15 +35,8 @@ struct replica_tag_edit {
     struct id_set garbage;   /* trees to remove, the last one first */
     struct map_key position; /* in the last of them; size 0: its removal has not begun */
 
-    /* A hash table of the link objects that the current list has an op for. Zero marks a free slot. */
-    struct replica_id *objects;
-    size_t objects_n, objects_capacity;
+    struct replica_table objects; /* the link objects that the current list has an op for */
 };
-
-static int compare_ids(const void *a, const void *b)
-{
-    return replica_id_compare(a, b);
-}
 
 static int add_id(struct id_set *set, const struct replica_id *id)
 {
@@ -53,41 +48,32 @@ static int add_id(struct id_set *set, const struct replica_id *id)
 
 /* Link objects */
 
-static struct replica_id *find_slot(struct replica_id *slots, size_t capacity,
-                                    const struct replica_id *object)
-{
-    size_t at = replica_u64_decode(object->bytes + REPLICA_ID_SIZE - 8) % capacity;
-    while (!replica_id_is_zero(&slots[at]) && !replica_id_equal(&slots[at], object))
-        at = (at + 1) % capacity;
-    return &slots[at];
-}
+struct object {
+    struct replica_slot slot;
+    struct replica_id id;
+};
 
-static int grow_objects(struct replica_tag_edit *edit)
+static void forget_objects(struct replica_tag_edit *edit)
 {
-    const size_t capacity = 2 * edit->objects_capacity + 63;
-    struct replica_id *slots = calloc(capacity, sizeof *slots);
-    if (slots == NULL)
-        return REPLICA_E_NOMEM;
-    for (size_t i = 0; i < edit->objects_capacity; i++)
-        if (!replica_id_is_zero(&edit->objects[i]))
-            *find_slot(slots, capacity, &edit->objects[i]) = edit->objects[i];
-    free(edit->objects);
-    edit->objects = slots;
-    edit->objects_capacity = capacity;
-    return 0;
+    REPLICA_TABLE_EACH (struct object, object, &edit->objects, slot)
+        free(object);
+    replica_table_close(&edit->objects);
 }
 
 /* A list may have only one op for an object, however many names it has. A later list may repeat that op. */
 static int add_object_op(struct replica_tag_edit *edit, const struct replica_op *op)
 {
-    struct replica_id *slot;
-    if (2 * edit->objects_n >= edit->objects_capacity && grow_objects(edit) != 0)
+    const uint64_t hash = replica_table_hash(0, &op->object, sizeof op->object);
+    struct object *added;
+    REPLICA_TABLE_MATCHES (struct object, object, &edit->objects, slot, hash)
+        if (replica_id_equal(&object->id, &op->object))
+            return 0;
+    added = malloc(sizeof *added);
+    if (added == NULL || replica_table_add(&edit->objects, &added->slot, hash) != 0) {
+        free(added);
         return REPLICA_E_NOMEM;
-    slot = find_slot(edit->objects, edit->objects_capacity, &op->object);
-    if (!replica_id_is_zero(slot))
-        return 0;
-    *slot = op->object;
-    edit->objects_n++;
+    }
+    added->id = op->object;
     edit->note.inodes++;
     return replica_op_list_add(edit->list, op);
 }
@@ -195,21 +181,16 @@ static int remove_root(struct replica_tag_edit *edit, const struct replica_id *t
     return rv != 0 ? rv : remove_if_live(edit, &names[1]);
 }
 
-/* Removes the path of the record at the cursor, which is its newest version in the snapshot. */
-static int remove_record(struct replica_tag_edit *edit, struct replica_kv_cursor *cursor,
+/* Removes the path of the scan's record, which is its newest version in the snapshot. */
+static int remove_record(struct replica_tag_edit *edit, const struct replica_scan *scan,
                          struct replica_version *version)
 {
     const size_t head = 1 + REPLICA_ID_SIZE;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_target_name name;
-    const uint8_t *key, *value;
-    size_t n, value_n;
-    int rv;
-    replica_kv_cursor_key(cursor, &key, &n);
-    replica_kv_cursor_value(cursor, &value, &value_n);
-    rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
+    int rv = map_key_parse_target(scan->key + head, scan->key_n - head - MAP_VERSION_SIZE, text, &name);
     if (rv == 0)
-        rv = map_version_decode(value, value_n, version);
+        rv = map_version_decode(scan->value, scan->value_n, version);
     if (rv != 0 || version->tombstone)
         return rv;
     rv = replica_op_list_add(
@@ -231,34 +212,27 @@ static int remove_some(struct replica_tag_edit *edit, size_t max)
     const struct replica_id *tree = &edit->garbage.items[edit->garbage.n - 1];
     const struct replica_tag_path root = replica_tag_tree_path(tree);
     struct map_newest newest = {.found = {.size = 0}};
-    struct replica_kv_cursor *cursor;
-    struct replica_version version;
+    struct replica_version version = {0};
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n;
-    int rv = edit->position.size == 0 ? remove_root(edit, tree) : 0;
-    if (rv != 0 || (rv = replica_kv_cursor_open(edit->map.kv, &cursor)) != 0)
-        return rv;
     map_key_start(&prefix, 'e', &edit->map.volume);
     map_key_append(&prefix, "\x01", 1);
     map_key_append(&prefix, root.text, root.size);
-    if (edit->position.size == 0)
+    struct replica_scan scan = MAP_SCAN(edit->map.kv, prefix, MAP_VERSION_SIZE, .from = edit->position.bytes,
+                                        .from_n = edit->position.size);
+    if (edit->position.size == 0 && (scan.rv = remove_root(edit, tree)) == 0)
         edit->position = prefix;
-    replica_version_init(&version);
-    replica_kv_cursor_seek(cursor, edit->position.bytes, edit->position.size);
-    for (; rv == 0 && max > 0 && !is_full(edit); max--, replica_kv_cursor_next(cursor)) {
-        if (!map_newest_find(&newest, cursor, &prefix, edit->snapshot, &key, &n)) {
+    for (; scan.rv == 0 && max > 0 && !is_full(edit); max--) {
+        if (!map_newest_next(&newest, &scan, edit->snapshot)) {
             edit->garbage.n--;
             edit->position.size = 0;
             break;
         }
-        edit->position.size = 0;
-        map_key_append(&edit->position, key, n - MAP_VERSION_SIZE);
+        map_key_set(&edit->position, scan.key, scan.key_n - MAP_VERSION_SIZE);
         map_key_append(&edit->position, "\x01", 1); /* after all versions of this path */
-        rv = remove_record(edit, cursor, &version);
+        scan.rv = remove_record(edit, &scan, &version);
     }
     replica_version_close(&version);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 /* Finding the trees that no pointer names */
@@ -302,7 +276,7 @@ static int note_tree(void *context, struct replica_path name, const struct repli
     (void)version;
     if (rv != 0 || !replica_tag_of_tree(path, &tree, &below) ||
         (edit->named.n > 0 &&
-         bsearch(&tree, edit->named.items, edit->named.n, sizeof tree, compare_ids) != NULL))
+         bsearch(&tree, edit->named.items, edit->named.n, sizeof tree, replica_array_by_id) != NULL))
         return rv;
     rv = is_growing(edit, &tree, &grows);
     return rv != 0 || grows ? rv : add_id(&edit->garbage, &tree);
@@ -324,7 +298,7 @@ static int find_garbage(struct replica_tag_edit *edit)
 {
     const int rv = list_all(edit, REPLICA_TAG_POINTERS, note_pointer);
     if (rv == 0 && edit->named.n > 0)
-        qsort(edit->named.items, edit->named.n, sizeof *edit->named.items, compare_ids);
+        qsort(edit->named.items, edit->named.n, sizeof *edit->named.items, replica_array_by_id);
     return rv != 0 ? rv : list_all(edit, REPLICA_TAG_TREES, note_tree);
 }
 
@@ -407,7 +381,7 @@ void replica_tag_edit_destroy(struct replica_tag_edit **edit)
     replica_tree_compare_destroy(&(*edit)->source);
     free((*edit)->named.items);
     free((*edit)->garbage.items);
-    free((*edit)->objects);
+    forget_objects(*edit);
     free(*edit);
     *edit = NULL;
 }
@@ -431,9 +405,7 @@ static int finish_list(struct replica_tag_edit *edit)
         list->tag.action = REPLICA_TAG_PART;
     }
     list->byte_count = 0; /* The commit writes no file data. */
-    free(edit->objects);
-    edit->objects = NULL;
-    edit->objects_n = edit->objects_capacity = 0;
+    forget_objects(edit);
     return rv != 0 ? rv : replica_op_list_finish(list);
 }
 

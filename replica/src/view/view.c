@@ -1,6 +1,7 @@
 /* The table of views and their records. */
 #include "view/view.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -103,38 +104,28 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
 static int count_dirty(struct replica_view *view)
 {
     const bool committing = view->info.commit != REPLICA_COMMIT_NONE;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
     struct map_key first;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
     assert(view->info.dirty == 0); /* once */
-    if (rv != 0)
-        return rv;
     view_index_generation_key(view, committing ? view->frozen.low : view->dirty_low, &first);
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         replica_kv_cursor_within(cursor, first.bytes, first.size - 8, 8, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        uint64_t generation = replica_u64_decode(key + first.size - 8);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (replica_scan_next(&scan)) {
+        const uint64_t generation = replica_u64_decode(scan.rest);
         if (generation == view->stage)
             continue;
         view->info.committing += view_record_is_frozen(view, generation);
         view->info.dirty += generation >= view->dirty_low;
     }
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
+}
+
+static int compare_view(const void *id, const void *item)
+{
+    return replica_id_compare(id, &(*(struct replica_view *const *)item)->info.options.id);
 }
 
 static size_t position(const struct replica_views *views, const struct replica_id *id)
 {
-    size_t low = 0, high = views->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (replica_id_compare(&views->items[middle]->info.options.id, id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(views->items, views->n, sizeof(struct replica_view *), id, compare_view);
 }
 
 /* A new one, not yet among the others, for whom there is a place. NULL: no memory. */
@@ -153,36 +144,24 @@ static void insert(struct replica_views *views, struct replica_view *view)
     size_t at = position(views, &view->info.options.id);
     assert(views->n < views->capacity); /* new_view has seen to it */
     assert(at == views->n || !replica_id_equal(&views->items[at]->info.options.id, &view->info.options.id));
-    memmove(views->items + at + 1, views->items + at, (views->n - at) * sizeof(struct replica_view *));
-    views->items[at] = view;
-    views->n++;
+    (void)replica_array_insert(&views->items, &views->n, &views->capacity, sizeof(struct replica_view *), at,
+                               &view);
 }
 
 static int load(struct replica_views *views)
 {
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, "w", 1); rv == 0 && replica_kv_cursor_valid(cursor);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *key, *value;
-        struct replica_view *view;
-        size_t n, value_n;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n != 1 + REPLICA_ID_SIZE || key[0] != 'w')
-            break;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        view = new_view(views);
+    struct replica_scan scan = REPLICA_SCAN(views->log, "w", 1);
+    while (replica_scan_next(&scan) && scan.rest_n == REPLICA_ID_SIZE) {
+        struct replica_view *view = new_view(views);
         if (view == NULL) {
-            rv = REPLICA_E_NOMEM;
+            scan.rv = REPLICA_E_NOMEM;
             break;
         }
-        memcpy(view->info.options.id.bytes, key + 1, REPLICA_ID_SIZE);
-        rv = view_read(view, value, value_n);
+        memcpy(view->info.options.id.bytes, scan.rest, REPLICA_ID_SIZE);
+        scan.rv = view_read(view, scan.value, scan.value_n);
         insert(views, view);
     }
-    rv = replica_kv_cursor_end(&cursor, rv);
+    int rv = replica_scan_end(&scan);
     for (size_t i = 0; i < views->n && rv == 0; i++) {
         rv = view_own_load(views->items[i]);
         if (rv == 0)
@@ -319,8 +298,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     key[0] = 'J';
     replica_kv_batch_delete(log, key, sizeof key);
     view_index_fence(view, false, log);
-    views->n--;
-    memmove(views->items + at, views->items + at + 1, (views->n - at) * sizeof(struct replica_view *));
+    replica_array_remove(views->items, &views->n, sizeof(struct replica_view *), at);
     free_view(view);
     return 0;
 }
@@ -435,27 +413,21 @@ static bool is_committed(const struct replica_view *view, uint64_t generation)
 int replica_view_table_needs(struct replica_views *views, const struct replica_content_id *content,
                              bool *ret_needs)
 {
-    struct replica_kv_cursor *cursor;
     uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE] = {'X'};
-    const uint8_t *key;
-    size_t n, looks = 0;
-    int rv = replica_kv_cursor_open(views->log, &cursor);
-    if (rv != 0)
-        return rv;
+    struct replica_scan scan =
+        REPLICA_SCAN(views->log, prefix, sizeof prefix, .rest_min = REPLICA_ID_SIZE + MAP_VERSION_SIZE);
+    size_t looks = 0;
     replica_content_id_encode(content, prefix + 1);
     *ret_needs = false;
-    for (replica_kv_cursor_seek(cursor, prefix, sizeof prefix);
-         !*ret_needs && replica_kv_cursor_within(cursor, prefix, sizeof prefix,
-                                                 REPLICA_ID_SIZE + MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
+    while (!*ret_needs && replica_scan_next(&scan)) {
         const struct replica_view *view;
         struct replica_id id;
-        memcpy(id.bytes, key + sizeof prefix, REPLICA_ID_SIZE);
+        memcpy(id.bytes, scan.rest, REPLICA_ID_SIZE);
         view = replica_view_find_to_close(views, &id);
         *ret_needs = ++looks > REPLICA_VIEWS_VISITED_MAX || /* too many names to look at: it stays */
-                     (view != NULL && !is_committed(view, replica_u64_decode(key + n - 8)));
+                     (view != NULL && !is_committed(view, map_key_number(&scan)));
     }
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
 }
 
 struct referring {

@@ -326,6 +326,8 @@ void view_unseen_note(struct replica_view *view, const struct replica_target_nam
 /* Those that name a content. */
 void view_index_content_key(const struct replica_view *view, const struct replica_content_id *content,
                             struct map_key *ret_key);
+/* Where those of a draft begin in `D`. */
+void view_index_draft_key(const struct replica_view *view, uint64_t draft, struct map_key *ret_key);
 /* Where those of a generation begin in `y`. */
 void view_index_generation_key(const struct replica_view *view, uint64_t generation, struct map_key *ret_key);
 /* Adds a record's keys to the indexes, or takes them out. overlay_key: its own key without the generation. */

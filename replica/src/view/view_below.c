@@ -25,36 +25,28 @@ static int check_record(struct replica_view *view, const uint8_t *key, size_t n)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int scan_records(struct replica_view *view, struct replica_kv_cursor *cursor,
-                        const struct map_key *prefix)
+static int scan_records(struct replica_view *view, const struct map_key *prefix)
 {
-    const uint8_t *key;
-    size_t n;
-    int rv = 0;
-    for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->size);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        rv = check_record(view, key, n);
-    return rv;
+    struct replica_scan scan = MAP_SCAN(view->views->log, *prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan))
+        scan.rv = check_record(view, scan.key, scan.key_n);
+    return replica_scan_end(&scan);
 }
 
 /* A key has the parent's path, a NUL and the name. With a slash in place of the NUL, the prefix covers all deeper paths. */
 static int has_below(void *context, struct replica_path dir, bool *ret_has)
 {
     struct replica_view *view = context;
-    struct replica_kv_cursor *cursor;
     struct map_key prefix;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
+    int rv;
     map_key_start(&prefix, 'x', &view->info.options.id);
     map_key_append_path(&prefix, dir, (struct replica_path){"", 0});
-    rv = scan_records(view, cursor, &prefix);
+    rv = scan_records(view, &prefix);
     prefix.bytes[prefix.size - 1] = '/';
     if (rv == 0)
-        rv = scan_records(view, cursor, &prefix);
+        rv = scan_records(view, &prefix);
     *ret_has = rv > 0;
-    return replica_kv_cursor_end(&cursor, rv > 0 ? 0 : rv);
+    return rv > 0 ? 0 : rv;
 }
 
 struct replica_map view_below_map(struct replica_view *view)

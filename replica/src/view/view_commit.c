@@ -244,45 +244,23 @@ static int add_record(struct op_builder *builder, const uint8_t *target, size_t 
     return rv == 0 ? begin_op(builder, target, n) : rv;
 }
 
-static int stop_at(struct replica_buffer *position, const uint8_t *key, size_t n)
-{
-    replica_buffer_clear(position);
-    return replica_buffer_append(position, key, n) != 0 ? REPLICA_E_NOMEM : REPLICA_E_AGAIN;
-}
-
 /* A single generation's, by its index: whatever else the view holds costs nothing. */
 static int add_generation(struct op_builder *builder, struct replica_buffer *position, size_t max)
 {
     const struct replica_view *view = builder->view;
-    struct replica_kv_cursor *cursor;
     struct map_key prefix, overlay;
-    const uint8_t *key;
-    size_t n, head;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    map_key_start(&overlay, 'x', &view->info.options.id);
-    head = overlay.size;
     view_index_generation_key(view, view->frozen.low, &prefix);
-    if (position->size > 0)
-        replica_kv_cursor_seek(cursor, position->data, position->size);
-    else
-        replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-    for (; rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, 1, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        if (max-- == 0) {
-            rv = stop_at(position, key, n);
-            break;
-        }
-        overlay.size = head;
-        map_key_append(&overlay, key + prefix.size, n - prefix.size);
-        rv = flush_op(builder);
-        if (rv == 0)
-            rv = view_record_indexed(view, &overlay, view->frozen.low, &builder->record);
-        if (rv == 0)
-            rv = begin_op(builder, key + prefix.size, n - prefix.size);
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, 1, .position = position, .left = &max);
+    while (replica_scan_next(&scan)) {
+        map_key_start(&overlay, 'x', &view->info.options.id);
+        map_key_append(&overlay, scan.rest, scan.rest_n);
+        scan.rv = flush_op(builder);
+        if (scan.rv == 0)
+            scan.rv = view_record_indexed(view, &overlay, view->frozen.low, &builder->record);
+        if (scan.rv == 0)
+            scan.rv = begin_op(builder, scan.rest, scan.rest_n);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 #define LOOKS_PER_OP 16 /* records that are not the commit's are passed over this much faster */
@@ -294,35 +272,20 @@ static int add_generations(struct op_builder *builder, const struct map_key *pre
 {
     const size_t head = 1 + REPLICA_ID_SIZE; /* of the keys, before the target */
     const struct replica_view *view = builder->view;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
-    size_t n, value_n, looks = 0;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    if (position->size > 0)
-        replica_kv_cursor_seek(cursor, position->data, position->size);
-    else
-        replica_kv_cursor_seek(cursor, prefix->bytes, prefix->size);
-    for (;
-         rv == 0 && replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *target = key + head;
-        const size_t target_n = n - head - MAP_VERSION_SIZE;
+    struct replica_scan scan = MAP_SCAN(view->views->log, *prefix, MAP_VERSION_SIZE, .position = position);
+    for (size_t looks = 0; replica_scan_next(&scan); looks++) {
+        const uint8_t *target = scan.key + head;
+        const size_t target_n = scan.key_n - head - MAP_VERSION_SIZE;
         const bool same = builder->pending && target_n == builder->target_n &&
                           memcmp(target, builder->target, target_n) == 0;
         if (looks >= max * LOOKS_PER_OP && !same) {
-            rv = stop_at(position, key, n);
-            break;
+            scan.rv = REPLICA_E_AGAIN;
+        } else if (view_settle_includes(view, ~map_key_number(&scan))) {
+            looks += same ? 0 : LOOKS_PER_OP - 1;
+            scan.rv = add_record(builder, target, target_n, scan.value, scan.value_n);
         }
-        looks++;
-        if (!view_settle_includes(view, ~replica_u64_decode(key + n - 8)))
-            continue;
-        looks += same ? 0 : LOOKS_PER_OP - 1;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = add_record(builder, target, target_n, value, value_n);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_view_commit_ops(struct replica_view *view, struct replica_buffer *position, size_t max,

@@ -75,22 +75,10 @@ int replica_view_draft_each_unnamed(struct replica_views *views, struct replica_
 
 bool replica_view_draft_is_fresh(struct replica_view *view, uint64_t draft)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key prefix;
-    const uint8_t *key;
-    uint8_t number[8];
-    size_t n, names = 0;
-    bool fresh = true;
-    if (replica_kv_cursor_open(view->views->log, &cursor) != 0)
-        return false;
-    map_key_start(&prefix, 'D', &view->info.options.id);
-    replica_u64_encode(draft, number);
-    map_key_append(&prefix, number, sizeof number);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n) && names < 2;
-         replica_kv_cursor_next(cursor)) {
-        names++;
-        fresh = fresh && replica_u64_decode(key + n - 8) == view->generation;
-    }
-    return replica_kv_cursor_close(&cursor) == 0 && fresh && names == 1;
+    view_index_draft_key(view, draft, &prefix);
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
+    const bool is_fresh = replica_scan_next(&scan) && map_key_number(&scan) == view->generation &&
+                          !replica_scan_next(&scan) /* It has no second name. */;
+    return replica_scan_end(&scan) == 0 && is_fresh;
 }

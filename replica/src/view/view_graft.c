@@ -288,22 +288,15 @@ bool view_graft_loses(const struct replica_view *view, uint64_t high, struct rep
 static int count_records(const struct replica_view *view, struct replica_path dir, char end, uint64_t max,
                          uint64_t *n)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key prefix;
-    const uint8_t *key;
-    size_t size;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, 'x', &view->info.options.id);
     map_key_append(&prefix, "\x01", 1);
     map_key_append(&prefix, dir.text, dir.size);
     map_key_append(&prefix, &end, 1);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         *n <= max && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, 0, &key, &size);
-         replica_kv_cursor_next(cursor))
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, 0);
+    while (*n <= max && replica_scan_next(&scan))
         ++*n;
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
 }
 
 int view_graft_holds_more(struct replica_view *view, struct replica_path dir, uint64_t max, bool *ret_more)

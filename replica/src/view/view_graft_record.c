@@ -166,31 +166,18 @@ static int read_graft(const uint8_t *data, size_t n, struct view_graft **ret_gra
 
 int view_graft_record_load(struct replica_view *view, size_t max)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
     struct map_key first;
-    size_t n, value_n;
-    int rv = max == 0 ? 0 : replica_kv_cursor_open(view->views->log, &cursor);
     assert(view->grafts_n == 0); /* once */
-    if (rv != 0 || max == 0)
-        return rv;
     graft_key(view, 0, &first);
-    replica_kv_cursor_seek(cursor, first.bytes, first.size);
-    while (replica_kv_cursor_within(cursor, first.bytes, first.size - 8, 8, &key, &n)) {
-        if (view->grafts_n == VIEW_GRAFTS_MAX) {
-            rv = REPLICA_E_CORRUPT;
-            break;
-        }
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = read_graft(value, value_n, &view->grafts[view->grafts_n]);
-        if (rv != 0)
-            break;
-        view->grafts[view->grafts_n++]->generation = replica_u64_decode(key + n - 8);
-        if (view->grafts_n == max)
-            break;
-        replica_kv_cursor_next(cursor);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (view->grafts_n < max && replica_scan_next(&scan)) {
+        scan.rv = view->grafts_n == VIEW_GRAFTS_MAX
+                      ? REPLICA_E_CORRUPT
+                      : read_graft(scan.value, scan.value_n, &view->grafts[view->grafts_n]);
+        if (scan.rv == 0)
+            view->grafts[view->grafts_n++]->generation = map_key_number(&scan);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 uint64_t view_graft_record_floor(const struct replica_view *view)

@@ -16,6 +16,14 @@ void view_index_content_key(const struct replica_view *view, const struct replic
     map_key_append(ret_key, view->info.options.id.bytes, REPLICA_ID_SIZE);
 }
 
+void view_index_draft_key(const struct replica_view *view, uint64_t draft, struct map_key *ret_key)
+{
+    uint8_t number[8];
+    replica_u64_encode(draft, number);
+    map_key_start(ret_key, 'D', &view->info.options.id);
+    map_key_append(ret_key, number, sizeof number);
+}
+
 void view_index_generation_key(const struct replica_view *view, uint64_t generation, struct map_key *ret_key)
 {
     uint8_t number[8];
@@ -83,19 +91,11 @@ void view_index_fence(const struct replica_view *view, bool add, struct replica_
 
 int view_index_next_generation(const struct replica_view *view, uint64_t from, uint64_t *ret_generation)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key first;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    *ret_generation = UINT64_MAX;
     view_index_generation_key(view, from, &first);
-    replica_kv_cursor_seek(cursor, first.bytes, first.size);
-    if (replica_kv_cursor_within(cursor, first.bytes, HEAD, 8, &key, &n))
-        *ret_generation = replica_u64_decode(key + HEAD);
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
+    *ret_generation = replica_scan_next(&scan) ? replica_u64_decode(scan.rest) : UINT64_MAX;
+    return replica_scan_end(&scan);
 }
 
 static int forget_record(const struct replica_view *view, const uint8_t *target, size_t n,
@@ -117,30 +117,18 @@ static int forget_record(const struct replica_view *view, const uint8_t *target,
 int view_index_forget_records(struct replica_view *view, struct map_key *at, uint64_t high, size_t max,
                               struct replica_kv_batch *log, bool *ret_left)
 {
-    struct replica_kv_cursor *cursor;
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, *at, HEAD, 8);
     struct view_record record;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
     assert(at->size >= HEAD + 8); /* a generation's place, or a record's */
-    if (rv != 0)
-        return rv;
     *ret_left = false;
     view_record_init(&record);
-    for (replica_kv_cursor_seek(cursor, at->bytes, at->size);
-         rv == 0 && replica_kv_cursor_within(cursor, at->bytes, HEAD, 8, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        uint64_t generation = replica_u64_decode(key + HEAD);
-        if (generation > high)
-            break;
-        at->size = 0;
-        map_key_append(at, key, n);
-        if (max-- == 0) {
-            *ret_left = true;
-            break;
-        }
-        rv = forget_record(view, key + HEAD + 8, n - HEAD - 8, generation, &record, log);
+    while (!*ret_left && replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high) {
+        map_key_set(at, scan.key, scan.key_n);
+        *ret_left = max-- == 0;
+        if (!*ret_left)
+            scan.rv = forget_record(view, scan.rest + 8, scan.rest_n - 8, replica_u64_decode(scan.rest),
+                                    &record, log);
     }
     view_record_close(&record);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }

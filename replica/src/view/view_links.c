@@ -63,33 +63,25 @@ typedef int (*name_fn)(void *context, const struct replica_target_name *name);
 /* Visits the names that overlay records, of whatever generation, made links of the object. */
 static int scan_overlay(const struct count *count, name_fn visit, void *context)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
     struct map_key prefix;
     uint8_t last[MAP_TARGET_MAX];
     size_t last_n = 0;
-    int rv = replica_kv_cursor_open(count->view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, 'N', &count->view->info.options.id);
     map_key_append(&prefix, count->object->bytes, REPLICA_ID_SIZE);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         rv == 0 && count->n < MAP_LINKS_MAX &&
-         replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
+    struct replica_scan scan = MAP_SCAN(count->view->views->log, prefix, MAP_VERSION_SIZE);
+    while (count->n < MAP_LINKS_MAX && replica_scan_next(&scan)) {
+        const size_t n = scan.rest_n - MAP_VERSION_SIZE;
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        n -= prefix.size + MAP_VERSION_SIZE;
-        if (n > sizeof last || (n == last_n && memcmp(key + prefix.size, last, n) == 0))
+        if (n > sizeof last || (n == last_n && memcmp(scan.rest, last, n) == 0))
             continue; /* another generation of the same name */
-        memcpy(last, key + prefix.size, n);
+        memcpy(last, scan.rest, n);
         last_n = n;
-        rv = map_key_parse_target(last, n, text, &name);
-        if (rv == 0)
-            rv = visit(context, &name);
+        scan.rv = map_key_parse_target(last, n, text, &name);
+        if (scan.rv == 0)
+            scan.rv = visit(context, &name);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 /* Names that came with directories which were moved whole. Wherever a name of the object ever was, the view's

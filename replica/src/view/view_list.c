@@ -63,15 +63,9 @@ static int take_name(void *context, struct replica_path key, struct replica_path
 static int overlay_names(struct replica_view *view, struct replica_path dir, struct replica_path after,
                          uint64_t below, size_t max, struct names *names, bool *ret_more)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *at;
-    size_t n;
     struct view_record record;
     struct map_key key;
     size_t prefix;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     view_record_init(&record);
     map_key_start(&key, 'x', &view->info.options.id);
     map_key_append_path(&key, dir, (struct replica_path){"", 0});
@@ -80,31 +74,24 @@ static int overlay_names(struct replica_view *view, struct replica_path dir, str
     if (after.size > 0)
         map_key_append(&key, "\x01", 1);
     *ret_more = false;
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == 0 && replica_kv_cursor_within(cursor, key.bytes, prefix, MAP_VERSION_SIZE, &at, &n);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *value;
-        struct replica_path name;
-        uint64_t generation;
-        size_t value_n;
-        generation = ~replica_u64_decode(at + n - 8);
-        n -= prefix + MAP_VERSION_SIZE;
-        if (n == 0 || n > REPLICA_NAME_MAX || generation <= view->floor || generation > view->generation ||
-            generation == view->stage ||
-            (names->n > 0 && compare_keys(&names->items[names->n - 1], (const char *)at + prefix, n) == 0))
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
+        const struct replica_path name = {(const char *)scan.rest, scan.rest_n - MAP_VERSION_SIZE};
+        const uint64_t generation = ~map_key_number(&scan);
+        if (name.size == 0 || name.size > REPLICA_NAME_MAX || generation <= view->floor ||
+            generation > view->generation || generation == view->stage ||
+            (names->n > 0 && compare_keys(&names->items[names->n - 1], name.text, name.size) == 0))
             continue;
         if (names->n == max) {
             *ret_more = true;
             break;
         }
-        name = (struct replica_path){(const char *)at + prefix, n};
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = view_record_decode(value, value_n, &record);
-        if (rv == 0)
-            rv = add_name(names, name, name, record.tombstone || generation <= below);
+        scan.rv = view_record_decode(scan.value, scan.value_n, &record);
+        if (scan.rv == 0)
+            scan.rv = add_name(names, name, name, record.tombstone || generation <= below);
     }
     view_record_close(&record);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 typedef int (*list_visit_fn)(void *context, struct replica_path name, const struct replica_version *version);

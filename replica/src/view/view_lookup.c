@@ -90,12 +90,7 @@ static int show_uncovered(struct replica_view *view, struct replica_path full,
                           struct replica_version *version)
 {
     struct replica_map map = view_map(view);
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(map.kv, &cursor);
-    if (rv != 0)
-        return rv;
-    rv = map_below_each(&map, cursor, full, view->info.options.snapshot, is_left, view);
-    rv = replica_kv_cursor_end(&cursor, rv);
+    const int rv = map_below_each(&map, full, view->info.options.snapshot, is_left, view);
     if (rv <= 0)
         return rv != 0 ? rv : REPLICA_E_NOTFOUND;
     map_show_default_directory(version);

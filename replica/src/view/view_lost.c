@@ -87,39 +87,29 @@ static int each_lost(struct replica_view *view, struct replica_contents *content
                      void *context)
 {
     struct top top = {.n = 0};
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
     struct view_record record;
     struct map_key prefix;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     view_record_init(&record);
     map_key_start(&prefix, 'x', &view->info.options.id);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *value;
-        uint64_t generation;
-        size_t value_n;
-        generation = ~replica_u64_decode(key + n - 8);
-        if (n > sizeof top.target) {
-            rv = REPLICA_E_CORRUPT;
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
+        const uint64_t generation = ~map_key_number(&scan);
+        if (scan.key_n > sizeof top.target) {
+            scan.rv = REPLICA_E_CORRUPT;
             break;
         }
-        if ((stage != 0 && generation == stage) || is_covered(&top, key, n - MAP_VERSION_SIZE))
+        if ((stage != 0 && generation == stage) || is_covered(&top, scan.key, scan.key_n - MAP_VERSION_SIZE))
             continue;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = view_record_decode(value, value_n, &record);
-        if (rv != 0)
+        scan.rv = view_record_decode(scan.value, scan.value_n, &record);
+        if (scan.rv != 0)
             break;
         top.covered = !is_lost(view, generation, &record, contents);
         if (!top.covered)
-            rv = visit(view, &(struct lost_record){key, n, generation, &record.entry}, context);
+            scan.rv =
+                visit(view, &(struct lost_record){scan.key, scan.key_n, generation, &record.entry}, context);
     }
     view_record_close(&record);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 struct forgetting {
@@ -192,32 +182,21 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
 {
     const struct replica_entry drafted = {.kind = REPLICA_KIND_FILE,
                                           .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = draft}};
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    struct map_key prefix;
-    uint8_t number[8];
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
+    struct map_key prefix, overlay;
     *ret_n = 0;
     view->undone++;
-    replica_u64_encode(draft, number);
-    map_key_start(&prefix, 'D', &view->info.options.id);
-    map_key_append(&prefix, number, sizeof number);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        struct map_key overlay;
-        uint64_t generation = replica_u64_decode(key + n - 8);
+    view_index_draft_key(view, draft, &prefix);
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
+        const uint64_t generation = map_key_number(&scan);
         map_key_start(&overlay, 'x', &view->info.options.id);
-        map_key_append(&overlay, key + prefix.size, n - prefix.size - MAP_VERSION_SIZE);
+        map_key_append(&overlay, scan.rest, scan.rest_n - MAP_VERSION_SIZE);
         view_index(view, &overlay, generation, &drafted, false, log);
         map_key_append_inverted(&overlay, generation);
         replica_kv_batch_delete(log, overlay.bytes, overlay.size);
         *ret_n += uncount(view, generation);
     }
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
 }
 
 /* from: the number of the first draft. */
@@ -225,30 +204,17 @@ static int each_draft(struct replica_view *view, uint64_t from,
                       int (*visit)(void *context, uint64_t draft, struct replica_path path), void *context)
 {
     char text[REPLICA_PATH_MAX + 1];
-    struct replica_kv_cursor *cursor;
-    struct map_key prefix, first;
-    uint8_t number[8];
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    map_key_start(&prefix, 'D', &view->info.options.id);
-    first = prefix;
-    replica_u64_encode(from, number);
-    map_key_append(&first, number, sizeof number);
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size); rv == 0 && replica_kv_cursor_valid(cursor);
-         replica_kv_cursor_next(cursor)) {
+    struct map_key first;
+    view_index_draft_key(view, from, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8 + MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
         struct replica_path path;
-        const uint8_t *key;
-        size_t n, head = prefix.size + 8;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n < head + MAP_VERSION_SIZE || memcmp(key, prefix.bytes, prefix.size) != 0)
-            break;
-        rv = shown_path(view, key + head, n - head - MAP_VERSION_SIZE, replica_u64_decode(key + n - 8), text,
-                        &path);
-        if (rv == 0)
-            rv = visit(context, replica_u64_decode(key + prefix.size), path);
+        scan.rv = shown_path(view, scan.rest + 8, scan.rest_n - 8 - MAP_VERSION_SIZE, map_key_number(&scan),
+                             text, &path);
+        if (scan.rv == 0)
+            scan.rv = visit(context, replica_u64_decode(scan.rest), path);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_view_each_draft(struct replica_view *view,
@@ -341,18 +307,10 @@ static int undo(struct undoing *undoing, const uint8_t *target, size_t n, uint64
 /* Each record that an index names. */
 static int undo_named(struct undoing *undoing, const struct map_key *prefix)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(undoing->view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->size);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        rv = undo(undoing, key + prefix->size, n - prefix->size - MAP_VERSION_SIZE,
-                  replica_u64_decode(key + n - 8));
-    return replica_kv_cursor_end(&cursor, rv);
+    struct replica_scan scan = MAP_SCAN(undoing->view->views->log, *prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan))
+        scan.rv = undo(undoing, scan.rest, scan.rest_n - MAP_VERSION_SIZE, map_key_number(&scan));
+    return replica_scan_end(&scan);
 }
 
 /* A file that came with a directory which was moved whole has no record: it gets one, by which it is gone. */

@@ -320,29 +320,22 @@ static int sort_ops(struct replica_buffer *ops, size_t start)
 static int find_records(const struct replica_view *view, const struct view_ops *state,
                         char text[REPLICA_PATH_MAX + 1], struct replica_path *ret_dir)
 {
-    const size_t head = 1 + REPLICA_ID_SIZE + 1;
-    struct replica_kv_cursor *cursor;
     struct map_key key;
-    const uint8_t *at, *end;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor), found = REPLICA_E_NOTFOUND;
-    if (rv != 0)
-        return rv;
+    const uint8_t *end;
     map_key_start(&key, 'x', &view->info.options.id);
     map_key_append(&key, "\x01", 1);
     if (state->at.text != NULL) {
         map_key_append(&key, state->at.text, state->at.size);
         map_key_append(&key, "\x01", 1);
     }
-    replica_kv_cursor_seek(cursor, key.bytes, key.size);
-    if (replica_kv_cursor_within(cursor, key.bytes, head, MAP_VERSION_SIZE, &at, &n) &&
-        (end = memchr(at + head, 0, n - head)) != NULL && (size_t)(end - (at + head)) <= REPLICA_PATH_MAX) {
-        ret_dir->size = (size_t)(end - (at + head));
-        ret_dir->text = text;
-        memcpy(text, at + head, ret_dir->size);
-        found = 0;
-    }
-    return replica_kv_cursor_end(&cursor, found);
+    struct replica_scan scan =
+        MAP_SCAN_FROM(view->views->log, key, 1 + REPLICA_ID_SIZE + 1, MAP_VERSION_SIZE);
+    if (!replica_scan_next(&scan) || (end = memchr(scan.rest, 0, scan.rest_n)) == NULL ||
+        end - scan.rest > REPLICA_PATH_MAX)
+        return replica_scan_end(&scan) != 0 ? scan.rv : REPLICA_E_NOTFOUND;
+    *ret_dir = (struct replica_path){text, (size_t)(end - scan.rest)};
+    memcpy(text, scan.rest, ret_dir->size);
+    return replica_scan_end(&scan);
 }
 
 /* A directory that a graft decides: what was there? */

@@ -61,36 +61,20 @@ void view_own_extend(struct replica_view *view, uint64_t high, struct replica_kv
     write_own(view, newest, log);
 }
 
-static int decode(struct replica_kv_cursor *cursor, struct view_commit *ret_commit)
-{
-    const uint8_t *value;
-    size_t n;
-    replica_kv_cursor_value(cursor, &value, &n);
-    return REPLICA_RECORD_DECODE(value, n, code_own_record, ret_commit);
-}
-
 static int read_newest(struct replica_view *view)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key key;
-    const uint8_t *at;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     own_key(view, UINT64_MAX, &key);
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == 0 && view->own_n < VIEW_OWN_MAX &&
-         replica_kv_cursor_within(cursor, key.bytes, KEY_SIZE - 8, 8, &at, &n);
-         replica_kv_cursor_next(cursor)) {
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, KEY_SIZE - 8, 8);
+    while (view->own_n < VIEW_OWN_MAX && replica_scan_next(&scan)) {
         struct view_commit commit;
-        rv = decode(cursor, &commit);
-        if (rv != 0 || commit.high <= view->floor)
+        scan.rv = REPLICA_RECORD_DECODE(scan.value, scan.value_n, code_own_record, &commit);
+        if (scan.rv != 0 || commit.high <= view->floor)
             break;
         memmove(view->own + 1, view->own, view->own_n++ * sizeof view->own[0]);
         view->own[0] = commit;
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 /* A store of format 2 has them in the view's record. Views are loaded before there are steps whose batches
@@ -118,22 +102,16 @@ int view_own_load(struct replica_view *view)
 /* … of a commit that is not held in memory any more. */
 static int find_older(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp)
 {
-    struct replica_kv_cursor *cursor;
     struct view_commit commit;
     struct map_key key;
-    const uint8_t *at;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     own_key(view, generation, &key);
-    replica_kv_cursor_seek(cursor, key.bytes, key.size);
-    if (replica_kv_cursor_within(cursor, key.bytes, KEY_SIZE - 8, 8, &at, &n)) {
-        rv = decode(cursor, &commit);
-        if (rv == 0 && generation <= commit.high)
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, KEY_SIZE - 8, 8);
+    if (replica_scan_next(&scan)) {
+        scan.rv = REPLICA_RECORD_DECODE(scan.value, scan.value_n, code_own_record, &commit);
+        if (scan.rv == 0 && generation <= commit.high)
             *ret_stamp = commit.stamp;
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp)
@@ -151,25 +129,11 @@ int view_own_stamp(const struct replica_view *view, uint64_t generation, struct 
 
 int view_own_forget(const struct replica_view *view, size_t max, struct replica_kv_batch *log, bool *ret_left)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key key;
-    const uint8_t *at;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
-    *ret_left = false;
     own_key(view, view_graft_record_floor(view), &key);
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         !*ret_left && replica_kv_cursor_within(cursor, key.bytes, KEY_SIZE - 8, 8, &at, &n);
-         replica_kv_cursor_next(cursor)) {
-        if (max == 0)
-            *ret_left = true;
-        else
-            replica_kv_batch_delete(log, at, n);
-        max -= max > 0;
-    }
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, KEY_SIZE - 8, 8, .left = &max);
+    *ret_left = replica_scan_delete(&scan, log) == REPLICA_E_AGAIN;
+    return *ret_left ? 0 : scan.rv;
 }
 
 bool view_own_cover(struct view_commit *own, size_t *n, uint64_t *floor,

@@ -108,30 +108,20 @@ static int get_by_generation(const struct replica_view *view, const struct map_k
 static int seek_newest(const struct replica_view *view, const struct map_key *overlay, uint64_t floor,
                        uint64_t high, struct view_record *ret_record)
 {
-    struct replica_kv_cursor *cursor;
-    struct map_key key = *overlay;
-    size_t prefix = key.size + 1;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor), found = REPLICA_E_NOTFOUND;
-    if (rv != 0)
-        return rv;
+    struct map_key key;
+    int found = REPLICA_E_NOTFOUND;
+    map_key_set(&key, overlay->bytes, overlay->size);
     map_key_append_inverted(&key, high);
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size); replica_kv_cursor_valid(cursor);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *at, *value;
-        size_t n, value_n;
-        replica_kv_cursor_key(cursor, &at, &n);
-        if (n != prefix + 8 || memcmp(at, key.bytes, prefix) != 0)
-            break;
-        ret_record->generation = ~replica_u64_decode(at + prefix);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, key.size - 8, 8);
+    while (replica_scan_next(&scan) && scan.rest_n == 8) {
+        ret_record->generation = ~map_key_number(&scan);
         if (ret_record->generation == view->stage)
             continue;
-        replica_kv_cursor_value(cursor, &value, &value_n);
         if (ret_record->generation > floor)
-            found = view_record_decode(value, value_n, ret_record);
+            found = view_record_decode(scan.value, scan.value_n, ret_record);
         break;
     }
-    rv = replica_kv_cursor_close(&cursor);
-    return rv != 0 ? rv : found;
+    return replica_scan_end(&scan) != 0 ? scan.rv : found;
 }
 
 int view_record_newest(const struct replica_view *view, const struct map_key *overlay, uint64_t floor,
@@ -278,22 +268,14 @@ static int find_base(struct replica_view *view, const struct replica_target_name
 static int is_handed_over(const struct replica_view *view, const struct replica_content_id *content,
                           bool *ret_is)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key named;
-    const uint8_t *key;
-    size_t n;
-    int rv;
     if (view->info.commit != REPLICA_COMMIT_STAMPED)
         return 0;
-    rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     view_index_content_key(view, content, &named);
-    for (replica_kv_cursor_seek(cursor, named.bytes, named.size);
-         !*ret_is && replica_kv_cursor_within(cursor, named.bytes, named.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        *ret_is = view_record_is_frozen(view, replica_u64_decode(key + n - 8));
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = MAP_SCAN(view->views->log, named, MAP_VERSION_SIZE);
+    while (!*ret_is && replica_scan_next(&scan))
+        *ret_is = view_record_is_frozen(view, map_key_number(&scan));
+    return replica_scan_end(&scan);
 }
 
 static int set_entry(const struct replica_view *view, const struct replica_entry *entry,

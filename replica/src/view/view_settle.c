@@ -32,58 +32,35 @@ static bool was_moved(const struct replica_view *view, const uint8_t *target, si
 static int is_superseded(const struct replica_view *view, const uint8_t *target, size_t target_n,
                          uint64_t generation, bool *ret_superseded)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key overlay;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&overlay, 'x', &view->info.options.id);
     map_key_append(&overlay, target, target_n);
+    struct replica_scan scan = MAP_SCAN(view->views->log, overlay, MAP_VERSION_SIZE);
     *ret_superseded = false;
-    for (replica_kv_cursor_seek(cursor, overlay.bytes, overlay.size);
-         !*ret_superseded &&
-         replica_kv_cursor_within(cursor, overlay.bytes, overlay.size, MAP_VERSION_SIZE, &key, &n) &&
-         n == overlay.size + MAP_VERSION_SIZE && ~replica_u64_decode(key + n - 8) > generation;
-         replica_kv_cursor_next(cursor)) /* the newest first */
-        *ret_superseded = view_settle_includes(view, ~replica_u64_decode(key + n - 8));
-    return replica_kv_cursor_close(&cursor);
+    while (!*ret_superseded && replica_scan_next(&scan) && scan.rest_n == MAP_VERSION_SIZE &&
+           ~map_key_number(&scan) > generation) /* the newest first */
+        *ret_superseded = view_settle_includes(view, ~map_key_number(&scan));
+    return replica_scan_end(&scan);
 }
 
 int replica_view_settle_next(struct replica_view *view, uint64_t after, uint64_t *ret_draft)
 {
-    struct replica_kv_cursor *cursor;
-    bool superseded = false;
-    const uint8_t *key;
-    size_t n;
-    uint8_t number[8];
-    struct map_key prefix;
-    size_t head;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor), found = REPLICA_E_NOTFOUND;
-    if (rv != 0)
-        return rv;
-    map_key_start(&prefix, 'D', &view->info.options.id);
-    head = prefix.size;
-    replica_u64_encode(after + 1, number);
-    map_key_append(&prefix, number, sizeof number);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         found != 0 && replica_kv_cursor_within(cursor, prefix.bytes, head, 8 + MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        uint64_t generation = replica_u64_decode(key + n - 8);
+    struct map_key first;
+    view_index_draft_key(view, after + 1, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8 + MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
+        const uint64_t generation = map_key_number(&scan);
+        const size_t target_n = scan.rest_n - 8 - MAP_VERSION_SIZE;
+        bool superseded;
         if (!view_settle_includes(view, generation))
             continue;
-        found = is_superseded(view, key + head + 8, n - head - 8 - MAP_VERSION_SIZE, generation, &superseded);
-        if (found != 0)
-            break;
-        found = REPLICA_E_NOTFOUND;
-        if (superseded && !was_moved(view, key + head + 8, n - head - 8 - MAP_VERSION_SIZE, generation))
-            continue;
-        *ret_draft = replica_u64_decode(key + head);
-        found = 0;
+        scan.rv = is_superseded(view, scan.rest + 8, target_n, generation, &superseded);
+        if (scan.rv == 0 && (!superseded || was_moved(view, scan.rest + 8, target_n, generation))) {
+            *ret_draft = replica_u64_decode(scan.rest);
+            return replica_scan_end(&scan);
+        }
     }
-    rv = replica_kv_cursor_close(&cursor);
-    return rv != 0 ? rv : found;
+    return replica_scan_end(&scan) != 0 ? scan.rv : REPLICA_E_NOTFOUND;
 }
 
 /* Rewrites the overlay record that a `D` key leads to. */
@@ -116,22 +93,12 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
 int replica_view_settle(struct replica_view *view, uint64_t draft, const struct replica_blob *blob,
                         uint64_t size, const int64_t *mtime_ns, struct replica_kv_batch *log)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    uint8_t number[8];
     struct map_key prefix;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
     assert(blob->kind != REPLICA_BLOB_DRAFT);
-    if (rv != 0)
-        return rv;
-    map_key_start(&prefix, 'D', &view->info.options.id);
-    replica_u64_encode(draft, number);
-    map_key_append(&prefix, number, sizeof number);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        rv = settle_record(view, key + prefix.size, n - prefix.size - MAP_VERSION_SIZE,
-                           replica_u64_decode(key + n - 8), blob, size, mtime_ns, log);
-    return replica_kv_cursor_end(&cursor, rv);
+    view_index_draft_key(view, draft, &prefix);
+    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan))
+        scan.rv = settle_record(view, scan.rest, scan.rest_n - MAP_VERSION_SIZE, map_key_number(&scan), blob,
+                                size, mtime_ns, log);
+    return replica_scan_end(&scan);
 }

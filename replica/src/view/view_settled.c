@@ -27,26 +27,17 @@ static bool is_settled(const struct view_record *record)
 int replica_view_settled_each(const struct replica_view *view, size_t changes_max,
                               int (*visit)(void *context, const struct replica_entry *entry), void *context)
 {
-    struct replica_kv_cursor *cursor;
     struct view_record record;
     struct map_key first;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(view->views->log, &cursor);
-    if (rv != 0)
-        return rv;
     view_record_init(&record);
     view_index_generation_key(
         view, view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->dirty_low, &first);
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         rv == 0 && changes_max-- > 0 && replica_kv_cursor_within(cursor, first.bytes, HEAD, 8, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        rv = read_newest(view, key, n, &record);
-        if (rv == REPLICA_E_NOTFOUND)
-            rv = 0;
-        else if (rv == 0 && is_settled(&record))
-            rv = visit(context, &record.entry);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
+    while (changes_max-- > 0 && replica_scan_next(&scan)) {
+        const int rv = read_newest(view, scan.key, scan.key_n, &record);
+        if (rv != REPLICA_E_NOTFOUND)
+            scan.rv = rv == 0 && is_settled(&record) ? visit(context, &record.entry) : rv;
     }
     view_record_close(&record);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }

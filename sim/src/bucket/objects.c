@@ -1,6 +1,7 @@
 /* The objects of the simulated bucket. */
 #include "bucket/inside.h"
 
+#include "replica/array.h"
 #include "world/inside.h"
 
 #include <stdlib.h>
@@ -108,17 +109,15 @@ void objects_read(struct world_bucket *bucket, const struct body *body, uint64_t
 
 /* The table */
 
+static int compare_object(const void *path, const void *object)
+{
+    return strcmp(path, ((const struct object *)object)->public.path);
+}
+
 size_t objects_seek(const struct world_bucket *bucket, const char *path)
 {
-    size_t low = 0, high = bucket->objects_n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (strcmp(bucket->objects[middle].public.path, path) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(bucket->objects, bucket->objects_n, sizeof *bucket->objects, path,
+                                     compare_object);
 }
 
 bool objects_has_prefix(const struct world_bucket *bucket, size_t index, const char *prefix)
@@ -137,14 +136,11 @@ struct object *objects_find(const struct world_bucket *bucket, const char *path)
 static struct object *insert(struct world_bucket *bucket, const char *path)
 {
     const size_t at = objects_seek(bucket, path);
-    char *copy = strdup(path);
-    if (copy == NULL)
+    const struct object object = {.public.path = strdup(path)};
+    if (object.public.path == NULL ||
+        replica_array_insert(&bucket->objects, &bucket->objects_n, &bucket->objects_capacity, sizeof object,
+                             at, &object) != 0)
         abort();
-    bucket->objects =
-        world_grow(bucket->objects, bucket->objects_n, &bucket->objects_capacity, sizeof *bucket->objects);
-    memmove(&bucket->objects[at + 1], &bucket->objects[at],
-            (bucket->objects_n++ - at) * sizeof *bucket->objects);
-    bucket->objects[at] = (struct object){.public.path = copy};
     return &bucket->objects[at];
 }
 
@@ -167,6 +163,7 @@ bool objects_remove(struct world_bucket *bucket, const char *path)
         return false;
     free(object->public.path);
     objects_body_release(&object->body);
-    memmove(object, object + 1, (size_t)(&bucket->objects[--bucket->objects_n] - object) * sizeof *object);
+    replica_array_remove(bucket->objects, &bucket->objects_n, sizeof *object,
+                         (size_t)(object - bucket->objects));
     return true;
 }

@@ -14,13 +14,10 @@
 
 /* Opening */
 
-static struct replica_draft **find(struct files *files, uint64_t number)
+static struct replica_draft *find(struct files *files, uint64_t number)
 {
-    struct replica_draft **at = &files->drafts[number % FILES_DRAFTS];
     assert(files_is_held(&files->drafts_lock));
-    while (*at != NULL && (*at)->number != number)
-        at = &(*at)->next;
-    return at;
+    return REPLICA_ITEM(replica_table_match(&files->drafts, NULL, number), struct replica_draft, slot);
 }
 
 /* The lock is recursive so that a test can play the part of a second thread from inside fsync. */
@@ -88,13 +85,12 @@ static int open_file(struct replica_draft *draft)
 }
 
 /* Lock held. */
-static void insert(struct replica_draft **at, struct replica_draft *draft)
+static void insert(struct replica_draft *draft)
 {
     assert(files_is_held(&draft->files->drafts_lock));
     draft->kept = draft->base != NULL || atomic_load(&draft->is_small);
     draft->references = 1u + draft->kept;
-    draft->next = *at;
-    *at = draft;
+    (void)replica_table_add(&draft->files->drafts, &draft->slot, draft->number); /* The table is allocated. */
 }
 
 /* Lock held. One that only the table keeps has no file open unless it is pinned: there may be many. */
@@ -113,7 +109,7 @@ struct replica_draft *draft_open_known(struct files *files, uint64_t number)
 {
     struct replica_draft *draft;
     pthread_mutex_lock(&files->drafts_lock);
-    draft = *find(files, number);
+    draft = find(files, number);
     if (draft != NULL && use(draft) != 0)
         draft = NULL;
     pthread_mutex_unlock(&files->drafts_lock);
@@ -124,7 +120,7 @@ struct replica_draft *draft_open_known(struct files *files, uint64_t number)
 int replica_draft_open(struct replica_contents *contents, uint64_t number, struct replica_draft **ret_draft)
 {
     struct files *files = files_of(contents);
-    struct replica_draft *draft = draft_open_known(files, number), **at;
+    struct replica_draft *draft = draft_open_known(files, number);
     int rv;
     if (draft != NULL) {
         *ret_draft = draft;
@@ -142,14 +138,13 @@ int replica_draft_open(struct replica_contents *contents, uint64_t number, struc
         return rv;
     }
     pthread_mutex_lock(&files->drafts_lock);
-    at = find(files, number);
-    if (*at == NULL) {
-        insert(at, draft);
+    *ret_draft = find(files, number);
+    if (*ret_draft == NULL) {
+        insert(draft);
         *ret_draft = draft;
         draft = NULL;
     } else {
-        rv = use(*at);
-        *ret_draft = *at;
+        rv = use(*ret_draft);
     }
     pthread_mutex_unlock(&files->drafts_lock);
     free_draft(draft);
@@ -206,7 +201,7 @@ void replica_draft_close(struct replica_draft **draft)
     if (!gone->is_forgotten && (draft_hashes_are_in_use(gone) || atomic_load(&gone->sync.has_failed)))
         keep(gone);
     if (--gone->references == 0)
-        *find(files, gone->number) = gone->next;
+        replica_table_remove(&files->drafts, &gone->slot);
     else {
         rest(gone, fds);
         gone = NULL;
@@ -308,7 +303,7 @@ int replica_draft_new_small(struct replica_contents *contents, int64_t mtime_ns,
 void draft_register(struct replica_draft *draft)
 {
     pthread_mutex_lock(&draft->files->drafts_lock);
-    insert(&draft->files->drafts[draft->number % FILES_DRAFTS], draft);
+    insert(draft);
     pthread_mutex_unlock(&draft->files->drafts_lock);
 }
 
@@ -357,11 +352,12 @@ static struct replica_draft *next_above(struct files *files, const struct replic
 {
     struct replica_draft *found = NULL;
     pthread_mutex_lock(&files->drafts_lock);
-    for (size_t i = 0; i < FILES_DRAFTS && found == NULL && below->above > 0; i++)
-        for (struct replica_draft *draft = files->drafts[i]; draft != NULL && found == NULL;
-             draft = draft->next)
-            if (draft->base != NULL && draft->base->below == below)
+    if (below->above > 0)
+        REPLICA_TABLE_EACH (struct replica_draft, draft, &files->drafts, slot)
+            if (draft->base != NULL && draft->base->below == below) {
                 found = draft;
+                break;
+            }
     if (found != NULL && use(found) != 0)
         found = NULL;
     pthread_mutex_unlock(&files->drafts_lock);
@@ -403,7 +399,7 @@ void draft_forget(struct files *files, uint64_t number)
 {
     struct replica_draft *kept;
     pthread_mutex_lock(&files->drafts_lock);
-    kept = *find(files, number);
+    kept = find(files, number);
     if (kept != NULL) {
         kept->is_forgotten = true;
         draft_hashes_end(kept);
@@ -416,26 +412,30 @@ void draft_forget(struct files *files, uint64_t number)
     replica_draft_close(&kept);
 }
 
-static struct replica_draft *next_kept(struct replica_draft *draft)
+static struct replica_draft *next_kept(struct files *files, const struct replica_slot *after)
 {
-    while (draft != NULL && !draft->kept)
-        draft = draft->next;
+    struct replica_draft *draft;
+    while ((draft = REPLICA_ITEM(replica_table_next(&files->drafts, after), struct replica_draft, slot)) !=
+               NULL &&
+           !draft->kept)
+        after = &draft->slot;
     return draft;
 }
 
 /* Nobody else has any open. */
 void draft_close_all(struct files *files)
 {
-    const struct replica_draft *draft;
-    for (size_t i = 0; i < FILES_DRAFTS; i++) /* what rests on them goes on in the next life */
-        for (struct replica_draft *each = files->drafts[i]; each != NULL; each = each->next) {
-            each->removed = false;
-            each->is_forgotten = true; /* Closing it must not keep it again. */
-        }
-    for (size_t i = 0; i < FILES_DRAFTS; i++)
-        while ((draft = next_kept(files->drafts[i])) != NULL)
-            draft_forget(files, draft->number);
+    REPLICA_TABLE_EACH (struct replica_draft, draft, &files->drafts, slot) {
+        draft->removed = false;     /* What rests on it goes on in the next life. */
+        draft->is_forgotten = true; /* Closing it must not keep it again. */
+    }
+    /* Forgetting a draft can free the drafts below it, but none that is still kept. */
+    for (const struct replica_draft *draft = next_kept(files, NULL), *next; draft != NULL; draft = next) {
+        next = next_kept(files, &draft->slot);
+        draft_forget(files, draft->number);
+    }
     draft_backlog_free(files);
+    replica_table_close(&files->drafts);
 }
 
 /* Looking */
@@ -464,7 +464,7 @@ static bool glance_at_small(struct files *files, uint64_t number, uint64_t *ret_
     const struct replica_draft *draft;
     bool is_small;
     pthread_mutex_lock(&files->drafts_lock);
-    draft = *find(files, number);
+    draft = find(files, number);
     is_small = draft != NULL && !draft->is_forgotten && look_at_small(draft, ret_size, ret_mtime_ns);
     pthread_mutex_unlock(&files->drafts_lock);
     return is_small;

@@ -82,7 +82,7 @@ struct replica_draft {
     pthread_cond_t rest;
     atomic_bool has_name; /* its name is durable */
     /* Below, by the lock of the table */
-    struct replica_draft *next; /* in its bucket */
+    struct replica_slot slot;
     size_t references;
     bool
         kept; /* one of these is the table's, until it is removed: it has a base or hashes, failed, or became a content */
@@ -256,7 +256,6 @@ void draft_derived_name(uint64_t number, const char *end,
 /* At the start: registers the content of that draft. Errors: NOTFOUND (it has none), CORRUPT (the draft cannot be
  * opened; the content is registered as broken, and its release removes the files), NOSPACE, IO, NOMEM. */
 int draft_derived_load(struct files *files, uint64_t number);
-void draft_derived_close_all(struct files *files);
 
 /* draft_files.c: the name of a draft's file in draft/. */
 void draft_files_name(uint64_t number, char ret_name[FILES_NAME_MAX]);

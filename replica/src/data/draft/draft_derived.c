@@ -3,6 +3,7 @@
  * The record `draft/N.ids` holds: version u8, 7 zeros, volume (16), content (40), and the id of each chunk (32). */
 #include "data/draft/draft.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -20,59 +21,53 @@
 _Static_assert(RECORD_HEAD == 64, "docs/storage-format.md");
 _Static_assert(sizeof(struct replica_hash) == REPLICA_HASH_SIZE, "an array of ids is written as it is");
 
-/* Guarded by drafts_lock. */
-struct draft_derived {
-    struct draft_derived *next;
-    struct replica_derived about;
-};
-
 /* The table */
 
-/* Lock held. Returns the place of the first entry whose draft number is not below `number`. */
-static struct draft_derived **seek(struct files *files, uint64_t number)
+static int compare_derived(const void *number, const void *item)
 {
-    struct draft_derived **at = &files->derived;
-    while (*at != NULL && (*at)->about.draft < number)
-        at = &(*at)->next;
-    return at;
+    return replica_array_by_u64(number, &((const struct replica_derived *)item)->draft);
+}
+
+/* Lock held. As replica_array_find. */
+static bool seek(const struct files *files, uint64_t number, size_t *ret_at)
+{
+    return replica_array_find(files->derived, files->derived_n, sizeof *files->derived, &number,
+                              compare_derived, ret_at);
 }
 
 /* draft: NULL if it cannot be opened. */
 static int insert(struct files *files, struct replica_draft *draft, const struct replica_derived *derived)
 {
-    struct draft_derived *entry = malloc(sizeof *entry), **at;
-    if (entry == NULL)
-        return REPLICA_E_NOMEM;
+    size_t at;
+    int rv = 0;
     if (draft != NULL)
         draft_set_became(draft, &derived->content);
     pthread_mutex_lock(&files->drafts_lock);
-    at = seek(files, derived->draft);
-    if (*at != NULL && (*at)->about.draft == derived->draft) { /* a second view or commit has settled it */
-        free(entry);
+    if (seek(files, derived->draft, &at)) { /* a second view or commit has settled it */
+        files->derived[at] = *derived;
     } else {
-        entry->next = *at;
-        *at = entry;
-        if (draft != NULL)
+        rv = replica_array_insert(&files->derived, &files->derived_n, &files->derived_capacity,
+                                  sizeof *derived, at, derived);
+        if (rv == 0 && draft != NULL)
             draft->derived++;
     }
-    (*at)->about = *derived;
     pthread_mutex_unlock(&files->drafts_lock);
-    return 0;
+    return rv;
 }
 
 bool replica_derived_find(struct replica_contents *contents, const struct replica_content_id *id,
                           struct replica_derived *ret_derived)
 {
     struct files *files = files_of(contents);
-    const struct draft_derived *entry;
+    bool is_found = false;
     pthread_mutex_lock(&files->drafts_lock);
-    entry = files->derived;
-    while (entry != NULL && (entry->about.is_broken || !replica_content_id_equal(&entry->about.content, id)))
-        entry = entry->next;
-    if (entry != NULL)
-        *ret_derived = entry->about;
+    for (size_t i = 0; i < files->derived_n && !is_found; i++) {
+        is_found = !files->derived[i].is_broken && replica_content_id_equal(&files->derived[i].content, id);
+        if (is_found)
+            *ret_derived = files->derived[i];
+    }
     pthread_mutex_unlock(&files->drafts_lock);
-    return entry != NULL;
+    return is_found;
 }
 
 bool draft_derived_exists(struct replica_contents *contents, const struct replica_content_id *id)
@@ -85,33 +80,30 @@ bool replica_derived_next(struct replica_contents *contents, uint64_t after,
                           struct replica_derived *ret_derived)
 {
     struct files *files = files_of(contents);
-    const struct draft_derived *entry;
+    size_t at;
     pthread_mutex_lock(&files->drafts_lock);
-    entry = *seek(files, after + 1);
-    if (entry != NULL)
-        *ret_derived = entry->about;
+    const bool is_found = seek(files, after + 1, &at) || at < files->derived_n;
+    if (is_found)
+        *ret_derived = files->derived[at];
     pthread_mutex_unlock(&files->drafts_lock);
-    return entry != NULL;
+    return is_found;
 }
 
 bool draft_derived_is_full(struct files *files)
 {
-    size_t n = 0;
     pthread_mutex_lock(&files->drafts_lock);
-    for (const struct draft_derived *entry = files->derived; entry != NULL; entry = entry->next)
-        n++;
+    const bool is_full = files->derived_n >= REPLICA_DERIVED_MAX;
     pthread_mutex_unlock(&files->drafts_lock);
-    return n >= REPLICA_DERIVED_MAX;
+    return is_full;
 }
 
 void replica_derived_break(struct replica_contents *contents, const struct replica_derived *derived)
 {
     struct files *files = files_of(contents);
-    struct draft_derived *entry;
+    size_t at;
     pthread_mutex_lock(&files->drafts_lock);
-    entry = *seek(files, derived->draft);
-    if (entry != NULL && entry->about.draft == derived->draft)
-        entry->about.is_broken = true;
+    if (seek(files, derived->draft, &at))
+        files->derived[at].is_broken = true;
     pthread_mutex_unlock(&files->drafts_lock);
 }
 
@@ -125,15 +117,6 @@ bool replica_derived_is_open(struct replica_contents *contents, const struct rep
     is_open = item != NULL && item->readers > 0;
     pthread_mutex_unlock(&files->store.lock);
     return is_open;
-}
-
-void draft_derived_close_all(struct files *files)
-{
-    while (files->derived != NULL) {
-        struct draft_derived *gone = files->derived;
-        files->derived = gone->next;
-        free(gone);
-    }
 }
 
 /* Records */
@@ -354,14 +337,12 @@ bool draft_derived_base(struct replica_contents *contents, const struct replica_
 void replica_derived_retire(struct replica_contents *contents, const struct replica_derived *derived)
 {
     struct files *files = files_of(contents);
-    struct draft_derived **at, *gone;
+    size_t at;
     pthread_mutex_lock(&files->drafts_lock);
-    at = seek(files, derived->draft);
-    gone = *at;
-    assert(gone != NULL && gone->about.draft == derived->draft);
-    *at = gone->next;
+    const bool is_found = seek(files, derived->draft, &at);
+    assert(is_found);
+    replica_array_remove(files->derived, &files->derived_n, sizeof *derived, at);
     pthread_mutex_unlock(&files->drafts_lock);
-    free(gone);
 }
 
 /* Whether no more of a content is cached than its last chunk. */

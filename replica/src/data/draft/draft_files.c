@@ -158,17 +158,15 @@ static int add_left(void *context, const char *name)
 /* No other thread uses the table yet. */
 static int add_small(struct keeping *keeping)
 {
-    for (size_t i = 0; i < FILES_DRAFTS; i++)
-        for (const struct replica_draft *draft = keeping->files->drafts[i]; draft != NULL;
-             draft = draft->next) {
-            if (!atomic_load(&draft->is_small))
-                continue;
-            if (replica_grow(&keeping->items, keeping->n, &keeping->capacity, sizeof *keeping->items) != 0)
-                return REPLICA_E_NOMEM;
-            keeping->items[keeping->n++] = (struct left){.number = draft->number, .is_small = true};
-            if (draft->number > keeping->last)
-                keeping->last = draft->number;
-        }
+    REPLICA_TABLE_EACH (const struct replica_draft, draft, &keeping->files->drafts, slot) {
+        if (!atomic_load(&draft->is_small))
+            continue;
+        if (replica_grow(&keeping->items, keeping->n, &keeping->capacity, sizeof *keeping->items) != 0)
+            return REPLICA_E_NOMEM;
+        keeping->items[keeping->n++] = (struct left){.number = draft->number, .is_small = true};
+        if (draft->number > keeping->last)
+            keeping->last = draft->number;
+    }
     return 0;
 }
 

@@ -15,6 +15,7 @@
  * Otherwise the note discards the hash. */
 #include "data/draft/draft.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -53,18 +54,16 @@ static size_t memory_for(uint32_t groups)
                              groups * (sizeof(struct draft_group) + sizeof(struct draft_group *));
 }
 
+static int is_after_group(const void *index, const void *item)
+{
+    return *(const uint64_t *)index >= (*(struct draft_group *const *)item)->first + GROUP_CHUNKS;
+}
+
 /* Lock held. Returns the position of the first group that contains the chunk or follows it. */
 static uint32_t position_of(const struct draft_hashes *hashes, uint64_t index)
 {
-    uint32_t low = 0, high = hashes->n;
-    while (low < high) {
-        const uint32_t middle = low + (high - low) / 2;
-        if (hashes->groups[middle]->first + GROUP_CHUNKS <= index)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return (uint32_t)replica_array_lower_bound(hashes->groups, hashes->n, sizeof(struct draft_group *),
+                                               &index, is_after_group);
 }
 
 /* Lock held. NULL: the table has no group for the chunk. */

@@ -11,8 +11,8 @@ static void destroy(struct replica_contents *contents)
 {
     struct files *files = files_of(contents);
     const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
-    draft_derived_close_all(files);
     draft_close_all(files);
+    free(files->derived);
     store_close(&files->store);
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
         if (fds[i] >= 0)
@@ -41,6 +41,16 @@ static int open_directories(struct files *files)
     return rv != 0 ? rv : open_directory(files, "tmp", &files->temporary);
 }
 
+/* Only the first addition to a table can fail, and a draft that exists on disk must get its slot. */
+static int allocate_table(struct replica_table *table)
+{
+    struct replica_slot slot;
+    const int rv = replica_table_add(table, &slot, 0);
+    if (rv == 0)
+        replica_table_remove(table, &slot);
+    return rv;
+}
+
 int replica_contents_files_open(const char *path, const struct replica_contents_options *options,
                                 struct replica_contents **ret_contents)
 {
@@ -62,6 +72,8 @@ int replica_contents_files_open(const char *path, const struct replica_contents_
     files->draft = files->quarantine = files->data = files->temporary = -1;
     pthread_mutex_init(&files->drafts_lock, NULL);
     pthread_mutex_init(&files->slabs_lock, NULL);
+    if (rv == 0)
+        rv = allocate_table(&files->drafts);
     if (rv == 0)
         rv = open_directories(files);
     if (rv == 0)

@@ -75,16 +75,6 @@ static int release_removed(struct migration *migration, const struct replica_con
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* A listed file is empty if all its users were lost. */
-static int delete_if_empty(struct migration *migration, const struct replica_kv_cursor *cursor)
-{
-    const uint8_t *value;
-    size_t n;
-    replica_kv_cursor_value(cursor, &value, &n);
-    return n < 8 ? REPLICA_E_CORRUPT
-                 : store_file_delete_if_empty(&migration->store, replica_u64_decode(value));
-}
-
 /* The passes */
 
 static const struct pass {
@@ -103,19 +93,19 @@ static const struct pass {
     {MIGRATE_TAG_BORROWER, NULL},
 };
 
-static int take_record(struct migration *migration, const struct pass *pass,
-                       const struct replica_kv_cursor *cursor)
+static int take_record(struct migration *migration, const struct pass *pass, const struct replica_scan *scan)
 {
     struct replica_content_id id;
-    const uint8_t *key;
-    size_t n;
-    int rv = pass->tag == MIGRATE_TAG_RENAMED ? delete_if_empty(migration, cursor) : 0;
-    replica_kv_cursor_key(cursor, &key, &n);
-    if (pass->visit != NULL && n == 2 + REPLICA_CONTENT_ID_SIZE) {
-        replica_content_id_decode(key + 2, &id);
+    int rv = 0;
+    if (pass->tag == MIGRATE_TAG_RENAMED) /* A listed file is empty if all its users were lost. */
+        rv = scan->value_n < 8
+                 ? REPLICA_E_CORRUPT
+                 : store_file_delete_if_empty(&migration->store, replica_u64_decode(scan->value));
+    if (pass->visit != NULL && scan->rest_n == REPLICA_CONTENT_ID_SIZE) {
+        replica_content_id_decode(scan->rest, &id);
         rv = pass->visit(migration, &id);
     }
-    replica_kv_batch_delete(&migration->store.batch, key, n);
+    replica_kv_batch_delete(&migration->store.batch, scan->key, scan->key_n);
     return rv;
 }
 
@@ -124,24 +114,18 @@ static int take_record(struct migration *migration, const struct pass *pass,
 static int fill_batch(struct migration *migration, const struct pass *pass, struct store_key *from)
 {
     const struct store_key prefix = migrate_key(pass->tag, NULL);
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n, taken = 0;
-    int rv = replica_kv_cursor_open(migration->store.options.log, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, from->bytes, from->n);
-    while (rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.n, 0, &key, &n)) {
-        if (taken++ == BATCH_RECORDS_MAX || migration->store.batch.bytes.size >= BATCH_BYTES_MAX) {
+    struct replica_scan scan = REPLICA_SCAN(migration->store.options.log, prefix.bytes, prefix.n,
+                                            .from = from->bytes, .from_n = from->n);
+    for (size_t taken = 0; replica_scan_next(&scan); taken++) {
+        if (taken == BATCH_RECORDS_MAX || migration->store.batch.bytes.size >= BATCH_BYTES_MAX) {
             from->n = 0;
-            store_key_bytes(from, key, n < STORE_KEY_MAX ? n : STORE_KEY_MAX);
-            rv = BATCH_IS_FULL;
+            store_key_bytes(from, scan.key, scan.key_n < STORE_KEY_MAX ? scan.key_n : STORE_KEY_MAX);
+            scan.rv = BATCH_IS_FULL;
         } else {
-            rv = take_record(migration, pass, cursor);
-            replica_kv_cursor_next(cursor);
+            scan.rv = take_record(migration, pass, &scan);
         }
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 static int run_pass(struct migration *migration, const struct pass *pass)

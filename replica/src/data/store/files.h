@@ -9,12 +9,10 @@
 
 #include <sys/stat.h>
 
-#define FILES_DRAFTS   4096 /* buckets of drafts that are open */
 #define FILES_NAME_MAX 100
 
-struct replica_draft;
 struct draft_backlog;
-struct draft_derived;
+struct replica_derived;
 struct draft_slab;
 
 struct files {
@@ -26,11 +24,12 @@ struct files {
     _Atomic uint64_t hashed;      /* chunks of drafts that became contents */
     uint64_t kept_draft;          /* the newest of earlier lives */
     pthread_mutex_t drafts_lock;  /* the drafts that are open */
-    struct replica_draft *drafts[FILES_DRAFTS];
-    pthread_mutex_t slabs_lock; /* protects the next two; no other lock is taken under it */
-    struct draft_slab *slab;    /* the slab that new drafts go into, or NULL */
+    struct replica_table drafts;  /* A draft's number is its hash. */
+    pthread_mutex_t slabs_lock;   /* protects the next two; no other lock is taken under it */
+    struct draft_slab *slab;      /* the slab that new drafts go into, or NULL */
     unsigned slabs_n;
-    struct draft_derived *derived; /* in the order of their drafts */
+    struct replica_derived *derived; /* sorted by draft, and guarded by drafts_lock */
+    size_t derived_n, derived_capacity;
     struct draft_backlog *backlog; /* NULL: drafts are hashed only when they are committed */
 };
 

@@ -216,7 +216,6 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
     store->base.ops = &store_ops;
     store->disk = disk;
     store->options = *options;
-    store->filled_end = &store->filled;
     atomic_store(&store->capacity, options->capacity);
     pthread_mutex_init(&store->sync_lock, NULL);
     pthread_mutex_init(&store->reclaim_lock, NULL);

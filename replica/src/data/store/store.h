@@ -35,6 +35,8 @@
 #include "data/contents/contents_tree.h"
 #include "replica/contents_store.h"
 #include "replica/error.h"
+#include "replica/scan.h"
+#include "replica/table.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -91,7 +93,7 @@ struct store_head {
 };
 
 struct replica_contents_hold {
-    struct replica_contents_hold *next;
+    struct replica_link link;
     struct store *store;
     struct store_item *item;
     struct replica_range range;
@@ -99,12 +101,12 @@ struct replica_contents_hold {
 
 /* A content in any state, while it is used or differs from its records. */
 struct store_item {
-    struct store_item *next; /* in its bucket */
-    struct store_item *next_filled;
+    struct replica_slot slot;
+    struct replica_link filled_link; /* It is linked until a sync completes the content. */
     struct replica_content_id id;
     struct store_head head;
     struct replica_hash *page_ids; /* NULL: not loaded, or not known */
-    struct replica_contents_hold *holds;
+    struct replica_list holds;
     struct replica_content_id *awaited; /* NULL: no page is deferred */
     _Atomic uint64_t epoch;             /* It changes whenever a chunk loses its place. */
     uint64_t reserved;
@@ -166,10 +168,9 @@ struct store {
     struct store_totals totals;
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
-    struct store_item **buckets;
-    size_t buckets_n, items_n;
+    struct replica_table items;
     uint64_t loaded_chunks;
-    struct store_item *filled, **filled_end;
+    struct replica_list filled;
     struct store_release *releases;
     size_t releases_n, releases_capacity;
     uint64_t named;         /* Files with lower numbers have durable names. */

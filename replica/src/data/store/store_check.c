@@ -74,10 +74,9 @@ static int compare_extents(const void *a, const void *b)
 static uint64_t count_unsaved(const struct store *store, uint64_t file)
 {
     uint64_t bytes = 0;
-    for (size_t i = 0; i < store->buckets_n; i++)
-        for (const struct store_item *item = store->buckets[i]; item != NULL; item = item->next)
-            if (item->head.own == file)
-                bytes += item->unsaved;
+    REPLICA_TABLE_EACH (const struct store_item, item, &store->items, slot)
+        if (item->head.own == file)
+            bytes += item->unsaved;
     return bytes;
 }
 
@@ -106,14 +105,13 @@ static int check_file(void *context, const uint8_t *key, const uint8_t *value, s
 static void check_items(const struct store *store)
 {
     uint64_t reserved = 0, unsaved = 0;
-    for (size_t i = 0; i < store->buckets_n; i++)
-        for (const struct store_item *item = store->buckets[i]; item != NULL; item = item->next) {
-            assert(item->writing == 0);
-            assert(item->reserved == 0 || item->is_open);
-            assert(item->unsaved == 0 || item->is_marked);
-            reserved += item->reserved;
-            unsaved += item->unsaved;
-        }
+    REPLICA_TABLE_EACH (const struct store_item, item, &store->items, slot) {
+        assert(item->writing == 0);
+        assert(item->reserved == 0 || item->is_open);
+        assert(item->unsaved == 0 || item->is_marked);
+        reserved += item->reserved;
+        unsaved += item->unsaved;
+    }
     assert(reserved == store->reserved);
     assert(unsaved == store->unsaved);
 }

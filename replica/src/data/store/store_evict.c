@@ -19,21 +19,20 @@ int replica_contents_hold(struct replica_contents *contents, const struct replic
         free(hold);
         return rv;
     }
-    *hold = (struct replica_contents_hold){.next = item->holds, .store = store, .item = item, .range = range};
-    *ret_hold = item->holds = hold;
+    *hold = (struct replica_contents_hold){.store = store, .item = item, .range = range};
+    replica_list_append(&item->holds, &hold->link);
+    *ret_hold = hold;
     pthread_mutex_unlock(&store->lock); /* The hold keeps the reference. */
     return 0;
 }
 
 void replica_contents_unhold(struct replica_contents_hold **hold)
 {
-    struct replica_contents_hold *gone = *hold, **at;
+    struct replica_contents_hold *gone = *hold;
     if (gone == NULL)
         return;
     pthread_mutex_lock(&gone->store->lock);
-    for (at = &gone->item->holds; *at != gone;)
-        at = &(*at)->next;
-    *at = gone->next;
+    replica_list_remove(&gone->item->holds, &gone->link);
     store_item_leave(gone->store, gone->item);
     free(gone);
     *hold = NULL;
@@ -41,7 +40,7 @@ void replica_contents_unhold(struct replica_contents_hold **hold)
 
 static bool is_held(const struct store_item *item, uint32_t chunk)
 {
-    for (const struct replica_contents_hold *hold = item->holds; hold != NULL; hold = hold->next)
+    REPLICA_LIST_EACH (const struct replica_contents_hold, hold, &item->holds, link)
         if (store_range_has(hold->range, chunk) && !REPLICA_MUTANT(EVICT_HELD_CHUNKS))
             return true;
     return false;
@@ -91,7 +90,7 @@ int store_evict_remove(struct replica_contents *contents, const struct replica_c
     int rv = store_item_enter(store, id, &item);
     if (rv != 0)
         return rv == REPLICA_E_TOOBIG ? REPLICA_E_ABSENT : rv;
-    if (item->readers > 0 || item->holds != NULL || item->writing > 0 ||
+    if (item->readers > 0 || item->holds.n > 0 || item->writing > 0 ||
         item->head.state == REPLICA_CONTENTS_FILLED)
         rv = REPLICA_E_BUSY;
     else
@@ -167,7 +166,7 @@ static int evict_file(struct store *store, struct store_item *item, const struct
 {
     int rv = file->is_exposed && item->readers > 0 && !eviction->is_forced ? REPLICA_E_BUSY : 0;
     eviction->file = file->number;
-    if (rv == 0 && item->holds != NULL)
+    if (rv == 0 && item->holds.n > 0)
         rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, find_held_in_file, eviction);
     if (rv == 0)
         return store_item_each_page(store, item, REPLICA_RANGE_ALL, drop_file, eviction);
@@ -206,7 +205,7 @@ static int evict_in_page(struct store *store, struct store_item *item, struct st
 static bool is_useless(const struct store_item *item)
 {
     return item->head.stored == 0 && !item->is_open &&
-           (item->id.length <= REPLICA_CHUNK_SIZE || (item->readers == 0 && item->holds == NULL));
+           (item->id.length <= REPLICA_CHUNK_SIZE || (item->readers == 0 && item->holds.n == 0));
 }
 
 /* The first punch changes the file's time, after which nothing would show that somebody else has touched it. */

@@ -6,47 +6,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BUCKETS_MIN 64
 #define ITEM_CHUNKS 8 /* An item takes as much memory as this many chunks of a page. */
 
 /* The table */
 
-static struct store_item **bucket(const struct store *store, const struct replica_content_id *id)
+static uint64_t hash_of(const struct replica_content_id *id)
 {
-    return &store->buckets[replica_u64_decode(id->root) % store->buckets_n];
+    return replica_u64_decode(id->root); /* A root is a hash already. */
 }
 
 struct store_item *store_item_find(const struct store *store, const struct replica_content_id *id)
 {
-    struct store_item *item = store->buckets_n == 0 ? NULL : *bucket(store, id);
-    while (item != NULL && !replica_content_id_equal(&item->id, id))
-        item = item->next;
-    return item;
-}
-
-static void insert(struct store *store, struct store_item *item)
-{
-    struct store_item **at = bucket(store, &item->id);
-    item->next = *at;
-    *at = item;
-}
-
-static int grow(struct store *store)
-{
-    struct store_item **old = store->buckets;
-    const size_t old_n = store->buckets_n, n = old_n == 0 ? BUCKETS_MIN : 2 * old_n;
-    struct store_item **buckets = calloc(n, sizeof(struct store_item *));
-    if (buckets == NULL)
-        return REPLICA_E_NOMEM;
-    store->buckets = buckets;
-    store->buckets_n = n;
-    for (size_t i = 0; i < old_n; i++)
-        for (struct store_item *item = old[i], *next; item != NULL; item = next) {
-            next = item->next;
-            insert(store, item);
-        }
-    free(old);
-    return 0;
+    REPLICA_TABLE_MATCHES (struct store_item, item, &store->items, slot, hash_of(id))
+        if (replica_content_id_equal(&item->id, id))
+            return item;
+    return NULL;
 }
 
 static void free_page(struct store *store, struct store_page **page)
@@ -69,11 +43,7 @@ void store_item_free_pages(struct store *store, struct store_item *item)
 
 static void destroy(struct store *store, struct store_item *item)
 {
-    struct store_item **at = bucket(store, &item->id);
-    while (*at != item)
-        at = &(*at)->next;
-    *at = item->next;
-    store->items_n--;
+    replica_table_remove(&store->items, &item->slot);
     store->loaded_chunks -= ITEM_CHUNKS;
     store_space_set_reserved(store, item, 0);
     store_item_free_pages(store, item);
@@ -82,12 +52,9 @@ static void destroy(struct store *store, struct store_item *item)
 
 void store_item_close_all(struct store *store)
 {
-    for (size_t i = 0; i < store->buckets_n; i++)
-        for (struct store_item *item = store->buckets[i], *next; item != NULL; item = next) {
-            next = item->next;
-            destroy(store, item);
-        }
-    free(store->buckets);
+    REPLICA_TABLE_EACH (struct store_item, item, &store->items, slot)
+        destroy(store, item);
+    replica_table_close(&store->items);
 }
 
 /* References */
@@ -98,19 +65,17 @@ static int load(struct store *store, const struct replica_content_id *id, struct
     struct store_head head;
     int rv = id->length > REPLICA_CONTENT_SIZE_MAX ? REPLICA_E_TOOBIG
                                                    : store_record_read_head(store, id, &store->value, &head);
-    if (rv == 0 && store->items_n == store->buckets_n)
-        rv = grow(store);
     if (rv != 0)
         return rv;
     item = calloc(1, sizeof *item + replica_merkle_pages(id->length) * sizeof(struct store_page *));
-    if (item == NULL)
+    if (item == NULL || replica_table_add(&store->items, &item->slot, hash_of(id)) != 0) {
+        free(item);
         return REPLICA_E_NOMEM;
+    }
     item->id = *id;
     item->head = head;
     item->is_recorded = head.state != REPLICA_CONTENTS_ABSENT;
     item->is_listed = head.foreign > 0 && id->length > REPLICA_CHUNK_SIZE;
-    insert(store, item);
-    store->items_n++;
     store->loaded_chunks += ITEM_CHUNKS;
     *ret_item = item;
     return 0;
@@ -275,13 +240,13 @@ static bool is_clean(const struct store_page *page)
 
 void store_item_trim(struct store *store)
 {
-    for (size_t i = 0; i < store->buckets_n && store->loaded_chunks > STORE_LOADED_CHUNKS_MAX / 2; i++)
-        for (struct store_item *item = store->buckets[i], *next; item != NULL; item = next) {
-            next = item->next;
-            for (uint32_t page = 0; item->is_recorded && page < replica_merkle_pages(item->id.length); page++)
-                if (item->pages[page] != NULL && is_clean(item->pages[page]))
-                    free_page(store, &item->pages[page]);
-            if (is_idle(item))
-                destroy(store, item);
-        }
+    REPLICA_TABLE_EACH (struct store_item, item, &store->items, slot) {
+        if (store->loaded_chunks <= STORE_LOADED_CHUNKS_MAX / 2)
+            break;
+        for (uint32_t page = 0; item->is_recorded && page < replica_merkle_pages(item->id.length); page++)
+            if (item->pages[page] != NULL && is_clean(item->pages[page]))
+                free_page(store, &item->pages[page]);
+        if (is_idle(item))
+            destroy(store, item);
+    }
 }

@@ -99,9 +99,7 @@ int store_map_finish(struct store *store, struct store_item *item, int code)
     }
     store_space_set_reserved(store, item, 0);
     item->is_open = item->leads = false;
-    item->next_filled = NULL;
-    *store->filled_end = item;
-    store->filled_end = &item->next_filled;
+    replica_list_append(&store->filled, &item->filled_link);
     return code;
 }
 

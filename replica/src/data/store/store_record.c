@@ -125,42 +125,25 @@ int store_record_read_numbers(const uint8_t *value, size_t size, uint64_t *ret_n
 int store_record_each(struct store *store, const struct store_key *prefix, size_t more,
                       store_record_visit *visit, void *context)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
-    size_t key_n, n;
-    int rv = replica_kv_cursor_open(store->options.log, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, prefix->bytes, prefix->n);
-    while (rv == 0 && replica_kv_cursor_within(cursor, prefix->bytes, prefix->n, 0, &key, &key_n)) {
-        replica_kv_cursor_value(cursor, &value, &n);
-        if (key_n == prefix->n + more)
-            rv = visit(context, key + prefix->n, value, n);
-        if (rv == 0)
-            replica_kv_cursor_next(cursor);
-    }
-    return replica_kv_cursor_end(&cursor, rv);
+    struct replica_scan scan = REPLICA_SCAN(store->options.log, prefix->bytes, prefix->n);
+    while (replica_scan_next(&scan))
+        if (scan.rest_n == more)
+            scan.rv = visit(context, scan.rest, scan.value, scan.value_n);
+    return replica_scan_end(&scan);
 }
 
 int store_record_next(struct store *store, enum store_tag tag, const struct replica_content_id *after,
                       struct replica_content_id *ret_id)
 {
     struct store_key from = store_key(tag, after);
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(store->options.log, &cursor);
-    if (rv != 0)
-        return rv;
     store_key_number(&from, 0, 1);
-    replica_kv_cursor_seek(cursor, from.bytes, from.n);
-    if (!replica_kv_cursor_within(cursor, from.bytes, 2, 0, &key, &n))
-        rv = REPLICA_E_NOTFOUND;
-    else if (n != 2 + REPLICA_CONTENT_ID_SIZE)
-        rv = REPLICA_E_CORRUPT;
-    else
-        replica_content_id_decode(key + 2, ret_id);
-    return replica_kv_cursor_end(&cursor, rv);
+    struct replica_scan scan =
+        REPLICA_SCAN(store->options.log, from.bytes, 2, .from = from.bytes, .from_n = from.n);
+    if (replica_scan_next(&scan) && scan.rest_n == REPLICA_CONTENT_ID_SIZE)
+        replica_content_id_decode(scan.rest, ret_id);
+    else if (scan.rv == 0)
+        scan.rv = scan.key == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_CORRUPT;
+    return replica_scan_end(&scan);
 }
 
 int store_record_commit(struct store *store, int code)
@@ -358,22 +341,17 @@ static int visit_uses(const uint8_t *key, size_t key_n, struct replica_pack_read
 int store_record_each_use(struct store *store, store_record_use_visit *visit, void *context)
 {
     const struct store_key prefixes[] = {store_key(STORE_TAG_MAP, NULL), store_key(STORE_TAG_HEAD, NULL)};
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(store->options.log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (const struct store_key *prefix = prefixes; prefix < prefixes + 2; prefix++)
-        for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->n);
-             rv == 0 &&
-             replica_kv_cursor_within(cursor, prefix->bytes, prefix->n, REPLICA_CONTENT_ID_SIZE, &key, &n);
-             replica_kv_cursor_next(cursor)) {
-            struct replica_pack_reader value = {.offset = 0};
-            replica_kv_cursor_value(cursor, &value.data, &value.size);
-            rv = visit_uses(key + prefix->n, n - prefix->n, &value, visit, context);
+    struct replica_scan scan =
+        REPLICA_SCAN(store->options.log, NULL, prefixes[0].n, .rest_min = REPLICA_CONTENT_ID_SIZE);
+    for (size_t i = 0; i < 2; i++) { /* One scan sees both kinds of records at the same moment. */
+        scan.prefix = prefixes[i].bytes;
+        replica_scan_seek(&scan, scan.prefix, scan.prefix_n);
+        while (replica_scan_next(&scan)) {
+            struct replica_pack_reader value = {.data = scan.value, .size = scan.value_n};
+            scan.rv = visit_uses(scan.rest, scan.rest_n, &value, visit, context);
         }
-    return replica_kv_cursor_end(&cursor, rv);
+    }
+    return replica_scan_end(&scan);
 }
 
 int store_record_read_ids(struct store *store, const struct replica_content_id *id,

@@ -106,20 +106,15 @@ static int prepare_directories(struct store *store)
 static int find_file_from(struct store *store, uint64_t *file)
 {
     struct store_key key = store_key(STORE_TAG_FILE, NULL);
-    struct replica_kv_cursor *cursor;
-    const uint8_t *found;
-    size_t n;
-    int rv = replica_kv_cursor_open(store->options.log, &cursor);
-    if (rv != 0)
-        return rv;
-    store_key_number(&key, *file, 8);
-    replica_kv_cursor_seek(cursor, key.bytes, key.n);
-    if (replica_kv_cursor_within(cursor, key.bytes, 2, 8, &found, &n) &&
-        replica_u64_decode(found + 2) < store->totals.next_file)
-        *file = replica_u64_decode(found + 2);
-    else
-        rv = REPLICA_E_NOTFOUND;
-    return replica_kv_cursor_end(&cursor, rv);
+    uint8_t number[8];
+    store_key_number(&key, *file, sizeof number);
+    struct replica_scan scan = REPLICA_SCAN(store->options.log, key.bytes, 2, .rest_min = sizeof number,
+                                            .from = key.bytes, .from_n = key.n);
+    const int rv = replica_scan_first(&scan, number);
+    if (rv != 0 || replica_u64_decode(number) >= store->totals.next_file)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    *file = replica_u64_decode(number);
+    return 0;
 }
 
 int store_recover_find_directories(struct store *store, bool creates, bool *ret_has_all)

@@ -156,16 +156,16 @@ static int complete(struct store *store, struct store_item *item)
     return store_record_save(store, item);
 }
 
-/* Completes some contents in one batch, and moves *filled behind them. */
-static int complete_some(struct store *store, struct store_item **filled)
+/* Completes some contents in one batch, and removes them from the list. */
+static int complete_some(struct store *store, struct replica_list *filled)
 {
     struct store_item *items[BATCH_CONTENTS];
     size_t n = 0;
     int rv = 0;
-    for (; rv == 0 && *filled != NULL && n < BATCH_CONTENTS; *filled = (*filled)->next_filled) {
-        items[n++] = *filled;
-        (*filled)->references++;
-        rv = complete(store, *filled);
+    for (; rv == 0 && filled->n > 0 && n < BATCH_CONTENTS; n++) {
+        items[n] = REPLICA_ITEM(replica_list_pop(filled), struct store_item, filled_link);
+        items[n]->references++;
+        rv = complete(store, items[n]);
     }
     rv = store_record_commit(store, rv);
     for (size_t i = 0; i < n; i++) {
@@ -178,12 +178,13 @@ static int complete_some(struct store *store, struct store_item **filled)
     return rv;
 }
 
-static int sync_filled(struct store *store, struct store_item *filled)
+static int sync_filled(struct store *store, struct replica_list *filled)
 {
     struct files_due due = {0};
     int rv = 0;
-    for (struct store_item *item = filled; rv == 0 && item != NULL; item = item->next_filled)
-        rv = cover(item, &due);
+    REPLICA_LIST_EACH (struct store_item, item, filled, filled_link)
+        if (rv == 0)
+            rv = cover(item, &due);
     pthread_mutex_unlock(&store->lock);
     if (rv == 0)
         rv = replica_contents_reclaim(&store->base);
@@ -191,8 +192,8 @@ static int sync_filled(struct store *store, struct store_item *filled)
         rv = sync_files(store, &due);
     free(due.numbers);
     pthread_mutex_lock(&store->lock);
-    while (rv == 0 && filled != NULL) {
-        rv = complete_some(store, &filled);
+    while (rv == 0 && filled->n > 0) {
+        rv = complete_some(store, filled);
         pthread_mutex_unlock(&store->lock);
         pthread_mutex_lock(&store->lock);
     }
@@ -202,14 +203,15 @@ static int sync_filled(struct store *store, struct store_item *filled)
 int store_sync(struct replica_contents *contents)
 {
     struct store *store = store_of(contents);
-    struct store_item *filled;
+    struct replica_list filled;
     int rv;
     pthread_mutex_lock(&store->sync_lock);
     pthread_mutex_lock(&store->lock);
     filled = store->filled;
-    store->filled = NULL;
-    store->filled_end = &store->filled;
-    rv = store->failed != 0 ? store->failed : fail(store, sync_filled(store, filled));
+    store->filled = (struct replica_list){0};
+    rv = store->failed != 0 ? store->failed : fail(store, sync_filled(store, &filled));
+    while (filled.n > 0) /* After a failure, the remaining contents stay FILLED. */
+        replica_list_pop(&filled);
     pthread_mutex_unlock(&store->lock);
     pthread_mutex_unlock(&store->sync_lock);
     return rv;
@@ -266,12 +268,11 @@ int replica_contents_flush(struct replica_contents *contents)
     int rv = 0;
     pthread_mutex_lock(&store->lock);
     store->needs_flush = false;
-    for (size_t i = 0; i < store->buckets_n; i++)
-        for (struct store_item *item = store->buckets[i]; item != NULL; item = item->next)
-            if (needs_flush(item) && replica_grow(&items, n, &capacity, sizeof(struct store_item *)) == 0) {
-                item->references++;
-                items[n++] = item;
-            }
+    REPLICA_TABLE_EACH (struct store_item, item, &store->items, slot)
+        if (needs_flush(item) && replica_grow(&items, n, &capacity, sizeof(struct store_item *)) == 0) {
+            item->references++;
+            items[n++] = item;
+        }
     pthread_mutex_unlock(&store->lock);
     for (size_t i = 0; i < n; i++)
         rv = flush_one(store, items[i]);

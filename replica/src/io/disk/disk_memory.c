@@ -309,8 +309,8 @@ static int memory_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
 static void memory_destroy(struct replica_disk *disk)
 {
     struct disk_memory *m = disk_memory_of(disk);
-    while (m->inodes != NULL)
-        disk_memory_inode_free(m->inodes);
+    REPLICA_LIST_EACH (struct disk_inode, inode, &m->inodes, link)
+        disk_memory_inode_free(m, inode);
     free(m->handles);
     free(m);
 }

@@ -3,7 +3,10 @@
 #ifndef REPLICA_SRC_DISK_MEMORY_H
 #define REPLICA_SRC_DISK_MEMORY_H
 
+#include "replica/array.h"
 #include "replica/disk_memory.h"
+#include "replica/list.h"
+#include "replica/path.h"
 
 #define BLOCK  REPLICA_DISK_MEMORY_BLOCK
 #define SECTOR REPLICA_DISK_MEMORY_SECTOR
@@ -29,8 +32,8 @@ struct disk_name {
 };
 
 struct disk_inode {
-    struct disk_inode *next, **link; /* In the disk's list. */
-    struct disk_inode *copy;         /* Only replica_disk_memory_copy uses this. */
+    struct replica_link link; /* In the disk's list. */
+    struct disk_inode *copy;  /* Only replica_disk_memory_copy uses this. */
     uint64_t number, mtime_ns;
     uint32_t links, durable_links, handles;
     bool is_directory, is_protected, has_dirty_slots;
@@ -49,7 +52,8 @@ struct disk_handle {
 
 struct disk_memory {
     struct replica_disk base;
-    struct disk_inode *root, *inodes;
+    struct disk_inode *root;
+    struct replica_list inodes;
     struct disk_handle *handles;
     size_t handle_capacity;
     uint64_t clock; /* The source of inode numbers and mtimes. */
@@ -89,7 +93,7 @@ void disk_memory_data_drop_cache(struct disk_memory *m, struct disk_inode *file)
 
 /* disk_memory_inode.c */
 struct disk_inode *disk_memory_inode_new(struct disk_memory *m, bool is_directory);
-void disk_memory_inode_free(struct disk_inode *inode);
+void disk_memory_inode_free(struct disk_memory *m, struct disk_inode *inode);
 /* Call this after a name or a handle went away. `was_live` tells whether that was a cached name or a handle. */
 void disk_memory_inode_release(struct disk_memory *m, struct disk_inode *inode, bool was_live);
 /* NULL if the path does not exist. */

@@ -12,10 +12,10 @@ static struct disk_inode *copy_inode(struct disk_memory *m, struct disk_inode *i
 {
     if (inode == NULL || inode->copy != NULL)
         return inode != NULL ? inode->copy : NULL;
-    struct disk_inode *copy = disk_memory_inode_new(m, inode->is_directory), *next = copy->next;
+    struct disk_inode *copy = disk_memory_inode_new(m, inode->is_directory);
+    const struct replica_link link = copy->link;
     *copy = *inode;
-    copy->next = next;
-    copy->link = &m->inodes;
+    copy->link = link;
     copy->handles = 0;
     inode->copy = copy;
     if (copy->links > 0 && !copy->is_directory) {
@@ -47,12 +47,12 @@ int replica_disk_memory_copy(const struct replica_disk *disk, struct replica_dis
     if (rv != 0)
         return rv;
     struct disk_memory *m = disk_memory_of(*ret_copy);
-    disk_memory_inode_free(m->root);
+    disk_memory_inode_free(m, m->root);
     m->root = copy_inode(m, original->root);
     m->clock = original->clock;
     m->limit_bytes = original->limit_bytes;
     m->can_punch = original->can_punch;
-    for (struct disk_inode *inode = original->inodes; inode != NULL; inode = inode->next)
+    REPLICA_LIST_EACH (struct disk_inode, inode, &original->inodes, link)
         inode->copy = NULL;
     return 0;
 }

@@ -40,15 +40,8 @@ struct disk_block *disk_memory_data_own(struct disk_block **place)
 
 size_t disk_memory_data_find(const struct disk_inode *file, uint64_t index)
 {
-    size_t low = 0, high = file->slot_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (file->slots[middle].index < index)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(file->slots, file->slot_count, sizeof *file->slots, &index,
+                                     replica_array_by_u64);
 }
 
 static void count_block(struct disk_memory *m, struct disk_inode *file, bool had, bool has)

@@ -40,8 +40,8 @@ struct pick {
 static struct pick pick_block(const struct disk_memory *m, uint64_t *random)
 {
     uint64_t rank = disk_memory_draw(random) % (m->stats.allocated_bytes / BLOCK);
-    const struct disk_inode *file = m->inodes;
-    for (;; file = file->next) {
+    const struct disk_inode *file = REPLICA_ITEM(m->inodes.first, struct disk_inode, link);
+    for (;; file = REPLICA_ITEM(file->link.next, struct disk_inode, link)) {
         uint64_t blocks = file->links > 0 || file->handles > 0 ? file->blocks : 0;
         if (rank < blocks)
             break;

@@ -2,6 +2,7 @@
  * references it, and it takes space while a cached name or a handle does. */
 #include "io/disk/disk_memory.h"
 
+#include "replica/buffer.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
@@ -11,22 +12,14 @@ struct disk_inode *disk_memory_inode_new(struct disk_memory *m, bool is_director
 {
     struct disk_inode *inode = disk_memory_allocate(NULL, 1, sizeof *inode);
     m->clock++;
-    *inode = (struct disk_inode){.next = m->inodes,
-                                 .link = &m->inodes,
-                                 .number = m->clock,
-                                 .mtime_ns = m->clock,
-                                 .is_directory = is_directory};
-    if (m->inodes != NULL)
-        m->inodes->link = &inode->next;
-    m->inodes = inode;
+    *inode = (struct disk_inode){.number = m->clock, .mtime_ns = m->clock, .is_directory = is_directory};
+    replica_list_prepend(&m->inodes, &inode->link);
     return inode;
 }
 
-void disk_memory_inode_free(struct disk_inode *inode)
+void disk_memory_inode_free(struct disk_memory *m, struct disk_inode *inode)
 {
-    *inode->link = inode->next;
-    if (inode->next != NULL)
-        inode->next->link = inode->link;
+    replica_list_remove(&m->inodes, &inode->link);
     for (size_t i = 0; i < inode->slot_count; i++) {
         disk_memory_data_assign(&inode->slots[i].cached, NULL);
         disk_memory_data_assign(&inode->slots[i].durable, NULL);
@@ -79,34 +72,26 @@ void disk_memory_inode_release(struct disk_memory *m, struct disk_inode *inode, 
         set_cached(m, &inode->names[i], NULL);
         set_durable(m, &inode->names[i], NULL);
     }
-    disk_memory_inode_free(inode);
+    disk_memory_inode_free(m, inode);
 }
 
-static int compare_name(const struct disk_name *name, const char *text, size_t n)
+static int compare_name(const void *key, const void *item)
 {
-    int order = strncmp(name->text, text, n);
-    return order != 0 ? order : name->text[n] != '\0';
+    const struct replica_path *wanted = key;
+    const struct disk_name *name = item;
+    return replica_bytes_compare(wanted->text, wanted->size, name->text, strlen(name->text));
 }
 
-/* The position of the first name that does not sort before the text. */
-static size_t find_position(const struct disk_inode *directory, const char *text, size_t n)
+static bool find_position(const struct disk_inode *directory, const char *text, size_t n, size_t *ret_at)
 {
-    size_t low = 0, high = directory->name_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (compare_name(&directory->names[middle], text, n) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_find(directory->names, directory->name_count, sizeof *directory->names,
+                              &(struct replica_path){text, n}, compare_name, ret_at);
 }
 
 static struct disk_name *find_name(const struct disk_inode *directory, const char *text, size_t n)
 {
-    size_t at = find_position(directory, text, n);
-    bool exists = at < directory->name_count && compare_name(&directory->names[at], text, n) == 0;
-    return exists ? &directory->names[at] : NULL;
+    size_t at;
+    return find_position(directory, text, n, &at) ? &directory->names[at] : NULL;
 }
 
 static struct disk_inode *find_child(struct disk_inode *directory, const char *text, size_t n)
@@ -152,17 +137,11 @@ static char *copy_text(const char *text)
 void disk_memory_inode_add_name(struct disk_memory *m, const char *path, struct disk_inode *inode)
 {
     struct disk_inode *directory = find_parent(m, &path);
-    size_t n = strlen(path), at = find_position(directory, path, n);
-    if (find_name(directory, path, n) == NULL) {
-        if (directory->name_count == directory->name_capacity) {
-            directory->name_capacity = 2 * directory->name_count + 4;
-            directory->names =
-                disk_memory_allocate(directory->names, directory->name_capacity, sizeof(struct disk_name));
-        }
-        memmove(directory->names + at + 1, directory->names + at,
-                (directory->name_count++ - at) * sizeof(struct disk_name));
-        directory->names[at] = (struct disk_name){.text = copy_text(path)};
-    }
+    size_t at;
+    if (!find_position(directory, path, strlen(path), &at) &&
+        replica_array_insert(&directory->names, &directory->name_count, &directory->name_capacity,
+                             sizeof *directory->names, at, &(struct disk_name){.text = copy_text(path)}) != 0)
+        abort(); /* as disk_memory_allocate does */
     set_cached(m, &directory->names[at], inode);
 }
 

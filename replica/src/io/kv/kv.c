@@ -2,6 +2,8 @@
 #include "replica/kv.h"
 
 #include "replica/error.h"
+#include "replica/scan.h"
+#include "replica/table.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -39,20 +41,12 @@ static uint32_t get_u32(const uint8_t *bytes)
     return value;
 }
 
-static uint64_t hash_key(const uint8_t *key, size_t n)
-{
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
-    for (size_t i = 0; i < n; i++)
-        hash = (hash ^ key[i]) * 1099511628211u;
-    return hash;
-}
-
 /* The slot of key: taken by it, or free. */
 static uint32_t *slot_of(const struct replica_kv_batch *batch, const uint8_t *key, size_t n)
 {
     size_t mask = batch->index_capacity - 1;
     assert(batch->count < batch->index_capacity); /* else a search has no end */
-    for (size_t at = hash_key(key, n) & mask;; at = (at + 1) & mask) {
+    for (size_t at = replica_table_hash(0, key, n) & mask;; at = (at + 1) & mask) {
         uint32_t *slot = &batch->index[at];
         const uint8_t *operation;
         if (*slot == 0)
@@ -237,19 +231,11 @@ bool replica_kv_cursor_within(const struct replica_kv_cursor *cursor, const void
 
 int replica_kv_has_prefix(struct replica_kv *kv, const void *prefix, size_t prefix_n, bool *ret_has)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    bool has;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, prefix, prefix_n);
-    has = replica_kv_cursor_within(cursor, prefix, prefix_n, 0, &key, &n);
-    rv = replica_kv_cursor_close(&cursor);
-    if (rv == 0)
+    struct replica_scan scan = REPLICA_SCAN(kv, prefix, prefix_n);
+    const bool has = replica_scan_next(&scan);
+    if (replica_scan_end(&scan) == 0)
         *ret_has = has;
-    return rv;
+    return scan.rv;
 }
 
 int replica_kv_snapshot(struct replica_kv *kv, struct replica_kv **ret_snapshot)

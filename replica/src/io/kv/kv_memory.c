@@ -1,6 +1,7 @@
 /* A skip list with an undo log of the batches that are not synced. */
 #include "io/kv/kv_memory_list.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -129,14 +130,13 @@ static void erase(struct memory *memory, const uint8_t *key, size_t n)
     (void)change(memory, &place, key, n, NULL, 0);
 }
 
-void kv_memory_free_pending(struct pending *pending)
+void kv_memory_free_pending(struct memory *memory, struct pending *pending)
 {
-    while (pending->undo != NULL) {
-        struct undo *undo = pending->undo;
-        pending->undo = undo->before;
+    REPLICA_LIST_EACH (struct undo, undo, &pending->undos, link) {
         free(undo->value);
         free(undo);
     }
+    replica_list_remove(&memory->pending, &pending->link);
     free(pending);
 }
 
@@ -147,21 +147,22 @@ static int apply(void *context, const uint8_t *key, size_t key_n, const uint8_t 
     struct undo *undo = malloc(sizeof *undo + key_n);
     uint8_t *bytes = value == NULL ? NULL : copy(value, n);
     struct place place;
-    assert(memory->pending != NULL); /* that of this batch */
+    struct pending *pending = REPLICA_ITEM(memory->pending.first, struct pending, link);
+    assert(pending != NULL); /* that of this batch */
     if (undo == NULL || (value != NULL && bytes == NULL)) {
         free(undo);
         free(bytes);
         return REPLICA_E_NOMEM;
     }
     look_up(memory, key, key_n, &place);
-    *undo = (struct undo){.key_n = key_n, .before = memory->pending->undo};
+    *undo = (struct undo){.key_n = key_n};
     if (key_n > 0)
         memcpy(undo->key, key, key_n);
     if (place.node != NULL) {
         undo->value = place.node->value;
         undo->value_n = place.node->value_n;
     }
-    memory->pending->undo = undo;
+    replica_list_prepend(&pending->undos, &undo->link);
     return change(memory, &place, key, key_n, bytes, n);
 }
 
@@ -206,13 +207,11 @@ void kv_memory_restore(struct memory *memory, const struct undo *undo)
 
 void kv_memory_undo_newest(struct memory *memory)
 {
-    struct pending *pending = memory->pending;
+    struct pending *pending = REPLICA_ITEM(memory->pending.first, struct pending, link);
     assert(pending != NULL);
-    for (const struct undo *undo = pending->undo; undo != NULL; undo = undo->before)
+    REPLICA_LIST_EACH (const struct undo, undo, &pending->undos, link)
         kv_memory_restore(memory, undo);
-    memory->pending = pending->before;
-    memory->pending_n--;
-    kv_memory_free_pending(pending);
+    kv_memory_free_pending(memory, pending);
 }
 
 static void free_copies(struct cursor *cursor)
@@ -256,7 +255,7 @@ static int detach(const struct memory *memory, struct cursor *cursor)
 
 static int detach_all(struct memory *memory)
 {
-    for (struct cursor *cursor = memory->cursors; cursor != NULL; cursor = cursor->next) {
+    REPLICA_LIST_EACH (struct cursor, cursor, &memory->cursors, link) {
         int rv = cursor->copies != NULL ? 0 : detach(memory, cursor);
         if (rv != 0)
             return rv;
@@ -276,9 +275,7 @@ static int memory_write(struct replica_kv *kv, const struct replica_kv_batch *ba
     pending = calloc(1, sizeof *pending);
     if (pending == NULL)
         return REPLICA_E_NOMEM;
-    pending->before = memory->pending;
-    memory->pending = pending;
-    memory->pending_n++;
+    replica_list_prepend(&memory->pending, &pending->link);
     rv = replica_kv_batch_each(batch, apply, memory);
     if (rv != 0)
         kv_memory_undo_newest(memory);
@@ -290,7 +287,7 @@ static int memory_sync(struct replica_kv *kv)
     struct memory *memory = (struct memory *)kv;
     int rv = planned_failure(memory);
     if (rv == 0)
-        replica_kv_memory_sync_first(kv, memory->pending_n);
+        replica_kv_memory_sync_first(kv, memory->pending.n);
     return rv;
 }
 
@@ -301,8 +298,7 @@ static int memory_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **
     if (cursor == NULL)
         return REPLICA_E_NOMEM;
     cursor->base.kv = kv;
-    cursor->next = memory->cursors;
-    memory->cursors = cursor;
+    replica_list_append(&memory->cursors, &cursor->link);
     *ret_cursor = &cursor->base;
     return 0;
 }
@@ -316,23 +312,21 @@ static void look_for_damage(struct cursor *cursor)
         cursor->damaged = cursor->at != NULL && cursor->at->damaged;
 }
 
+static int compare_copied(const void *key, const void *item)
+{
+    const struct copied *a = key, *b = item;
+    return replica_bytes_compare(a->key, a->key_n, b->key, b->key_n);
+}
+
 static void memory_cursor_seek(struct replica_kv_cursor *base, const void *key, size_t key_n)
 {
     struct cursor *cursor = (struct cursor *)base;
-    size_t low = 0, high = cursor->copies_n;
-    if (cursor->copies == NULL) {
+    const struct copied wanted = {.key = (uint8_t *)key, .key_n = key_n};
+    if (cursor->copies == NULL)
         cursor->at = find_place((struct memory *)base->kv, key, key_n, NULL);
-        look_for_damage(cursor);
-        return;
-    }
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (replica_bytes_compare(cursor->copies[middle].key, cursor->copies[middle].key_n, key, key_n) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    cursor->copies_at = low;
+    else
+        cursor->copies_at = replica_array_lower_bound(cursor->copies, cursor->copies_n, sizeof wanted,
+                                                      &wanted, compare_copied);
     look_for_damage(cursor);
 }
 
@@ -371,11 +365,9 @@ static void memory_cursor_value(const struct replica_kv_cursor *base, const uint
 
 static int memory_cursor_close(struct replica_kv_cursor *base)
 {
-    struct cursor *cursor = (struct cursor *)base, **at = &((struct memory *)base->kv)->cursors;
+    struct cursor *cursor = (struct cursor *)base;
     int rv = cursor->damaged ? come_upon_damage((struct memory *)base->kv) : 0;
-    while (*at != cursor)
-        at = &(*at)->next;
-    *at = cursor->next;
+    replica_list_remove(&((struct memory *)base->kv)->cursors, &cursor->link);
     free_copies(cursor);
     free(cursor);
     return rv;
@@ -399,8 +391,8 @@ static int memory_snapshot(struct replica_kv *kv, struct replica_kv **ret_snapsh
 static void memory_destroy(struct replica_kv *kv)
 {
     struct memory *memory = (struct memory *)kv;
-    assert(memory->cursors == NULL); /* they point into the list */
-    replica_kv_memory_sync_first(kv, memory->pending_n);
+    assert(memory->cursors.n == 0); /* they point into the list */
+    replica_kv_memory_sync_first(kv, memory->pending.n);
     while (memory->head->next[0] != NULL) {
         struct node *node = memory->head->next[0];
         memory->head->next[0] = node->next[0];

@@ -5,7 +5,7 @@
 
 size_t replica_kv_memory_pending(const struct replica_kv *kv)
 {
-    return kv_memory_of(kv)->pending_n;
+    return kv_memory_of(kv)->pending.n;
 }
 
 size_t replica_kv_memory_synced(const struct replica_kv *kv)
@@ -16,27 +16,21 @@ size_t replica_kv_memory_synced(const struct replica_kv *kv)
 void replica_kv_memory_sync_first(struct replica_kv *kv, size_t n)
 {
     struct memory *memory = kv_memory_of(kv);
-    struct pending **at = &memory->pending;
-    assert(n <= memory->pending_n);
-    for (size_t newer = memory->pending_n - n; newer > 0; newer--)
-        at = &(*at)->before;
-    while (*at != NULL) {
-        struct pending *pending = *at;
-        *at = pending->before;
-        kv_memory_free_pending(pending);
-    }
-    memory->pending_n -= n;
+    assert(n <= memory->pending.n);
+    for (size_t i = 0; i < n; i++)
+        kv_memory_free_pending(memory,
+                               REPLICA_ITEM(replica_list_last(&memory->pending), struct pending, link));
     memory->synced_n += n;
 }
 
 void replica_kv_memory_crash(struct replica_kv *kv, size_t keep)
 {
     struct memory *memory = kv_memory_of(kv);
-    assert(keep <= memory->pending_n);
-    assert(memory->cursors == NULL); /* nobody reads across a loss of power */
-    while (memory->pending_n > keep)
+    assert(keep <= memory->pending.n);
+    assert(memory->cursors.n == 0); /* nobody reads across a loss of power */
+    while (memory->pending.n > keep)
         kv_memory_undo_newest(memory);
-    replica_kv_memory_sync_first(kv, memory->pending_n);
+    replica_kv_memory_sync_first(kv, memory->pending.n);
     memory->failed = false;
     memory->fail_code = 0;
 }
@@ -75,8 +69,8 @@ int replica_kv_memory_copy(const struct replica_kv *kv, struct replica_kv **ret_
     int rv = kv_memory_duplicate(memory, ret_copy);
     if (rv != 0)
         return rv;
-    for (const struct pending *pending = memory->pending; pending != NULL; pending = pending->before)
-        for (const struct undo *undo = pending->undo; undo != NULL; undo = undo->before)
+    REPLICA_LIST_EACH (const struct pending, pending, &memory->pending, link)
+        REPLICA_LIST_EACH (const struct undo, undo, &pending->undos, link)
             kv_memory_restore((struct memory *)*ret_copy, undo);
     return 0;
 }

@@ -7,6 +7,7 @@
 #define REPLICA_SRC_KV_MEMORY_LIST_H
 
 #include "replica/kv_memory.h"
+#include "replica/list.h"
 
 #define LEVELS 16 /* good for 4^16 keys at p = 1/4 */
 
@@ -19,28 +20,25 @@ struct node {
 
 /* What a key was before a batch touched it. */
 struct undo {
-    struct undo *before;
+    struct replica_link link;
     uint8_t *value; /* NULL: it was absent */
     size_t key_n, value_n;
     uint8_t key[];
 };
 
 struct pending {
-    struct undo *undo; /* newest first */
-    struct pending *before;
+    struct replica_link link;
+    struct replica_list undos; /* newest first */
 };
-
-struct cursor;
 
 struct memory {
     struct replica_kv base;
     struct node *head; /* LEVELS pointers, no key */
     int height;        /* levels in use */
     uint64_t random;
-    struct pending *pending; /* newest first */
-    size_t pending_n;
-    size_t synced_n;        /* batches that have become durable so far */
-    struct cursor *cursors; /* those that are open */
+    struct replica_list pending; /* newest first */
+    size_t synced_n;             /* batches that have become durable so far */
+    struct replica_list cursors; /* those that are open */
     size_t fail_countdown;
     int fail_code; /* 0: no failure is planned */
     bool failed;
@@ -52,7 +50,7 @@ struct memory {
 struct cursor {
     struct replica_kv_cursor base;
     struct node *at;
-    struct cursor *next;
+    struct replica_link link;
     struct copied *copies; /* in order; NULL while it walks the list */
     size_t copies_n, copies_at;
     bool damaged; /* it came upon something damaged, and ended there */
@@ -73,6 +71,6 @@ int kv_memory_duplicate(const struct memory *memory, struct replica_kv **ret_cop
 /* Puts a key back to what it was; aborts without memory. */
 void kv_memory_restore(struct memory *memory, const struct undo *undo);
 void kv_memory_undo_newest(struct memory *memory);
-void kv_memory_free_pending(struct pending *pending);
+void kv_memory_free_pending(struct memory *memory, struct pending *pending);
 
 #endif

@@ -187,15 +187,10 @@ struct scan {
     struct known_retirement of_object, of_content;
 };
 
-static int take_record(struct scan *scan, struct replica_kv_cursor *cursor, struct replica_path name)
+static int take_record(struct scan *scan, const struct replica_scan *record, struct replica_path name)
 {
-    struct replica_version version;
-    const uint8_t *value;
-    size_t n;
-    int rv;
-    replica_kv_cursor_value(cursor, &value, &n);
-    replica_version_init(&version);
-    rv = map_version_decode(value, n, &version);
+    struct replica_version version = {0};
+    int rv = map_version_decode(record->value, record->value_n, &version);
     if (rv == 0 && !version.tombstone)
         rv = scan->take(scan, name, &version);
     replica_version_close(&version);
@@ -204,34 +199,23 @@ static int take_record(struct scan *scan, struct replica_kv_cursor *cursor, stru
 
 static int scan_directory(struct scan *scan)
 {
+    const size_t known_n = strlen(scan->prefix); /* bytes of each name that belong to the prefix */
     struct map_newest newest = {.found.size = 0};
-    struct replica_kv_cursor *cursor;
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n, name_at;
-    int rv = replica_kv_cursor_open(scan->map->kv, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, 'e', &scan->map->volume);
     map_key_append_path(&prefix, PATH(scan->directory), PATH(scan->prefix));
-    name_at = prefix.size - strlen(scan->prefix);
-    if (scan->position != NULL && scan->position->size > 0)
-        replica_kv_cursor_seek(cursor, scan->position->data, scan->position->size);
-    else
-        replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
+    struct replica_scan records =
+        MAP_SCAN(scan->map->kv, prefix, MAP_VERSION_SIZE, .position = scan->position);
     ++*scan->reads;
-    for (size_t i = 0; rv == 0 && map_newest_find(&newest, cursor, &prefix, scan->seq, &key, &n); i++) {
-        const struct replica_path name = {(const char *)key + name_at, n - name_at - MAP_VERSION_SIZE};
-        rv = i == scan->max ? REPLICA_E_AGAIN : take_record(scan, cursor, name);
+    for (size_t i = 0; map_newest_next(&newest, &records, scan->seq); i++) {
+        const struct replica_path name = {(const char *)records.rest - known_n,
+                                          known_n + records.rest_n - MAP_VERSION_SIZE};
+        records.rv = i == scan->max ? REPLICA_E_AGAIN : take_record(scan, &records, name);
         *scan->reads += i % 4 == 3;
-        if (rv != 0 && scan->position != NULL) {
-            replica_buffer_clear(scan->position);
-            if (replica_buffer_append(scan->position, key, n - MAP_VERSION_SIZE) != 0)
-                rv = REPLICA_E_NOMEM;
-        }
-        replica_kv_cursor_next(cursor);
+        records.key_n -=
+            MAP_VERSION_SIZE; /* The position must precede the versions that this name gets later. */
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&records);
 }
 
 static int look_up_retirement(const struct scan *scan, const struct replica_id *id,

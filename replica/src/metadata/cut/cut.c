@@ -47,14 +47,12 @@ static void add_candidate(struct replica_cut *cut, const struct replica_stamp *s
 static int find_candidates(const struct replica_volume *volume, struct replica_cut *cut, size_t *reads)
 {
     struct volume_ids_scan scan;
-    int rv = volume_ids_scan_open(volume, &cut->stamp.commit, &scan);
-    if (rv != 0)
-        return rv;
+    volume_ids_scan_open(volume, &cut->stamp.commit, &scan);
     for (size_t i = 0; i < IDS_MAX && volume_ids_scan_next(&scan) && has_prefix(cut, &scan.stamp.commit);
          i++, ++*reads)
         if (volume_ids_is_covered(&scan.known, &volume->state.applied))
             add_candidate(cut, &scan.stamp);
-    return volume_ids_scan_close(&scan);
+    return replica_scan_end(&scan.records);
 }
 
 /* The newest commit up to places.start_seq can be much older than the retention, and its id forgotten, while its tree is still kept. */

@@ -54,33 +54,24 @@ static int consider(const struct replica_cut *cut, const struct replica_version 
 static int consider_records(struct listing *listing, char prefix, uint64_t oldest_seq, struct choice *choice)
 {
     const struct map_key *target = &listing->scan.item.target;
-    struct replica_kv_cursor *cursor;
-    struct replica_version version;
+    struct replica_version version = {0};
     uint64_t seq = UINT64_MAX;
     struct map_key first;
-    const uint8_t *key, *value;
-    size_t n;
-    int rv = replica_kv_cursor_open(listing->map->kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_version_init(&version);
     map_key_start(&first, prefix, &listing->map->volume);
     map_key_append(&first, target->bytes, target->size);
     map_key_append_inverted(&first, listing->cut->last_seq);
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         rv == 0 && seq > oldest_seq &&
-         replica_kv_cursor_within(cursor, first.bytes, first.size - 8, 8, &key, &n);
-         replica_kv_cursor_next(cursor), listing->scan.seeks++) {
-        seq = ~replica_u64_decode(key + n - 8);
-        replica_kv_cursor_value(cursor, &value, &n);
-        rv = map_version_decode(value, n, &version);
-        if (rv == 0 && prefix == 'e' && replica_stamp_compare(&version.stamp, &listing->cut->stamp) > 0)
+    struct replica_scan scan =
+        MAP_SCAN_FROM(listing->map->kv, first, first.size - 8, 8, .reads = &listing->scan.seeks);
+    while (seq > oldest_seq && replica_scan_next(&scan)) {
+        seq = ~map_key_number(&scan);
+        scan.rv = map_version_decode(scan.value, scan.value_n, &version);
+        if (scan.rv == 0 && prefix == 'e' && replica_stamp_compare(&version.stamp, &listing->cut->stamp) > 0)
             choice->above_seq = seq;
-        if (rv == 0 && (prefix == 'e' || seq > oldest_seq))
-            rv = consider(listing->cut, &version, choice);
+        if (scan.rv == 0 && (prefix == 'e' || seq > oldest_seq))
+            scan.rv = consider(listing->cut, &version, choice);
     }
     replica_version_close(&version);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 /* Gives the removal of an object the newest entry within the cut, as the merge does (map_apply.c). */

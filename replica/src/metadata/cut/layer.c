@@ -43,38 +43,23 @@ int replica_layer_each_volume(struct replica_kv *log, const struct replica_conte
 
 int replica_layer_next(struct replica_kv *log, const struct replica_id *after, struct replica_id *ret_view)
 {
-    struct replica_kv_cursor *cursor;
     struct map_key first;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(log, &cursor);
-    if (rv != 0)
-        return rv;
     layer_key(after, LAYER_FENCE LAYER_FENCE, 2, &first);
-    replica_kv_cursor_seek(cursor, first.bytes, first.size);
-    if (replica_kv_cursor_within(cursor, "z", 1, REPLICA_ID_SIZE, &key, &n))
-        memcpy(ret_view->bytes, key + 1, REPLICA_ID_SIZE);
-    else
-        rv = REPLICA_E_NOTFOUND;
-    return replica_kv_cursor_end(&cursor, rv);
+    struct replica_scan scan = MAP_SCAN_FROM(log, first, 1, REPLICA_ID_SIZE);
+    return replica_scan_first(&scan, ret_view->bytes);
 }
 
-static int erase_reference(const struct replica_id *view, const struct replica_kv_cursor *cursor,
+static int erase_reference(const struct replica_id *view, const struct replica_scan *scan,
                            struct replica_kv_batch *log)
 {
-    struct replica_version version;
+    struct replica_version version = {0};
     struct map_key reference;
-    const uint8_t *key, *value;
-    size_t n, value_n;
     int rv;
-    replica_kv_cursor_key(cursor, &key, &n);
-    if (key[HEAD] != 'e' || n < 2 * HEAD + MAP_VERSION_SIZE ||
-        n > 2 * HEAD + MAP_TARGET_MAX + MAP_VERSION_SIZE)
+    if (scan->rest[0] != 'e' || scan->rest_n < HEAD + MAP_VERSION_SIZE ||
+        scan->rest_n > HEAD + MAP_TARGET_MAX + MAP_VERSION_SIZE)
         return 0;
-    replica_kv_cursor_value(cursor, &value, &value_n);
-    replica_version_init(&version);
-    rv = map_version_decode(value, value_n, &version);
-    if (rv == 0 && layer_reference_key(view, key + HEAD, n - HEAD, &version, &reference))
+    rv = map_version_decode(scan->value, scan->value_n, &version);
+    if (rv == 0 && layer_reference_key(view, scan->rest, scan->rest_n, &version, &reference))
         replica_kv_batch_delete(log, reference.bytes, reference.size);
     replica_version_close(&version);
     return rv;
@@ -83,29 +68,15 @@ static int erase_reference(const struct replica_id *view, const struct replica_k
 int replica_layer_erase(struct replica_kv *kv, const struct replica_id *view, struct replica_buffer *position,
                         size_t *reads, struct replica_kv_batch *log)
 {
-    struct replica_kv_cursor *cursor;
-    struct map_key first;
-    const uint8_t *key;
-    size_t n, left = RECORDS_MAX;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    layer_key(view, position->data, position->size, &first);
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         rv == 0 && replica_kv_cursor_within(cursor, first.bytes, HEAD, 1, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        if (left == 0) {
-            replica_buffer_clear(position);
-            rv = replica_buffer_append(position, key + HEAD, n - HEAD) != 0 ? REPLICA_E_NOMEM
-                                                                            : REPLICA_E_AGAIN;
-            break;
-        }
-        left--;
-        rv = erase_reference(view, cursor, log);
-        replica_kv_batch_delete(log, key, n);
+    struct map_key prefix;
+    size_t left = RECORDS_MAX;
+    layer_key(view, "", 0, &prefix);
+    struct replica_scan scan = MAP_SCAN(kv, prefix, 1, .position = position, .left = &left, .reads = reads);
+    while (replica_scan_next(&scan)) {
+        scan.rv = erase_reference(view, &scan, log);
+        replica_kv_batch_delete(log, scan.key, scan.key_n);
     }
-    *reads += RECORDS_MAX - left;
-    if (rv == 0)
+    if (scan.rv == 0)
         replica_buffer_clear(position);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }

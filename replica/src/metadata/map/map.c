@@ -6,6 +6,12 @@
 #include <assert.h>
 #include <string.h>
 
+void map_key_set(struct map_key *key, const void *data, size_t n)
+{
+    key->size = 0;
+    map_key_append(key, data, n);
+}
+
 void map_key_append(struct map_key *key, const void *data, size_t n)
 {
     assert(key->size + n <= sizeof key->bytes);
@@ -99,13 +105,10 @@ bool map_newest_is(struct map_newest *newest, const uint8_t *key, size_t n, uint
     return true;
 }
 
-bool map_newest_find(struct map_newest *newest, struct replica_kv_cursor *cursor,
-                     const struct map_key *prefix, uint64_t seq, const uint8_t **ret_key, size_t *ret_n)
+bool map_newest_next(struct map_newest *newest, struct replica_scan *scan, uint64_t seq)
 {
-    for (; replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, ret_key, ret_n) &&
-           *ret_n <= sizeof prefix->bytes;
-         replica_kv_cursor_next(cursor))
-        if (map_newest_is(newest, *ret_key, *ret_n, seq))
+    while (replica_scan_next(scan) && scan->key_n <= sizeof newest->found.bytes)
+        if (map_newest_is(newest, scan->key, scan->key_n, seq))
             return true;
     return false;
 }
@@ -169,10 +172,7 @@ int map_get_at(const struct replica_map *map, struct replica_kv_cursor *cursor,
     prefix = key.size + 1;
     map_key_append_inverted(&key, seq);
     replica_kv_cursor_seek(cursor, key.bytes, key.size);
-    if (!replica_kv_cursor_valid(cursor))
-        return REPLICA_E_NOTFOUND;
-    replica_kv_cursor_key(cursor, &at, &n);
-    if (n != prefix + 8 || memcmp(at, key.bytes, prefix) != 0)
+    if (!replica_kv_cursor_within(cursor, key.bytes, prefix, 8, &at, &n) || n != key.size)
         return REPLICA_E_NOTFOUND;
     ret_version->apply_seq = ~replica_u64_decode(at + prefix);
     replica_kv_cursor_value(cursor, &value, &value_n);

@@ -29,6 +29,7 @@ struct map_key {
 };
 
 void map_key_start(struct map_key *key, char prefix, const struct replica_id *volume);
+void map_key_set(struct map_key *key, const void *data, size_t n);
 void map_key_append(struct map_key *key, const void *data, size_t n);
 void map_key_append_inverted(struct map_key *key, uint64_t seq); /* 00, then ~seq big-endian */
 void map_key_append_target(struct map_key *key, const struct replica_target_name *name);
@@ -38,6 +39,18 @@ int map_key_exists(const struct replica_map *map, const struct map_key *key, boo
 int map_key_parse_target(const uint8_t *bytes, size_t n, char ret_text[REPLICA_PATH_MAX + 1],
                          struct replica_target_name *ret_name);
 
+/* Initializers of a scan, for a map_key or a replica_log_key. The last arguments are rest_min and any other options.
+ * The first covers the keys that begin with `key`. The second starts at `key`, whose first n bytes are the prefix. */
+#define MAP_SCAN(kv, key, ...) REPLICA_SCAN(kv, (key).bytes, (key).size, .rest_min = __VA_ARGS__)
+#define MAP_SCAN_FROM(kv, key, n, ...)                                                                       \
+    REPLICA_SCAN(kv, (key).bytes, n, .from = (key).bytes, .from_n = (key).size, .rest_min = __VA_ARGS__)
+
+/* The last 8 bytes of the scan's current key: a place or a generation, which most keys store inverted. */
+static inline uint64_t map_key_number(const struct replica_scan *scan)
+{
+    return replica_u64_decode(scan->key + scan->key_n - 8);
+}
+
 /* Records whose keys end with an inverted place lie together by what they are about, the newest first. In a
  * walk over them this finds the one of each group that counted at some place; zero it at first. */
 struct map_newest {
@@ -45,10 +58,8 @@ struct map_newest {
 };
 /* Whether the record under this key, to which the walk has come, is one. The key fits into a map_key. */
 bool map_newest_is(struct map_newest *newest, const uint8_t *key, size_t n, uint64_t seq);
-/* Moves the cursor to the first of them at or behind where it stands; false: there is none under the
- * prefix. */
-bool map_newest_find(struct map_newest *newest, struct replica_kv_cursor *cursor,
-                     const struct map_key *prefix, uint64_t seq, const uint8_t **ret_key, size_t *ret_n);
+/* As replica_scan_next, but it skips all other records. */
+bool map_newest_next(struct map_newest *newest, struct replica_scan *scan, uint64_t seq);
 
 /* A pass over all records; zero but for the first three at its beginning. */
 struct map_sweep {
@@ -164,8 +175,8 @@ int map_below_knows(const struct replica_map *map, struct replica_path dir, bool
 
 /* Visits what is live below path at seq, as map_below_has counts it; non-zero stops and is returned. */
 typedef int (*map_live_fn)(void *context, const struct replica_target_name *name);
-int map_below_each(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,
-                   uint64_t seq, map_live_fn visit, void *context);
+int map_below_each(const struct replica_map *map, struct replica_path path, uint64_t seq, map_live_fn visit,
+                   void *context);
 
 /* Whether any name is a link of the object at seq. */
 int map_show_has_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,

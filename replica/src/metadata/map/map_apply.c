@@ -154,10 +154,7 @@ int map_apply_children_at(const struct replica_map *map, struct replica_kv_curso
     *ret_n = 0;
     children_key(map, dir, seq, &key);
     replica_kv_cursor_seek(cursor, key.bytes, key.size);
-    if (!replica_kv_cursor_valid(cursor))
-        return 0;
-    replica_kv_cursor_key(cursor, &at, &n);
-    if (n != key.size || memcmp(at, key.bytes, key.size - 8) != 0)
+    if (!replica_kv_cursor_within(cursor, key.bytes, key.size - 8, 8, &at, &n) || n != key.size)
         return 0;
     replica_kv_cursor_value(cursor, &value, &value_n);
     if (value_n != 8)
@@ -471,35 +468,24 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
 int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,
                            uint8_t ret_hash[REPLICA_HASH_SIZE])
 {
-    struct replica_kv_cursor *cursor;
-    struct replica_version version;
+    struct replica_version version = {0};
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
     memset(ret_hash, 0, REPLICA_HASH_SIZE);
-    replica_version_init(&version);
     map_key_start(&prefix, 'e', &map->volume);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         rv == 0 && map_newest_find(&newest, cursor, &prefix, apply_seq, &key, &n);
-         replica_kv_cursor_next(cursor)) {
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
+    while (map_newest_next(&newest, &scan, apply_seq)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
         struct replica_hash hash;
-        const uint8_t *value;
-        size_t value_n;
-        rv = map_key_parse_target(key + prefix.size, n - prefix.size - MAP_VERSION_SIZE, text, &name);
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        if (rv == 0)
-            rv = map_version_decode(value, value_n, &version);
-        if (rv == 0 && !version.tombstone) {
+        scan.rv = map_key_parse_target(scan.rest, scan.rest_n - MAP_VERSION_SIZE, text, &name);
+        if (scan.rv == 0)
+            scan.rv = map_version_decode(scan.value, scan.value_n, &version);
+        if (scan.rv == 0 && !version.tombstone) {
             winner_hash(&name, &version.stamp, &version.entry, &hash);
             hash_add(ret_hash, &hash);
         }
     }
     replica_version_close(&version);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }

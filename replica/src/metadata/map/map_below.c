@@ -22,44 +22,28 @@ static int object_is_shown(const struct replica_map *map, const struct replica_i
 
 /* Visits the targets under a prefix that are live at seq; EXHAUSTED after that many keys. */
 #define EXHAUSTED 2
-static int visit_live(const struct replica_map *map, struct replica_kv_cursor *cursor,
-                      const struct map_key *prefix, uint64_t seq, size_t keys_max, map_live_fn visit,
-                      void *context)
+static int visit_live(const struct replica_map *map, const struct map_key *prefix, uint64_t seq,
+                      size_t keys_max, map_live_fn visit, void *context)
 {
     const size_t head = 1 + REPLICA_ID_SIZE;
     struct map_newest newest = {.found = {.size = 0}};
-    struct replica_version version;
-    int rv = 0;
-    replica_version_init(&version);
-    for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->size);
-         rv == 0 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor)) {
+    struct replica_version version = {0};
+    struct replica_scan scan = MAP_SCAN(map->kv, *prefix, MAP_VERSION_SIZE, .left = &keys_max);
+    while (map_newest_next(&newest, &scan, seq)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        const uint8_t *key, *value;
-        size_t n, value_n;
-        bool live;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n < prefix->size + MAP_VERSION_SIZE || n > sizeof prefix->bytes ||
-            memcmp(key, prefix->bytes, prefix->size) != 0)
-            break;
-        if (keys_max-- == 0) {
-            rv = EXHAUSTED;
-            break;
-        }
-        if (!map_newest_is(&newest, key, n, seq))
-            continue;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = map_version_decode(value, value_n, &version);
-        live = rv == 0 && !version.tombstone;
+        int rv = map_version_decode(scan.value, scan.value_n, &version);
+        bool live = rv == 0 && !version.tombstone;
         if (live && version.entry.kind == REPLICA_KIND_LINK)
             rv = object_is_shown(map, &version.entry.object, seq, &live);
         if (rv == 0 && live)
-            rv = map_key_parse_target(key + head, n - head - MAP_VERSION_SIZE, text, &name);
-        if (rv == 0 && live)
-            rv = visit(context, &name);
+            rv = map_key_parse_target(scan.key + head, scan.key_n - head - MAP_VERSION_SIZE, text, &name);
+        scan.rv = rv == 0 && live ? visit(context, &name) : rv;
     }
     replica_version_close(&version);
-    return rv;
+    if (scan.rv == REPLICA_E_AGAIN && keys_max == 0)
+        scan.rv = EXHAUSTED;
+    return replica_scan_end(&scan);
 }
 
 /* The names of a directory, or (end '/') all that is deeper. */
@@ -85,15 +69,15 @@ int map_below_knows(const struct replica_map *map, struct replica_path dir, bool
     return replica_kv_has_prefix(map->kv, prefix.bytes, prefix.size, ret_knows);
 }
 
-int map_below_each(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,
-                   uint64_t seq, map_live_fn visit, void *context)
+int map_below_each(const struct replica_map *map, struct replica_path path, uint64_t seq, map_live_fn visit,
+                   void *context)
 {
     static const char ends[2] = {'\0', '/'}; /* children, then what is deeper */
     int rv = 0;
     for (size_t i = 0; i < 2 && rv == 0; i++) {
         struct map_key prefix;
         below_prefix(map, path, ends[i], &prefix);
-        rv = visit_live(map, cursor, &prefix, seq, SIZE_MAX, visit, context);
+        rv = visit_live(map, &prefix, seq, SIZE_MAX, visit, context);
     }
     return rv;
 }
@@ -111,13 +95,12 @@ static int found_one(void *context, const struct replica_target_name *name)
 #define HAS_KEYS_MAX 1000
 
 /* What is counted is there, unless it is a name of an object that is gone. */
-static int check_counted(const struct replica_map *map, struct replica_kv_cursor *cursor,
-                         struct replica_path dir, uint64_t seq, bool *ret_has)
+static int check_counted(const struct replica_map *map, struct replica_path dir, uint64_t seq, bool *ret_has)
 {
     struct map_key prefix;
     int rv;
     below_prefix(map, dir, '\0', &prefix);
-    rv = visit_live(map, cursor, &prefix, seq, HAS_KEYS_MAX, found_one, NULL);
+    rv = visit_live(map, &prefix, seq, HAS_KEYS_MAX, found_one, NULL);
     *ret_has = rv > 0;
     return rv > 0 ? 0 : rv;
 }
@@ -157,7 +140,7 @@ static int has_live(const struct replica_map *map, struct replica_kv_cursor *cur
     uint64_t count;
     const int rv = map_apply_children_at(map, cursor, dir, seq, &count);
     *ret_has = false;
-    return rv == 0 && count > 0 ? check_counted(map, cursor, dir, seq, ret_has) : rv;
+    return rv == 0 && count > 0 ? check_counted(map, dir, seq, ret_has) : rv;
 }
 
 static int has_below(const struct replica_map *map, struct replica_kv_cursor *cursor,

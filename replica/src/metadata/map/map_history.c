@@ -73,29 +73,19 @@ static bool is_rewound(const struct versions *versions, char prefix, const struc
 static int collect(const struct replica_map *map, char prefix, const struct replica_target_name *name,
                    struct versions *versions)
 {
-    struct replica_kv_cursor *cursor;
-    struct replica_version version;
-    const uint8_t *at, *value;
-    size_t n, value_n, left = VERSIONS_MAX;
+    struct replica_version version = {0};
     struct map_key key;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_version_init(&version);
     map_key_start(&key, prefix, &map->volume);
     map_key_append_target(&key, name);
     map_key_append(&key, "", 1);
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == 0 && left > 0 && replica_kv_cursor_within(cursor, key.bytes, key.size, 8, &at, &n) &&
-         n == key.size + 8;
-         replica_kv_cursor_next(cursor), left--) {
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = map_version_decode(value, value_n, &version);
-        if (rv == 0 && !is_rewound(versions, prefix, name, &version))
-            rv = add_version(versions, prefix, ~replica_u64_decode(at + key.size), &version);
+    struct replica_scan scan = MAP_SCAN(map->kv, key, 8);
+    for (size_t i = 0; i < VERSIONS_MAX && replica_scan_next(&scan) && scan.rest_n == 8; i++) {
+        scan.rv = map_version_decode(scan.value, scan.value_n, &version);
+        if (scan.rv == 0 && !is_rewound(versions, prefix, name, &version))
+            scan.rv = add_version(versions, prefix, ~map_key_number(&scan), &version);
     }
     replica_version_close(&version);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 static int by_stamp(const void *a, const void *b)
@@ -281,25 +271,16 @@ static int visit_loss(const struct replica_map *map, const struct replica_target
 static int each_target(const struct replica_map *map, const struct map_key *prefix,
                        const struct replica_id *commit, lost_visit_fn visit, void *context)
 {
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, prefix->bytes, prefix->size);
-         rv == 0 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor)) {
+    struct replica_scan scan = MAP_SCAN(map->kv, *prefix, 1);
+    while (replica_scan_next(&scan)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        const uint8_t *key;
-        size_t n;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n <= prefix->size || memcmp(key, prefix->bytes, prefix->size) != 0)
-            break;
-        rv = map_key_parse_target(key + prefix->size, n - prefix->size, text, &name);
-        if (rv == 0 && name.target == REPLICA_TARGET_PATH && !replica_tag_is_reserved(name.path))
-            rv = commit == NULL ? visit_lost(map, &name, visit, context)
-                                : visit_loss(map, &name, commit, visit, context);
+        scan.rv = map_key_parse_target(scan.rest, scan.rest_n, text, &name);
+        if (scan.rv == 0 && name.target == REPLICA_TARGET_PATH && !replica_tag_is_reserved(name.path))
+            scan.rv = commit == NULL ? visit_lost(map, &name, visit, context)
+                                     : visit_loss(map, &name, commit, visit, context);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_map_history_lost(const struct replica_map *map, lost_visit_fn visit, void *context)

@@ -85,39 +85,43 @@ int replica_map_refers(struct replica_kv *kv, const struct replica_id *volume,
     return map_reference_exists(kv, 'r', volume, content, ret_refers);
 }
 
+/* Where a target-key ends that other bytes follow; 0: nowhere. */
+static size_t target_size(const uint8_t *target, size_t n)
+{
+    const uint8_t *end;
+    if (n > 1 + REPLICA_ID_SIZE && target[0] == 0)
+        return 1 + REPLICA_ID_SIZE;
+    end = n > 1 ? memchr(target + 1, 0, n - 1) : NULL; /* behind the parent; then behind the name */
+    if (end != NULL)
+        end = memchr(end + 1, 0, n - (size_t)(end + 1 - target));
+    return end == NULL ? 0 : (size_t)(end - target);
+}
+
 int map_reference_each(const struct replica_map *map, const struct replica_content_id *content,
                        int (*visit)(void *context, struct replica_path path), void *context)
 {
     uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE + 1] = {'r'}, before[MAP_TARGET_MAX];
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *end;
-    size_t n, before_n = 0;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
+    struct replica_scan scan = REPLICA_SCAN(map->kv, prefix, sizeof prefix);
+    size_t before_n = 0;
     replica_content_id_encode(content, prefix + 1);
     memcpy(prefix + 1 + REPLICA_CONTENT_ID_SIZE, map->volume.bytes, REPLICA_ID_SIZE);
     prefix[sizeof prefix - 1] = 1; /* paths, not objects */
-    for (replica_kv_cursor_seek(cursor, prefix, sizeof prefix);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix, sizeof prefix, 0, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *target = key + sizeof prefix - 1, *last = key + n;
+    while (replica_scan_next(&scan)) {
+        const uint8_t *target = scan.rest - 1;
+        const size_t n = target_size(target, scan.rest_n + 1);
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        end = memchr(target, 0, (size_t)(last - target)); /* behind the parent; then behind the name */
-        if (end != NULL)
-            end = memchr(end + 1, 0, (size_t)(last - end) - 1);
-        if (end == NULL || (size_t)(end - target) > sizeof before) {
-            rv = REPLICA_E_CORRUPT;
-        } else if ((size_t)(end - target) != before_n || memcmp(before, target, before_n) != 0) {
-            before_n = (size_t)(end - target);
-            memcpy(before, target, before_n);
-            rv = map_key_parse_target(target, before_n, text, &name);
-            if (rv == 0)
-                rv = visit(context, name.path);
+        if (n == 0 || n > sizeof before) {
+            scan.rv = REPLICA_E_CORRUPT;
+        } else if (n != before_n || memcmp(before, target, n) != 0) {
+            before_n = n;
+            memcpy(before, target, n);
+            scan.rv = map_key_parse_target(target, n, text, &name);
+            if (scan.rv == 0)
+                scan.rv = visit(context, name.path);
         }
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 #define TAG_NAMES_MAX 32 /* paths in tags that are passed over in search of an ordinary one */
@@ -149,26 +153,17 @@ int map_reference_owners(struct replica_kv *kv, char prefix, const struct replic
 {
     uint8_t seek[1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE + 1] = {(uint8_t)prefix};
     const size_t head = 1 + REPLICA_CONTENT_ID_SIZE;
-    struct replica_kv_cursor *cursor;
-    size_t seek_n = head;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
+    struct replica_scan scan = REPLICA_SCAN(kv, seek, head, .rest_min = REPLICA_ID_SIZE);
     replica_content_id_encode(content, seek + 1);
-    while (rv == 0) {
+    seek[head + REPLICA_ID_SIZE] = 0xff; /* past every target-key: they begin with 00 or 01 */
+    while (replica_scan_next(&scan)) {
         struct replica_id owner;
-        const uint8_t *key;
-        size_t n;
-        replica_kv_cursor_seek(cursor, seek, seek_n);
-        if (!replica_kv_cursor_within(cursor, seek, head, REPLICA_ID_SIZE, &key, &n))
-            break;
-        memcpy(owner.bytes, key + head, REPLICA_ID_SIZE);
-        rv = visit(context, &owner);
+        memcpy(owner.bytes, scan.rest, REPLICA_ID_SIZE);
+        scan.rv = visit(context, &owner);
         memcpy(seek + head, owner.bytes, REPLICA_ID_SIZE);
-        seek[head + REPLICA_ID_SIZE] = 0xff; /* past every target-key: they begin with 00 or 01 */
-        seek_n = sizeof seek;
+        replica_scan_seek(&scan, seek, sizeof seek);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_map_reference_volumes(struct replica_kv *kv, const struct replica_content_id *content,
@@ -212,53 +207,31 @@ static int visit_target(struct names *names, const struct replica_target_name *n
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* Where a target-key ends that other bytes follow; 0: nowhere. */
-static size_t target_size(const uint8_t *target, size_t n)
-{
-    const uint8_t *end;
-    if (n > 1 + REPLICA_ID_SIZE && target[0] == 0)
-        return 1 + REPLICA_ID_SIZE;
-    end = n > 1 ? memchr(target + 1, 0, n - 1) : NULL; /* behind the parent; then behind the name */
-    if (end != NULL)
-        end = memchr(end + 1, 0, n - (size_t)(end + 1 - target));
-    return end == NULL ? 0 : (size_t)(end - target);
-}
-
 int map_reference_names_at(struct replica_kv *kv, char prefix, const struct replica_map *map, uint64_t seq,
                            const struct replica_content_id *content, replica_map_name_fn visit, void *context)
 {
     struct names names = {.map = map, .seq = seq, .content = content, .visit = visit, .context = context};
-    const size_t head = 1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE;
-    struct map_key at = {.size = 0};
-    struct replica_kv_cursor *cursor;
+    struct map_key at;
     uint8_t id[REPLICA_CONTENT_ID_SIZE];
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
     replica_content_id_encode(content, id);
-    map_key_append(&at, &prefix, 1);
+    map_key_set(&at, &prefix, 1);
     map_key_append(&at, id, sizeof id);
     map_key_append(&at, map->volume.bytes, sizeof map->volume.bytes);
-    replica_kv_cursor_seek(cursor, at.bytes, at.size);
-    while (rv == 0 && replica_kv_cursor_within(cursor, at.bytes, head, 0, &key, &n)) {
+    struct replica_scan scan = MAP_SCAN(kv, at, 0);
+    while (replica_scan_next(&scan)) {
+        const size_t n = target_size(scan.rest, scan.rest_n);
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        size_t target_n = target_size(key + head, n - head);
-        if (target_n == 0 || target_n > MAP_TARGET_MAX) {
-            rv = REPLICA_E_CORRUPT;
+        scan.rv = n == 0 || n > MAP_TARGET_MAX ? REPLICA_E_CORRUPT
+                                               : map_key_parse_target(scan.rest, n, text, &name);
+        if (scan.rv != 0)
             break;
-        }
-        at.size = head;
-        map_key_append(&at, key + head, target_n);
-        rv = map_key_parse_target(at.bytes + head, target_n, text, &name);
-        if (rv == 0)
-            rv = visit_target(&names, &name);
+        map_key_set(&at, scan.key, scan.prefix_n + n);
         map_key_append(&at, "\x01", 1); /* behind all versions of that target: they go on with 00 */
-        replica_kv_cursor_seek(cursor, at.bytes, at.size);
+        scan.rv = visit_target(&names, &name);
+        replica_scan_seek(&scan, at.bytes, at.size);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_map_reference_current_names(const struct replica_map *map,

@@ -36,31 +36,21 @@ static bool looks_like_alias(struct replica_path name)
 int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
                        int (*visit)(void *context, const struct replica_target_name *name), void *context)
 {
-    struct replica_kv_cursor *cursor;
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, 'n', &map->volume);
     map_key_append(&prefix, object->bytes, sizeof object->bytes);
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         rv == 0 && map_newest_find(&newest, cursor, &prefix, seq, &key, &n);
-         replica_kv_cursor_next(cursor)) {
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
+    while (map_newest_next(&newest, &scan, seq)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        const uint8_t *value;
-        size_t value_n;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        if (value_n != 1 || value[0] != 1)
+        if (scan.value_n != 1 || scan.value[0] != 1)
             continue;
-        rv = map_key_parse_target(key + prefix.size, n - prefix.size - MAP_VERSION_SIZE, text, &name);
-        if (rv == 0)
-            rv = visit(context, &name);
+        scan.rv = map_key_parse_target(scan.rest, scan.rest_n - MAP_VERSION_SIZE, text, &name);
+        if (scan.rv == 0)
+            scan.rv = visit(context, &name);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 static int count_link(void *context, const struct replica_target_name *name)
@@ -173,32 +163,24 @@ static int find_cut(const struct replica_map *map, struct replica_kv_cursor *cur
                     struct replica_path alias, uint64_t seq, struct replica_version *version,
                     char ret_base[REPLICA_NAME_MAX + 1], size_t *ret_n)
 {
-    const uint8_t *at;
-    size_t n;
-    struct replica_kv_cursor *inner;
     struct map_key key;
     size_t head, last_n = 0;
-    int rv = replica_kv_cursor_open(map->kv, &inner);
+    int rv = REPLICA_E_NOTFOUND;
     assert(alias.size > ALIAS_SUFFIX);
-    if (rv != 0)
-        return rv;
-    rv = REPLICA_E_NOTFOUND;
     map_key_start(&key, 'e', &map->volume);
     map_key_append_path(&key, dir, (struct replica_path){"", 0});
     head = key.size;
     map_key_append(&key, alias.text, alias.size - ALIAS_SUFFIX);
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == REPLICA_E_NOTFOUND &&
-         replica_kv_cursor_within(cursor, key.bytes, key.size, MAP_VERSION_SIZE, &at, &n);
-         replica_kv_cursor_next(cursor)) {
-        n -= head + MAP_VERSION_SIZE;
-        if (n > REPLICA_NAME_MAX || (n == last_n && memcmp(ret_base, at + head, n) == 0))
+    struct replica_scan scan = MAP_SCAN(map->kv, key, MAP_VERSION_SIZE);
+    while (rv == REPLICA_E_NOTFOUND && replica_scan_next(&scan)) {
+        const size_t n = scan.key_n - head - MAP_VERSION_SIZE;
+        if (n > REPLICA_NAME_MAX || (n == last_n && memcmp(ret_base, scan.key + head, n) == 0))
             continue;
-        memcpy(ret_base, at + head, n);
+        memcpy(ret_base, scan.key + head, n);
         last_n = *ret_n = n;
-        rv = stands_for(map, inner, dir, (struct replica_path){ret_base, n}, alias, seq, version);
+        rv = stands_for(map, cursor, dir, (struct replica_path){ret_base, n}, alias, seq, version);
     }
-    return replica_kv_cursor_end(&inner, rv);
+    return replica_scan_end(&scan) != 0 ? scan.rv : rv;
 }
 
 static int find_alias(const struct replica_map *map, struct replica_kv_cursor *cursor,
@@ -364,45 +346,38 @@ static void set_place(struct listing *listing, struct replica_path name, int rv)
     listing->alias_seen = false;
 }
 
-static int list_names(struct listing *listing, struct replica_kv_cursor *cursor, struct replica_path after,
-                      bool *ret_more)
+static int list_names(struct listing *listing, struct replica_path after, bool *ret_more)
 {
-    const uint8_t *at;
-    size_t n;
     struct map_key key;
     char last[REPLICA_NAME_MAX + 1];
     size_t prefix, last_n = SIZE_MAX;
-    int rv = 0;
     map_key_start(&key, 'e', &listing->map->volume);
     map_key_append_path(&key, listing->dir, (struct replica_path){"", 0});
     prefix = key.size;
     map_key_append(&key, after.text, after.size);
     if (after.size > 0)
         map_key_append(&key, "\x01", 1); /* behind every version of it: a version's next byte is 00 */
-    *ret_more = false;
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == 0 && !listing->more &&
-         replica_kv_cursor_within(cursor, key.bytes, prefix, MAP_VERSION_SIZE, &at, &n);
-         replica_kv_cursor_next(cursor)) {
-        n -= prefix + MAP_VERSION_SIZE;
-        if (n == 0 || n > REPLICA_NAME_MAX || (n == last_n && memcmp(at + prefix, last, n) == 0))
+    struct replica_scan scan = MAP_SCAN_FROM(listing->map->kv, key, prefix, MAP_VERSION_SIZE);
+    while (!listing->more && replica_scan_next(&scan)) {
+        const size_t n = scan.rest_n - MAP_VERSION_SIZE;
+        if (n == 0 || n > REPLICA_NAME_MAX || (n == last_n && memcmp(scan.rest, last, n) == 0))
             continue;
         if (listing->shown >= listing->max || listing->looks == 0) {
             listing->more = true;
             break;
         }
         listing->looks--;
-        memcpy(last, at + prefix, n);
+        memcpy(last, scan.rest, n);
         last_n = n;
-        rv = list_name(listing, (struct replica_path){last, n}, false);
-        set_place(listing, (struct replica_path){last, n}, rv);
+        scan.rv = list_name(listing, (struct replica_path){last, n}, false);
+        set_place(listing, (struct replica_path){last, n}, scan.rv);
     }
     *ret_more = listing->more;
-    return rv;
+    return replica_scan_end(&scan);
 }
 
 /* Goes on after a name or an alias. */
-static int list_after(struct listing *listing, struct replica_kv_cursor *cursor, bool *ret_more)
+static int list_after(struct listing *listing, bool *ret_more)
 {
     char base[REPLICA_NAME_MAX + 1], text[REPLICA_NAME_MAX + 1];
     struct replica_path after = {text, listing->place->n};
@@ -411,15 +386,15 @@ static int list_after(struct listing *listing, struct replica_kv_cursor *cursor,
     assert(listing->place->n <= REPLICA_NAME_MAX);
     memcpy(text, listing->place->name, after.size);
     if (after.size == 0 || listing->place->passed)
-        return list_names(listing, cursor, after, ret_more);
+        return list_names(listing, after, ret_more);
     rv = map_show_alias_base(listing->map, listing->dir, after, listing->seq, base, &n);
     if (rv == 0)
-        return list_names(listing, cursor, (struct replica_path){base, n}, ret_more);
+        return list_names(listing, (struct replica_path){base, n}, ret_more);
     if (rv == REPLICA_E_NOTFOUND) { /* its alias may be next */
         rv = list_name(listing, after, true);
         set_place(listing, after, rv);
     }
-    return rv != 0 ? rv : list_names(listing, cursor, after, ret_more);
+    return rv != 0 ? rv : list_names(listing, after, ret_more);
 }
 
 int map_show_list_keyed(const struct replica_map *map, struct replica_path dir, struct map_place *place,
@@ -435,7 +410,6 @@ int map_show_list_keyed(const struct replica_map *map, struct replica_path dir, 
                               .reads = reads,
                               .visit = visit,
                               .context = context};
-    struct replica_kv_cursor *cursor;
     struct replica_version version;
     int rv;
     assert(looks > 0); /* else it says for ever that there is more */
@@ -444,15 +418,9 @@ int map_show_list_keyed(const struct replica_map *map, struct replica_path dir, 
     if (rv == 0 && version.entry.kind != REPLICA_KIND_DIRECTORY)
         rv = REPLICA_E_NOTDIR;
     replica_version_close(&version);
-    if (rv != 0)
-        return rv;
-    rv = replica_kv_cursor_open(map->kv, &cursor);
-    if (rv != 0)
-        return rv;
-    rv = replica_kv_cursor_open(map->kv, &listing.inner);
     if (rv == 0)
-        rv = replica_kv_cursor_end(&listing.inner, list_after(&listing, cursor, ret_more));
-    return replica_kv_cursor_end(&cursor, rv);
+        rv = replica_kv_cursor_open(map->kv, &listing.inner);
+    return rv != 0 ? rv : replica_kv_cursor_end(&listing.inner, list_after(&listing, ret_more));
 }
 
 struct plain {

@@ -12,7 +12,7 @@
 struct sweeping {
     const struct replica_map *map;
     struct map_sweep *sweep;
-    struct replica_kv_cursor *cursor, *inner;
+    struct replica_kv_cursor *inner; /* for lookups */
     struct replica_kv_batch *pending;
     size_t *reads;
 };
@@ -165,14 +165,13 @@ static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n
     return rv != 0 ? rv : forget_superseded(sweeping, key, n, version);
 }
 
-static int sweep_record(struct sweeping *sweeping, const uint8_t *key, size_t n, uint64_t superseded)
+static int sweep_record(struct sweeping *sweeping, const struct replica_scan *scan, uint64_t superseded)
 {
     struct map_sweep *sweep = sweeping->sweep;
     struct replica_version version;
-    const uint8_t *value;
-    size_t value_n;
+    const uint8_t *key = scan->key, *value = scan->value;
+    const size_t n = scan->key_n, value_n = scan->value_n;
     int rv = 0;
-    replica_kv_cursor_value(sweeping->cursor, &value, &value_n);
     if (key[0] == 'e' || key[0] == 'f') {
         replica_version_init(&version);
         rv = map_version_decode(value, value_n, &version);
@@ -206,102 +205,68 @@ static void end_group(struct sweeping *sweeping)
 static int sweep_places(struct sweeping *sweeping, char prefix, size_t *left)
 {
     struct map_sweep *sweep = sweeping->sweep;
-    struct map_key first;
-    int rv = 0;
+    struct map_key first, after = sweep->at;
     map_key_start(&first, prefix, &sweeping->map->volume);
-    if (sweep->at.size > 0)
-        replica_kv_cursor_seek(sweeping->cursor, sweep->at.bytes, sweep->at.size);
-    else
-        replica_kv_cursor_seek(sweeping->cursor, first.bytes, first.size);
-    for (; rv == 0 && replica_kv_cursor_valid(sweeping->cursor); replica_kv_cursor_next(sweeping->cursor)) {
-        const uint8_t *key;
-        uint64_t superseded;
-        size_t n;
-        bool same;
-        replica_kv_cursor_key(sweeping->cursor, &key, &n);
-        if (n < first.size + MAP_VERSION_SIZE || memcmp(key, first.bytes, first.size) != 0)
-            break;
-        if (n == sweep->at.size && memcmp(key, sweep->at.bytes, n) == 0)
-            continue; /* the last one of the step before */
-        if (*left == 0)
-            return REPLICA_E_AGAIN;
-        --*left;
-        same = n == sweep->at.size && memcmp(key, sweep->at.bytes, n - 8) == 0;
+    map_key_append(&after, "", 1); /* the lowest key above the last one of the step before */
+    struct replica_scan scan = MAP_SCAN(sweeping->map->kv, first, MAP_VERSION_SIZE, .from = after.bytes,
+                                        .from_n = after.size, .left = left);
+    while (replica_scan_next(&scan)) {
+        const size_t n = scan.key_n;
+        const bool same = n == sweep->at.size && memcmp(scan.key, sweep->at.bytes, n - 8) == 0;
+        uint64_t superseded = same ? ~replica_u64_decode(sweep->at.bytes + n - 8) : UINT64_MAX;
         if (!same)
             end_group(sweeping);
-        superseded = same ? ~replica_u64_decode(sweep->at.bytes + n - 8) : UINT64_MAX;
         if (prefix == 'f') /* it lost when it came */
-            superseded = ~replica_u64_decode(key + n - 8);
-        rv = sweep_record(sweeping, key, n, superseded);
-        sweep->at.size = 0;
-        map_key_append(&sweep->at, key, n);
+            superseded = ~map_key_number(&scan);
+        scan.rv = sweep_record(sweeping, &scan, superseded);
+        map_key_set(&sweep->at, scan.key, n);
         if (!same)
             sweep->newest = sweep->at;
     }
-    if (rv == 0)
+    if (replica_scan_end(&scan) == 0)
         end_group(sweeping);
-    return rv;
+    return scan.rv;
 }
 
 /* Whether the versions of a target that are left can still have met without having seen each other. */
 static int is_conflict(const struct replica_map *map, const uint8_t *target, size_t n, bool *ret_is)
 {
     struct map_key prefix;
-    struct replica_kv_cursor *cursor;
     size_t versions = 0;
     int rv;
     map_key_start(&prefix, 'f', &map->volume);
     map_key_append(&prefix, target, n);
     map_key_append(&prefix, "", 1);
     rv = replica_kv_has_prefix(map->kv, prefix.bytes, prefix.size, ret_is);
-    if (rv == 0 && !*ret_is)
-        rv = replica_kv_cursor_open(map->kv, &cursor);
     if (rv != 0 || *ret_is)
         return rv;
     prefix.bytes[0] = 'e';
-    for (replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-         versions < 2 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor), versions++) {
-        const uint8_t *key;
-        size_t key_n;
-        replica_kv_cursor_key(cursor, &key, &key_n);
-        if (key_n != prefix.size + 8 || memcmp(key, prefix.bytes, prefix.size) != 0)
-            break;
-    }
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, 8);
+    while (versions < 2 && replica_scan_next(&scan) && scan.rest_n == 8)
+        versions++;
     *ret_is = versions == 2;
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
 }
 
 /* Marks of conflicts; prefix j: of the commit that met them, which has an id before the target. */
 static int sweep_marks(struct sweeping *sweeping, char prefix, size_t *left)
 {
-    struct map_sweep *sweep = sweeping->sweep;
-    struct map_key first;
-    size_t head;
-    int rv = 0;
+    const size_t id_n = prefix == 'j' ? REPLICA_ID_SIZE : 0;
+    struct map_key first, *at = &sweeping->sweep->at;
     map_key_start(&first, prefix, &sweeping->map->volume);
-    head = first.size + (prefix == 'j' ? REPLICA_ID_SIZE : 0);
-    if (sweep->at.size == 0)
-        sweep->at = first;
-    replica_kv_cursor_seek(sweeping->cursor, sweep->at.bytes, sweep->at.size);
-    for (; rv == 0 && replica_kv_cursor_valid(sweeping->cursor); replica_kv_cursor_next(sweeping->cursor)) {
-        const uint8_t *key;
-        size_t n;
+    struct replica_scan scan =
+        MAP_SCAN(sweeping->map->kv, first, id_n + 1, .from = at->bytes, .from_n = at->size, .left = left);
+    while (replica_scan_next(&scan)) {
         bool is;
-        replica_kv_cursor_key(sweeping->cursor, &key, &n);
-        if (n <= head || memcmp(key, first.bytes, first.size) != 0)
-            break;
-        sweep->at.size = 0;
-        map_key_append(&sweep->at, key, n);
-        if (*left == 0)
-            return REPLICA_E_AGAIN; /* begins with this one */
-        --*left;
         *sweeping->reads += 2;
-        rv = is_conflict(sweeping->map, key + head, n - head, &is);
-        if (rv == 0 && !is)
-            replica_kv_batch_delete(sweeping->pending, key, n);
+        scan.rv = is_conflict(sweeping->map, scan.rest + id_n, scan.rest_n - id_n, &is);
+        if (scan.rv == 0 && !is)
+            replica_kv_batch_delete(sweeping->pending, scan.key, scan.key_n);
     }
-    sweep->at.size = 0;
-    return rv;
+    at->size = 0;
+    if (scan.rv == REPLICA_E_AGAIN)
+        map_key_set(at, scan.key, scan.key_n);
+    return replica_scan_end(&scan);
 }
 
 int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,
@@ -310,11 +275,10 @@ int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max
     static const char PREFIXES[] = {'d', 'e', 'f', 'n', 'x', 'j'};
     struct sweeping sweeping = {.map = map, .sweep = sweep, .pending = pending, .reads = reads};
     size_t left = max;
-    int rv = replica_kv_cursor_open(map->kv, &sweeping.cursor);
+    int rv = replica_kv_cursor_open(map->kv, &sweeping.inner);
     assert(max > 0); /* else no call comes any further */
     if (rv != 0)
         return rv;
-    rv = replica_kv_cursor_open(map->kv, &sweeping.inner);
     while (rv == 0 && sweep->stage < sizeof PREFIXES) {
         char prefix = PREFIXES[sweep->stage];
         rv = prefix == 'x' || prefix == 'j' ? sweep_marks(&sweeping, prefix, &left)
@@ -323,7 +287,5 @@ int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max
             sweep->stage++;
     }
     *reads += max - left;
-    if (sweeping.inner != NULL)
-        rv = replica_kv_cursor_end(&sweeping.inner, rv);
-    return replica_kv_cursor_end(&sweeping.cursor, rv);
+    return replica_kv_cursor_end(&sweeping.inner, rv);
 }

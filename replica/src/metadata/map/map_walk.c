@@ -36,41 +36,22 @@ static int visit_target(const struct replica_map *map, const uint8_t *target, si
 int replica_map_walk(const struct replica_map *map, struct replica_buffer *position, size_t max,
                      size_t *reads, replica_map_walk_fn visit, void *context)
 {
-    struct replica_kv_cursor *cursor;
-    struct map_key prefix;
-    int rv = replica_kv_cursor_open(map->kv, &cursor);
+    struct map_key prefix, next;
     assert(max > 0); /* else no call comes any further */
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, 'e', &map->volume);
-    if (position->size == 0)
-        replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-    else
-        replica_kv_cursor_seek(cursor, position->data, position->size);
-    for (size_t i = 0; rv == 0 && replica_kv_cursor_valid(cursor); i++) {
-        const uint8_t *key, *value;
-        size_t n, value_n;
-        struct map_key next = {.size = 0};
-        (*reads)++;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n < prefix.size + MAP_VERSION_SIZE || n > sizeof next.bytes ||
-            memcmp(key, prefix.bytes, prefix.size) != 0)
-            break;
-        if (i == max) {
-            rv = REPLICA_E_AGAIN;
-            break;
-        }
-        map_key_append(&next, key,
-                       n - MAP_VERSION_SIZE); /* versions go on with 00 and their place, the newest first */
-        map_key_append(&next, "\x01", 1);
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = visit_target(map, key + prefix.size, n - prefix.size - MAP_VERSION_SIZE, value, value_n, visit,
-                          context);
-        if (rv != 0)
-            break;
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE, .from = position->data,
+                                        .from_n = position->size, .left = &max, .reads = reads);
+    while (replica_scan_next(&scan) && scan.key_n <= sizeof next.bytes) {
+        map_key_set(&next, scan.key, scan.key_n - MAP_VERSION_SIZE);
+        map_key_append(&next, "\x01", 1); /* versions go on with 00 and their place, the newest first */
+        scan.rv = visit_target(map, scan.rest, scan.rest_n - MAP_VERSION_SIZE, scan.value, scan.value_n,
+                               visit, context);
+        if (scan.rv != 0)
+            return replica_scan_end(&scan);
         replica_buffer_clear(position);
-        rv = replica_buffer_append(position, next.bytes, next.size);
-        replica_kv_cursor_seek(cursor, next.bytes, next.size);
+        scan.rv = replica_buffer_append(position, next.bytes, next.size);
+        replica_scan_seek(&scan, next.bytes, next.size);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    ++*reads; /* the last seek */
+    return replica_scan_end(&scan);
 }

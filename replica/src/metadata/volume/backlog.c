@@ -48,20 +48,12 @@ static int read_ahead(const struct replica_volume *volume, struct replica_backlo
     struct replica_log_key from =
         replica_log_key_backlog(&volume->state.id, &ahead->contents[ahead->n > 0 ? ahead->n - 1 : 0]);
     const size_t prefix = from.size - REPLICA_CONTENT_ID_SIZE;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    const int rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
     from.bytes[from.size++] = 0; /* the lowest key above that record */
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, from, prefix, REPLICA_CONTENT_ID_SIZE);
     ahead->n = ahead->at = 0;
-    for (replica_kv_cursor_seek(cursor, from.bytes, from.size);
-         ahead->n < REPLICA_BACKLOG_AHEAD &&
-         replica_kv_cursor_within(cursor, from.bytes, prefix, REPLICA_CONTENT_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        replica_content_id_decode(key + prefix, &ahead->contents[ahead->n++]);
-    return replica_kv_cursor_end(&cursor, 0);
+    while (ahead->n < REPLICA_BACKLOG_AHEAD && replica_scan_next(&scan))
+        replica_content_id_decode(scan.rest, &ahead->contents[ahead->n++]);
+    return replica_scan_end(&scan);
 }
 
 int replica_backlog_next(const struct replica_volume *volume, struct replica_backlog_cursor *cursor,
@@ -112,19 +104,13 @@ static int visit_need(const struct walk *walk, const uint8_t *key, size_t n)
     return walk->visit(walk->context, &content);
 }
 
-static int visit_version(const struct walk *walk, struct replica_kv_cursor *cursor, const uint8_t *key,
-                         size_t n)
+static int visit_version(const struct walk *walk, const struct replica_scan *scan)
 {
-    struct replica_version version;
-    const uint8_t *value;
-    size_t value_n;
+    struct replica_version version = {0};
     bool is_kept = false;
-    int rv;
-    replica_kv_cursor_value(cursor, &value, &value_n);
-    replica_version_init(&version);
-    rv = map_version_decode(value, value_n, &version);
+    int rv = map_version_decode(scan->value, scan->value_n, &version);
     if (rv == 0)
-        rv = map_reference_is_kept(&walk->volume->map, key, n, &version, &is_kept);
+        rv = map_reference_is_kept(&walk->volume->map, scan->key, scan->key_n, &version, &is_kept);
     if (rv == 0 && is_kept && version.entry.blob.content.length > 0)
         rv = walk->visit(walk->context, &version.entry.blob.content);
     replica_version_close(&version);
@@ -134,34 +120,18 @@ static int visit_version(const struct walk *walk, struct replica_kv_cursor *curs
 static int walk_records(struct walk *walk, char tag)
 {
     const bool is_need = tag == 'q';
-    struct replica_buffer *position = walk->position;
-    struct replica_kv_cursor *cursor;
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(is_need ? walk->volume->log : walk->volume->map.kv, &cursor);
-    if (rv != 0)
-        return rv;
     map_key_start(&prefix, tag, &walk->volume->state.id);
     if (is_need)
         prefix.size = 1;
-    if (position->size > 0 && position->data[0] == (uint8_t)tag)
-        replica_kv_cursor_seek(cursor, position->data, position->size);
-    else
-        replica_kv_cursor_seek(cursor, prefix.bytes, prefix.size);
-    for (; rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        ++*walk->reads;
-        rv = walk->left-- == 0 ? REPLICA_E_AGAIN
-             : is_need         ? visit_need(walk, key, n)
-                               : visit_version(walk, cursor, key, n);
-        if (rv == 0)
-            continue;
-        replica_buffer_clear(position);
-        if (replica_buffer_append(position, key, n) != 0)
-            rv = REPLICA_E_NOMEM;
-    }
-    return replica_kv_cursor_end(&cursor, rv);
+    if (walk->position->size > 0 && walk->position->data[0] != (uint8_t)tag)
+        replica_buffer_clear(walk->position); /* The tags do not ascend. */
+    struct replica_scan scan =
+        MAP_SCAN(is_need ? walk->volume->log : walk->volume->map.kv, prefix, MAP_VERSION_SIZE,
+                 .position = walk->position, .left = &walk->left, .reads = walk->reads);
+    while (replica_scan_next(&scan))
+        scan.rv = is_need ? visit_need(walk, scan.key, scan.key_n) : visit_version(walk, &scan);
+    return replica_scan_end(&scan);
 }
 
 int replica_backlog_walk_kept(const struct replica_volume *volume, struct replica_buffer *position,
@@ -181,27 +151,20 @@ int replica_backlog_first_use(const struct replica_volume *volume, const struct 
                               size_t *reads, struct replica_stamp *ret_stamp)
 {
     uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE] = {'r'};
+    struct replica_scan scan =
+        REPLICA_SCAN(volume->map.kv, prefix, sizeof prefix, .rest_min = REPLICA_STAMP_SIZE);
     struct replica_stamp first = {.hlc = 0};
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n, uses = 0;
-    int rv = replica_kv_cursor_open(volume->map.kv, &cursor);
-    if (rv != 0)
-        return rv;
+    size_t uses = 0;
     replica_content_id_encode(content, prefix + 1);
     memcpy(prefix + 1 + REPLICA_CONTENT_ID_SIZE, volume->state.id.bytes, REPLICA_ID_SIZE);
-    for (replica_kv_cursor_seek(cursor, prefix, sizeof prefix);
-         uses < USES_MAX &&
-         replica_kv_cursor_within(cursor, prefix, sizeof prefix, REPLICA_STAMP_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
+    while (uses < USES_MAX && replica_scan_next(&scan)) {
         struct replica_stamp stamp;
-        replica_stamp_decode(key + n - REPLICA_STAMP_SIZE, &stamp);
+        replica_stamp_decode(scan.key + scan.key_n - REPLICA_STAMP_SIZE, &stamp);
         if (uses++ == 0 || replica_stamp_compare(&stamp, &first) < 0)
             first = stamp;
     }
     *reads += 1 + uses / 4;
-    rv = replica_kv_cursor_end(&cursor, 0);
-    if (rv == 0)
+    if (replica_scan_end(&scan) == 0)
         *ret_stamp = first;
-    return rv;
+    return scan.rv;
 }

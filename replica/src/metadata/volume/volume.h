@@ -168,18 +168,16 @@ int volume_ids_add(const struct replica_volume *volume, const struct replica_id 
 int volume_ids_remove(const struct replica_volume *volume, const struct replica_id *commit,
                       const struct replica_dot *dot, struct replica_kv_batch *log);
 bool volume_ids_is_covered(const struct volume_known *known, const struct replica_vector *vector);
-/* A scan over the known ids in their order, from `first` on. volume_ids_scan_close returns the error that ended it. */
+/* A scan over the known ids in their order, from `first` on. The caller ends `records`. */
 struct volume_ids_scan {
-    struct replica_kv_cursor *cursor;
+    struct replica_scan records;
     struct replica_log_key first;
-    int error;
     struct replica_stamp stamp; /* Of the id that volume_ids_scan_next has found. */
     struct volume_known known;
 };
-int volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
-                         struct volume_ids_scan *ret_scan);
+void volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
+                          struct volume_ids_scan *ret_scan);
 bool volume_ids_scan_next(struct volume_ids_scan *scan);
-int volume_ids_scan_close(struct volume_ids_scan *scan);
 
 /* volume_places.c */
 int volume_places_load(struct replica_volume *volume);

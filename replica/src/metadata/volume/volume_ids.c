@@ -127,37 +127,23 @@ bool volume_ids_is_covered(const struct volume_known *known, const struct replic
     return false;
 }
 
-int volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
-                         struct volume_ids_scan *ret_scan)
+void volume_ids_scan_open(const struct replica_volume *volume, const struct replica_id *first,
+                          struct volume_ids_scan *ret_scan)
 {
-    const int rv = replica_kv_cursor_open(volume->log, &ret_scan->cursor);
     ret_scan->first = replica_log_key_commit(&volume->state.id, first);
-    ret_scan->error = 0;
-    if (rv == 0)
-        replica_kv_cursor_seek(ret_scan->cursor, ret_scan->first.bytes, ret_scan->first.size);
-    return rv;
+    ret_scan->records = (struct replica_scan)MAP_SCAN_FROM(
+        volume->log, ret_scan->first, ret_scan->first.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE);
 }
 
 bool volume_ids_scan_next(struct volume_ids_scan *scan)
 {
-    const size_t prefix = scan->first.size - REPLICA_ID_SIZE;
-    const uint8_t *key, *value;
-    size_t n;
-    if (!replica_kv_cursor_within(scan->cursor, scan->first.bytes, prefix, REPLICA_ID_SIZE, &key, &n))
+    struct replica_scan *records = &scan->records;
+    if (!replica_scan_next(records) ||
+        (records->rv = volume_ids_decode(records->value, records->value_n, &scan->known)) != 0)
         return false;
-    memcpy(scan->stamp.commit.bytes, key + prefix, REPLICA_ID_SIZE);
-    replica_kv_cursor_value(scan->cursor, &value, &n);
-    scan->error = volume_ids_decode(value, n, &scan->known);
-    if (scan->error != 0)
-        return false;
+    memcpy(scan->stamp.commit.bytes, records->rest, REPLICA_ID_SIZE);
     scan->stamp.hlc = scan->known.hlc;
-    replica_kv_cursor_next(scan->cursor);
     return true;
-}
-
-int volume_ids_scan_close(struct volume_ids_scan *scan)
-{
-    return replica_kv_cursor_end(&scan->cursor, scan->error);
 }
 
 static bool do_the_same(const struct replica_delta *a, const struct replica_delta *b)

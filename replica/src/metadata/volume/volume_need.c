@@ -32,23 +32,15 @@ int replica_volume_need_exists(struct replica_kv *log, const struct replica_id *
 int replica_volume_need_each(const struct replica_volume *volume, const struct replica_content_id *content,
                              int (*visit)(void *context, const struct replica_id *commit), void *context)
 {
-    static const struct replica_id none;
-    struct replica_log_key first = replica_log_key_need(content, &volume->state.id, &none);
-    size_t prefix = first.size - REPLICA_ID_SIZE;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         rv == 0 && replica_kv_cursor_within(cursor, first.bytes, prefix, REPLICA_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        struct replica_id commit;
-        memcpy(commit.bytes, key + prefix, REPLICA_ID_SIZE);
-        rv = visit(context, &commit);
+    struct replica_id commit = {{0}};
+    const struct replica_log_key first = replica_log_key_need(content, &volume->state.id, &commit);
+    struct replica_scan scan =
+        MAP_SCAN_FROM(volume->log, first, first.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE);
+    while (replica_scan_next(&scan)) {
+        memcpy(commit.bytes, scan.rest, REPLICA_ID_SIZE);
+        scan.rv = visit(context, &commit);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 void volume_need_begin_sweep(struct replica_volume *volume)
@@ -86,25 +78,15 @@ static int sweep_record(const struct replica_volume *volume, const uint8_t *key,
 int volume_need_sweep(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log)
 {
     struct replica_log_key *next = &volume->need_sweep;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv;
     if (next->size == 0)
         return 0;
-    rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, next->bytes, next->size);
-    for (size_t i = 0; rv == 0 && replica_kv_cursor_within(cursor, next->bytes, 1, next->size - 1, &key, &n);
-         i++) {
-        memcpy(next->bytes, key, next->size);
-        rv = i < SWEEP_RECORDS_MAX ? sweep_record(volume, key, n, log) : REPLICA_E_AGAIN;
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, *next, 1, next->size - 1);
+    for (size_t i = 0; replica_scan_next(&scan); i++) {
+        memcpy(next->bytes, scan.key, next->size);
+        scan.rv = i < SWEEP_RECORDS_MAX ? sweep_record(volume, scan.key, scan.key_n, log) : REPLICA_E_AGAIN;
         *reads += 2;
-        replica_kv_cursor_next(cursor);
     }
-    rv = replica_kv_cursor_end(&cursor, rv);
-    if (rv == 0)
+    if (replica_scan_end(&scan) == 0)
         next->size = 0;
-    return rv;
+    return scan.rv;
 }

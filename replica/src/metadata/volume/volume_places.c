@@ -149,9 +149,7 @@ static int search_ids(const struct replica_volume *volume, struct volume_places_
 {
     struct volume_ids_scan scan;
     bool has_more;
-    int rv = volume_ids_scan_open(volume, &search->next, &scan);
-    if (rv != 0)
-        return rv;
+    volume_ids_scan_open(volume, &search->next, &scan);
     for (size_t i = 0; (has_more = volume_ids_scan_next(&scan)) && i < IDS_MAX; i++, ++*reads) {
         search->knows_floor = search->knows_floor || scan.stamp.hlc == volume->state.swept_floor;
         if (volume_ids_is_covered(&scan.known, &volume->state.base))
@@ -159,7 +157,7 @@ static int search_ids(const struct replica_volume *volume, struct volume_places_
     }
     if (has_more)
         search->next = scan.stamp.commit;
-    rv = volume_ids_scan_close(&scan);
+    const int rv = replica_scan_end(&scan.records);
     return rv != 0 ? rv : has_more ? REPLICA_E_AGAIN : 0;
 }
 

@@ -58,21 +58,12 @@ int replica_volume_proposal_each(const struct replica_volume *volume,
                                  int (*visit)(void *context, const uint8_t *record, size_t n), void *context)
 {
     static const struct replica_id none;
-    struct replica_log_key first = replica_log_key_proposal(&volume->state.id, &none);
-    size_t prefix = first.size - REPLICA_ID_SIZE;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
-    size_t key_n, n;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         rv == 0 && replica_kv_cursor_within(cursor, first.bytes, prefix, REPLICA_ID_SIZE, &key, &key_n);
-         replica_kv_cursor_next(cursor)) {
-        replica_kv_cursor_value(cursor, &value, &n);
-        rv = visit(context, value, n);
-    }
-    return replica_kv_cursor_end(&cursor, rv);
+    const struct replica_log_key first = replica_log_key_proposal(&volume->state.id, &none);
+    struct replica_scan scan =
+        MAP_SCAN_FROM(volume->log, first, first.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE);
+    while (replica_scan_next(&scan))
+        scan.rv = visit(context, scan.value, scan.value_n);
+    return replica_scan_end(&scan);
 }
 
 void replica_volume_proposal_remove(struct replica_volume *volume, const struct replica_id *commit,

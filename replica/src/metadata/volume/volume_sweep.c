@@ -73,36 +73,22 @@ static int sweep_ids(struct replica_volume *volume, uint64_t ids_hlc, size_t *re
                      struct replica_kv_batch *log)
 {
     static const struct replica_id none;
-    struct replica_log_key first = replica_log_key_commit(&volume->state.id, &none);
-    size_t prefix = first.size - REPLICA_ID_SIZE, left = RECORDS_MAX;
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
+    struct replica_log_key *next = &volume->sweep_ids;
+    size_t left = RECORDS_MAX;
     assert(volume->sweeping);
-    if (rv != 0)
-        return rv;
-    if (volume->sweep_ids.size == 0)
-        volume->sweep_ids = first;
-    for (replica_kv_cursor_seek(cursor, volume->sweep_ids.bytes, volume->sweep_ids.size);
-         rv == 0 && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor)) {
+    if (next->size == 0)
+        *next = replica_log_key_commit(&volume->state.id, &none);
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, *next, next->size - REPLICA_ID_SIZE,
+                                             REPLICA_ID_SIZE, .left = &left, .reads = reads);
+    while (replica_scan_next(&scan) && scan.key_n == next->size) {
         struct volume_known known;
-        const uint8_t *key, *value;
-        size_t n, value_n;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n != first.size || memcmp(key, first.bytes, prefix) != 0)
-            break;
-        if (left == 0) {
-            memcpy(volume->sweep_ids.bytes, key, n);
-            rv = REPLICA_E_AGAIN;
-            break;
-        }
-        left--;
-        replica_kv_cursor_value(cursor, &value, &value_n);
-        rv = volume_ids_decode(value, value_n, &known);
-        if (rv == 0 && may_go(volume, &known, ids_hlc))
-            replica_kv_batch_delete(log, key, n);
+        scan.rv = volume_ids_decode(scan.value, scan.value_n, &known);
+        if (scan.rv == 0 && may_go(volume, &known, ids_hlc))
+            replica_kv_batch_delete(log, scan.key, scan.key_n);
     }
-    *reads += RECORDS_MAX - left;
-    return replica_kv_cursor_end(&cursor, rv);
+    if (scan.rv == REPLICA_E_AGAIN)
+        memcpy(next->bytes, scan.key, next->size);
+    return replica_scan_end(&scan);
 }
 
 /* What it counted, and what came since it began: some of that perhaps twice, until the next sweep. */

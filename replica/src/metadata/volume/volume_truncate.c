@@ -111,79 +111,52 @@ static int remove_delta(struct replica_volume *volume, const uint8_t *record, si
     return rv;
 }
 
-/* Under the cursor lies the record of dot. */
-static int clean_delta(struct replica_volume *volume, struct replica_kv_cursor *cursor,
-                       struct replica_dot *dot, struct replica_kv_batch *log)
+static void clean_delta(struct replica_volume *volume, struct replica_scan *scan,
+                        struct replica_kv_batch *log)
 {
-    struct replica_log_key key = replica_log_key_delta(&volume->state.id, dot);
-    const uint8_t *value;
-    size_t n;
-    int rv;
+    struct replica_dot dot;
+    replica_log_key_dot_decode(scan->rest, &dot);
     /* The deltas between the base and what is stored stay. Any beyond were left by a rewind. */
-    if (!replica_vector_covers_dot(&volume->state.base, dot) &&
-        replica_vector_covers_dot(&volume->state.stored, dot)) {
-        const uint64_t stored = replica_vector_get(&volume->state.stored, &dot->actor);
-        dot->seq = stored == REPLICA_SEQ_ALL ? stored : stored + 1;
-        key = replica_log_key_delta(&volume->state.id, dot);
-        replica_kv_cursor_seek(cursor, key.bytes, key.size);
-        return 0;
+    if (!replica_vector_covers_dot(&volume->state.base, &dot) &&
+        replica_vector_covers_dot(&volume->state.stored, &dot)) {
+        const uint64_t stored = replica_vector_get(&volume->state.stored, &dot.actor);
+        dot.seq = stored == REPLICA_SEQ_ALL ? stored : stored + 1;
+        const struct replica_log_key key = replica_log_key_delta(&volume->state.id, &dot);
+        replica_scan_seek(scan, key.bytes, key.size);
+        return;
     }
-    replica_kv_cursor_value(cursor, &value, &n);
-    rv = remove_delta(volume, value, n, log);
-    replica_kv_batch_delete(log, key.bytes, key.size);
-    replica_kv_cursor_next(cursor);
-    return rv;
+    scan->rv = remove_delta(volume, scan->value, scan->value_n, log);
+    replica_kv_batch_delete(log, scan->key, scan->key_n);
 }
 
-static int clean_deltas(struct replica_volume *volume, struct replica_kv_cursor *cursor, size_t *n,
-                        struct replica_kv_batch *log)
+static int clean_deltas(struct replica_volume *volume, size_t *n, struct replica_kv_batch *log)
 {
     static const struct replica_dot first;
-    struct replica_log_key key = replica_log_key_delta(&volume->state.id, &first);
-    size_t prefix = key.size - REPLICA_LOG_DOT_SIZE;
-    int rv = 0;
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         rv == 0 && *n < RECORDS_MAX && replica_kv_cursor_valid(cursor); ++*n) {
-        struct replica_dot dot;
-        const uint8_t *at;
-        size_t size;
-        replica_kv_cursor_key(cursor, &at, &size);
-        if (size != key.size || memcmp(at, key.bytes, prefix) != 0)
-            break;
-        replica_log_key_dot_decode(at + prefix, &dot);
-        rv = clean_delta(volume, cursor, &dot, log);
-    }
-    return rv;
+    const struct replica_log_key key = replica_log_key_delta(&volume->state.id, &first);
+    struct replica_scan scan =
+        MAP_SCAN_FROM(volume->log, key, key.size - REPLICA_LOG_DOT_SIZE, REPLICA_LOG_DOT_SIZE);
+    for (; *n < RECORDS_MAX && replica_scan_next(&scan) && scan.key_n == key.size; ++*n)
+        clean_delta(volume, &scan, log);
+    return replica_scan_end(&scan);
 }
 
-static void clean_order(const struct replica_volume *volume, struct replica_kv_cursor *cursor, size_t *n,
-                        struct replica_kv_batch *log)
+static int clean_order(const struct replica_volume *volume, size_t *n, struct replica_kv_batch *log)
 {
-    struct replica_log_key key = replica_log_key_order(&volume->state.id, 0);
-    size_t prefix = key.size - 8;
-    for (replica_kv_cursor_seek(cursor, key.bytes, key.size);
-         *n < RECORDS_MAX && replica_kv_cursor_valid(cursor); replica_kv_cursor_next(cursor), ++*n) {
-        const uint8_t *at;
-        size_t size;
-        replica_kv_cursor_key(cursor, &at, &size);
-        if (size != key.size || memcmp(at, key.bytes, prefix) != 0 ||
-            replica_u64_decode(at + prefix) > volume->state.base_seq)
-            break;
-        replica_kv_batch_delete(log, at, size);
-    }
+    const struct replica_log_key key = replica_log_key_order(&volume->state.id, 0);
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, key, key.size - 8, 8);
+    for (; *n < RECORDS_MAX && replica_scan_next(&scan) && scan.rest_n == 8 &&
+           map_key_number(&scan) <= volume->state.base_seq;
+         ++*n)
+        replica_kv_batch_delete(log, scan.key, scan.key_n);
+    return replica_scan_end(&scan);
 }
 
 static int clean(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log)
 {
-    struct replica_kv_cursor *cursor;
     size_t n = 0;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    rv = clean_deltas(volume, cursor, &n, log);
+    int rv = clean_deltas(volume, &n, log);
     if (rv == 0)
-        clean_order(volume, cursor, &n, log);
-    rv = replica_kv_cursor_end(&cursor, rv);
+        rv = clean_order(volume, &n, log);
     *reads += n;
     if (rv != 0)
         return rv;

@@ -333,17 +333,14 @@ static int add_place(struct step *step)
 }
 
 /* The catalog has no history: its current entries lie at place 1. */
-static int add_version(struct step *step, const struct replica_kv_cursor *cursor, uint64_t seq,
+static int add_version(struct step *step, const struct replica_scan *scan, uint64_t seq,
                        struct cut_item *item)
 {
     struct replica_archive_export *export = step->export;
-    const uint8_t *value;
     bool is_catalog, is_oldest;
-    size_t n;
     int rv = map_key_parse_target(item->target.bytes, item->target.size, item->text, &item->name);
-    replica_kv_cursor_value(cursor, &value, &n);
     if (rv == 0)
-        rv = map_version_decode(value, n, &item->version);
+        rv = map_version_decode(scan->value, scan->value_n, &item->version);
     if (rv != 0)
         return rv;
     is_catalog = item->name.target == REPLICA_TARGET_PATH && replica_catalog_has_path(item->name.path);
@@ -359,47 +356,37 @@ static int add_version(struct step *step, const struct replica_kv_cursor *cursor
 }
 
 /* Returns AGAIN if the step ends before the last record. */
-static int scan_versions(struct step *step, struct replica_kv_cursor *cursor, struct cut_item *item)
+static int scan_versions(struct step *step, struct cut_item *item)
 {
     struct replica_archive_export *export = step->export;
     struct map_key prefix;
-    const uint8_t *key;
-    size_t n;
-    int rv = 0;
     map_key_start(&prefix, export->phase == WINNERS ? 'e' : 'f', &step->volume->state.id);
-    if (export->position.size == 0)
-        export->position = prefix;
-    for (replica_kv_cursor_seek(cursor, export->position.bytes, export->position.size);
-         rv == 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor), step->records++) {
-        const uint64_t seq = ~replica_u64_decode(key + n - 8);
-        if (n > sizeof prefix.bytes)
-            return REPLICA_E_CORRUPT;
-        if (!may_go_on(step)) {
-            export->position.size = 0;
-            map_key_append(&export->position, key, n);
-            return REPLICA_E_AGAIN;
-        }
-        item->target.size = 0;
-        map_key_append(&item->target, key + prefix.size, n - prefix.size - MAP_VERSION_SIZE);
+    struct replica_scan scan = MAP_SCAN(step->volume->map.kv, prefix, MAP_VERSION_SIZE,
+                                        .from = export->position.bytes, .from_n = export->position.size);
+    for (; replica_scan_next(&scan); step->records++) {
+        const uint64_t seq = ~map_key_number(&scan);
+        scan.rv = scan.key_n > sizeof prefix.bytes ? REPLICA_E_CORRUPT
+                  : may_go_on(step)                ? 0
+                                                   : REPLICA_E_AGAIN;
+        if (scan.rv == REPLICA_E_AGAIN)
+            map_key_set(&export->position, scan.key, scan.key_n);
+        if (scan.rv != 0)
+            break;
+        map_key_set(&item->target, scan.rest, scan.rest_n - MAP_VERSION_SIZE);
         if (seq <= export->snapshot_seq &&
             replica_bytes_compare(item->target.bytes, item->target.size, export->finished.bytes,
                                   export->finished.size) != 0)
-            rv = add_version(step, cursor, seq, item);
+            scan.rv = add_version(step, &scan, seq, item);
     }
-    return rv;
+    return replica_scan_end(&scan);
 }
 
 static int add_versions(struct step *step)
 {
     struct replica_archive_export *export = step->export;
-    struct replica_kv_cursor *cursor;
     struct cut_item item;
-    int rv = replica_kv_cursor_open(step->volume->map.kv, &cursor);
-    if (rv != 0)
-        return rv;
     replica_version_init(&item.version);
-    rv = replica_kv_cursor_end(&cursor, scan_versions(step, cursor, &item));
+    const int rv = scan_versions(step, &item);
     replica_version_close(&item.version);
     if (rv == 0) {
         export->position.size = export->finished.size = 0;

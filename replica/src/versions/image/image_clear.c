@@ -25,55 +25,35 @@ static int forget_reference(const struct replica_volume *volume, const uint8_t *
 
 /* Removes one record of the map if it belongs to what is cleared. Keys of versions and counts end with their
  * place in the order, inverted. */
-static int clear_record(const struct replica_volume *volume, struct replica_kv_cursor *cursor,
-                        const uint8_t *key, size_t n, struct replica_kv_batch *map)
+static int clear_record(const struct replica_volume *volume, const struct replica_scan *scan,
+                        struct replica_kv_batch *map)
 {
-    const size_t head = 1 + REPLICA_ID_SIZE;
-    const uint8_t *value;
-    size_t value_n;
     int rv = 0;
-    if (n < head + MAP_VERSION_SIZE || ~replica_u64_decode(key + n - 8) < volume->image_seq)
+    if (scan->rest_n < MAP_VERSION_SIZE || ~map_key_number(scan) < volume->image_seq)
         return 0;
-    replica_kv_cursor_value(cursor, &value, &value_n);
-    if (key[0] == 'e')
-        rv = forget_reference(volume, key, n, value, value_n, map);
-    replica_kv_batch_delete(map, key, n);
+    if (scan->key[0] == 'e')
+        rv = forget_reference(volume, scan->key, scan->key_n, scan->value, scan->value_n, map);
+    replica_kv_batch_delete(map, scan->key, scan->key_n);
     return rv;
 }
 
 int replica_image_clear(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *map)
 {
-    static const char PREFIXES[] = {'d', 'e', 'n'}; /* in order */
-    struct replica_kv_cursor *cursor;
+    struct map_key prefix, *at = &volume->clearing;
     size_t left = RECORDS_MAX;
-    int rv = replica_kv_cursor_open(volume->map.kv, &cursor);
     assert(volume->image_seq != 0);
-    if (rv != 0)
-        return rv;
-    for (size_t i = 0; i < sizeof PREFIXES && rv == 0 && left > 0; i++) {
-        struct map_key prefix;
-        const uint8_t *key;
-        size_t n;
-        map_key_start(&prefix, PREFIXES[i], &volume->state.id);
-        if (volume->clearing.size > 0 && volume->clearing.bytes[0] > (uint8_t)PREFIXES[i])
-            continue;
-        if (volume->clearing.size == 0 || volume->clearing.bytes[0] != (uint8_t)PREFIXES[i])
-            volume->clearing = prefix;
-        for (replica_kv_cursor_seek(cursor, volume->clearing.bytes, volume->clearing.size);
-             rv == 0 && left > 0 && replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, 0, &key, &n);
-             replica_kv_cursor_next(cursor), left--) {
-            rv = clear_record(volume, cursor, key, n, map);
-            volume->clearing.size = 0;
-            map_key_append(&volume->clearing, key, n);
+    for (const char *tag = "den" /* ascending */; *tag != '\0'; tag++) {
+        map_key_start(&prefix, *tag, &volume->state.id);
+        struct replica_scan scan = MAP_SCAN(volume->map.kv, prefix, 0, .from = at->bytes, .from_n = at->size,
+                                            .left = &left, .reads = reads);
+        while (replica_scan_next(&scan)) {
+            scan.rv = clear_record(volume, &scan, map);
+            map_key_set(at, scan.key, scan.key_n);
         }
+        if (replica_scan_end(&scan) != 0)
+            return scan.rv;
     }
-    *reads += RECORDS_MAX - left;
-    rv = replica_kv_cursor_end(&cursor, rv);
-    if (rv != 0)
-        return rv;
-    if (left == 0)
-        return REPLICA_E_AGAIN;
-    volume->clearing.size = 0;
+    at->size = 0;
     replica_volume_mark_map(volume, volume->image_seq - 1, map);
     return 0;
 }

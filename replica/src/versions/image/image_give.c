@@ -45,11 +45,14 @@ static int part_go_on(struct part *part, enum position_kind kind, const uint8_t 
     return 0;
 }
 
-static void part_add(struct part *part, const struct replica_kv_cursor *cursor)
+static void part_add(struct part *part, const struct replica_scan *scan)
 {
-    struct image_item item = {.kind = part->next[0], .suffix = part->next + 1, .suffix_n = part->next_n - 1};
+    const struct image_item item = {.kind = part->next[0],
+                                    .suffix = part->next + 1,
+                                    .suffix_n = part->next_n - 1,
+                                    .value = scan->value,
+                                    .value_n = scan->value_n};
     assert(part->next_n > 0); /* the next part goes on behind what is added */
-    replica_kv_cursor_value(cursor, &item.value, &item.value_n);
     REPLICA_ENCODE(&part->items, image_code_item, &item);
     part->count++;
 }
@@ -61,36 +64,36 @@ static bool part_is_at(const struct part *part, const uint8_t *key, size_t n)
     return part->next_n == 1 + target_n && memcmp(part->next + 1, key + head, target_n) == 0;
 }
 
-/* From a version on which the cursor stands, over all that are newer than apply_seq; past_all: over all of
+/* From a version on which the scan stands, over all that are newer than apply_seq; past_all: over all of
  * its target. One seek, however many versions there are. */
-static void skip_versions(struct replica_kv_cursor *cursor, const uint8_t *key, size_t n, bool past_all,
-                          uint64_t apply_seq)
+static void skip_versions(struct replica_scan *scan, bool past_all, uint64_t apply_seq)
 {
-    struct map_key seek = {.size = 0};
-    map_key_append(&seek, key, n - MAP_VERSION_SIZE); /* the target; versions go on with 00 and their place */
+    struct map_key seek;
+    map_key_set(&seek, scan->key,
+                scan->key_n - MAP_VERSION_SIZE); /* versions go on with 00 and their place */
     if (past_all)
         map_key_append(&seek, "\x01", 1);
     else
         map_key_append_inverted(&seek, apply_seq);
-    replica_kv_cursor_seek(cursor, seek.bytes, seek.size);
+    replica_scan_seek(scan, seek.bytes, seek.size);
 }
 
-/* The cursor stands on a target's newest version: adds the newest that is not newer than apply_seq, if there
- * is one. */
-static int give_target(struct replica_kv_cursor *cursor, const struct map_key *prefix, const uint8_t *key,
-                       size_t n, uint64_t apply_seq, struct part *part)
+/* The scan is at a target's newest version. Adds the newest one that is not newer than apply_seq, if there is one,
+ * and moves on. Returns as replica_scan_next. */
+static bool give_target(struct replica_scan *scan, uint64_t apply_seq, struct part *part)
 {
-    int rv = part_go_on(part, POSITION_MAP, key + prefix->size, n - prefix->size - MAP_VERSION_SIZE);
-    if (rv != 0)
-        return rv;
-    if (~replica_u64_decode(key + n - 8) > apply_seq)
-        skip_versions(cursor, key, n, false, apply_seq);
-    if (replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, &key, &n) &&
-        part_is_at(part, key, n)) {
-        part_add(part, cursor);
-        replica_kv_cursor_next(cursor);
+    scan->rv = part_go_on(part, POSITION_MAP, scan->rest, scan->rest_n - MAP_VERSION_SIZE);
+    if (scan->rv != 0)
+        return false;
+    if (~map_key_number(scan) > apply_seq) {
+        skip_versions(scan, false, apply_seq);
+        if (!replica_scan_next(scan))
+            return false;
+        if (!part_is_at(part, scan->key, scan->key_n))
+            return true;
     }
-    return 0;
+    part_add(part, scan);
+    return replica_scan_next(scan);
 }
 
 /* Adds the versions that were shown as of apply_seq. If all targets it looks at are newer, the part has no
@@ -98,66 +101,46 @@ static int give_target(struct replica_kv_cursor *cursor, const struct map_key *p
 static int give_map(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *after,
                     size_t after_n, struct part *part, size_t *reads)
 {
-    struct replica_kv_cursor *cursor;
-    struct map_key prefix, seek;
-    const uint8_t *key;
-    size_t n, left = TARGETS_MAX;
-    int rv = replica_kv_cursor_open(volume->map.kv, &cursor);
-    if (rv != 0)
-        return rv;
-    map_key_start(&prefix, 'e', &volume->state.id);
-    seek = prefix;
+    struct map_key seek;
+    size_t left = TARGETS_MAX;
+    map_key_start(&seek, 'e', &volume->state.id);
     map_key_append(&seek, after, after_n);
     if (after_n > 0)
         /* A seek behind all versions of that target, whose keys go on with 00. */
         map_key_append(&seek, "\x01", 1);
-    replica_kv_cursor_seek(cursor, seek.bytes, seek.size);
-    while (rv == 0 &&
-           replica_kv_cursor_within(cursor, prefix.bytes, prefix.size, MAP_VERSION_SIZE, &key, &n)) {
-        (*reads)++;
-        if (part_is_at(part, key, n))
-            skip_versions(cursor, key, n, true, 0);
-        else if (part_is_full(part) || left-- == 0)
-            rv = REPLICA_E_AGAIN;
-        else
-            rv = give_target(cursor, &prefix, key, n, apply_seq, part);
+    struct replica_scan scan = MAP_SCAN_FROM(volume->map.kv, seek, 1 + REPLICA_ID_SIZE, MAP_VERSION_SIZE);
+    for (bool has_record = replica_scan_next(&scan); has_record && scan.rv == 0; ++*reads) {
+        if (part_is_at(part, scan.key, scan.key_n)) {
+            skip_versions(&scan, true, 0);
+            has_record = replica_scan_next(&scan);
+        } else if (part_is_full(part) || left-- == 0) {
+            scan.rv = REPLICA_E_AGAIN;
+        } else {
+            has_record = give_target(&scan, apply_seq, part);
+        }
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 static int give_commits(const struct replica_volume *volume, const uint8_t *after, size_t after_n,
                         struct part *part, size_t *reads)
 {
-    struct replica_kv_cursor *cursor;
     struct replica_id id = {{0}};
-    struct replica_log_key seek;
-    size_t prefix;
-    int rv;
     if (after_n != 0 && after_n != REPLICA_ID_SIZE)
         return REPLICA_E_MALFORMED;
-    rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
     memcpy(id.bytes, after, after_n);
-    seek = replica_log_key_commit(&volume->state.id, &id);
-    prefix = seek.size - REPLICA_ID_SIZE;
-    for (replica_kv_cursor_seek(cursor, seek.bytes, seek.size); rv == 0 && replica_kv_cursor_valid(cursor);
-         replica_kv_cursor_next(cursor)) {
-        const uint8_t *key;
-        size_t n;
-        (*reads)++;
-        replica_kv_cursor_key(cursor, &key, &n);
-        if (n != seek.size || memcmp(key, seek.bytes, prefix) != 0)
-            break;
-        if (after_n > 0 && memcmp(key + prefix, after, after_n) == 0)
+    const struct replica_log_key seek = replica_log_key_commit(&volume->state.id, &id);
+    struct replica_scan scan =
+        MAP_SCAN_FROM(volume->log, seek, seek.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE, .reads = reads);
+    while (replica_scan_next(&scan) && scan.key_n == seek.size) {
+        if (after_n > 0 && memcmp(scan.rest, after, after_n) == 0)
             continue;
-        if (part_is_full(part))
-            return replica_kv_cursor_end(&cursor, REPLICA_E_AGAIN);
-        rv = part_go_on(part, POSITION_COMMITS, key + prefix, REPLICA_ID_SIZE);
-        if (rv == 0)
-            part_add(part, cursor);
+        scan.rv = part_is_full(part) ? REPLICA_E_AGAIN
+                                     : part_go_on(part, POSITION_COMMITS, scan.rest, REPLICA_ID_SIZE);
+        if (scan.rv == 0)
+            part_add(part, &scan);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *position,

@@ -23,28 +23,21 @@ int replica_rewind_forget_ids(struct replica_volume *volume, struct replica_imag
                               size_t *reads, struct replica_kv_batch *log)
 {
     static const struct replica_id none;
-    const struct replica_log_key first = replica_log_key_commit(&volume->state.id, &none);
-    const size_t tag = first.size - REPLICA_ID_SIZE - 1;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n, left = RECORDS_MAX;
-    int rv = replica_kv_cursor_open(volume->log, &cursor);
+    struct replica_log_key first = replica_log_key_commit(&volume->state.id, &none);
+    size_t left = RECORDS_MAX;
     assert(volume->image_seq != 0);
-    if (rv != 0)
-        return rv;
-    if (progress->last_n == 0)
-        replica_kv_cursor_seek(cursor, first.bytes, first.size);
-    else
-        replica_kv_cursor_seek(cursor, progress->last, progress->last_n);
-    for (; left > 0 && replica_kv_cursor_within(cursor, first.bytes, tag, 1, &key, &n) && n == first.size &&
-           (key[tag] == 'k' || key[tag] == 'm');
-         replica_kv_cursor_next(cursor), left--) {
-        replica_kv_batch_delete(log, key, n);
-        memcpy(progress->last, key, n);
+    if (progress->last_n > 0)
+        memcpy(first.bytes, progress->last, first.size);
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, first, first.size - REPLICA_ID_SIZE - 1, 1);
+    for (; left > 0 && replica_scan_next(&scan) && scan.key_n == first.size &&
+           (scan.rest[0] == 'k' || scan.rest[0] == 'm');
+         left--) {
+        replica_kv_batch_delete(log, scan.key, scan.key_n);
+        memcpy(progress->last, scan.key, scan.key_n);
     }
     progress->last_n = left == 0 ? first.size : 0;
     *reads += RECORDS_MAX - left;
-    return replica_kv_cursor_end(&cursor, left == 0 ? REPLICA_E_AGAIN : 0);
+    return replica_scan_end(&scan) == 0 && left == 0 ? REPLICA_E_AGAIN : scan.rv;
 }
 
 int rewind_keep_content(struct replica_volume *volume, const struct replica_id *rescue,
@@ -138,33 +131,21 @@ void rewind_adopt(struct replica_volume *volume, struct replica_kv_batch *log)
 int replica_rewind_release(struct replica_kv *kv, const struct replica_id *rescue,
                            struct replica_rewind_release *release, struct replica_kv_batch *log)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n, left = RECORDS_MAX;
-    int rv;
+    struct replica_scan scan = REPLICA_SCAN(kv, "q", 1, .rest_min = REPLICA_ID_SIZE, .from = release->next,
+                                            .from_n = release->next_n);
     if (release->done)
         return 0;
-    rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    if (release->next_n == 0)
-        replica_kv_cursor_seek(cursor, "q", 1);
-    else
-        replica_kv_cursor_seek(cursor, release->next, release->next_n);
-    for (; replica_kv_cursor_within(cursor, "q", 1, REPLICA_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor)) {
-        if (left == 0 && n <= sizeof release->next) {
-            memcpy(release->next, key, n);
-            release->next_n = n;
-            return replica_kv_cursor_end(&cursor, REPLICA_E_AGAIN);
+    for (size_t i = 0; replica_scan_next(&scan); i++) {
+        if (i >= RECORDS_MAX && scan.key_n <= sizeof release->next) {
+            memcpy(release->next, scan.key, scan.key_n);
+            release->next_n = scan.key_n;
+            scan.rv = REPLICA_E_AGAIN;
+        } else if (memcmp(scan.key + scan.key_n - REPLICA_ID_SIZE, rescue->bytes, REPLICA_ID_SIZE) == 0) {
+            replica_kv_batch_delete(log, scan.key, scan.key_n);
         }
-        left -= left > 0;
-        if (memcmp(key + n - REPLICA_ID_SIZE, rescue->bytes, REPLICA_ID_SIZE) == 0)
-            replica_kv_batch_delete(log, key, n);
     }
-    rv = replica_kv_cursor_end(&cursor, 0);
-    release->done = rv == 0;
-    return rv;
+    release->done = replica_scan_end(&scan) == 0;
+    return scan.rv;
 }
 
 /* Commits of views with an older snapshot */

@@ -11,17 +11,9 @@
 int replica_spare_erase(const struct replica_volume *volume, struct replica_kv_batch *log)
 {
     const struct replica_log_key first = replica_log_key_spare(&volume->state.id, 0);
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n, left = ERASE_PARTS;
-    const int rv = replica_kv_cursor_open(volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, first.bytes, first.size);
-         left > 0 && replica_kv_cursor_within(cursor, first.bytes, first.size - 8, 8, &key, &n);
-         replica_kv_cursor_next(cursor), left--)
-        replica_kv_batch_delete(log, key, n);
-    return replica_kv_cursor_end(&cursor, left == 0 ? REPLICA_E_AGAIN : 0);
+    size_t left = ERASE_PARTS;
+    struct replica_scan scan = MAP_SCAN_FROM(volume->log, first, first.size - 8, 8, .left = &left);
+    return replica_scan_delete(&scan, log) == 0 && left == 0 ? REPLICA_E_AGAIN : scan.rv;
 }
 
 static void put_spare_record(const struct replica_volume *volume, uint64_t number,

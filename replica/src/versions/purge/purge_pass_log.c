@@ -76,23 +76,16 @@ int replica_purge_pass_search_log(struct replica_purge_pass *pass, struct replic
 static int read_next_proposal(struct replica_purge_pass *pass)
 {
     struct replica_log_key last = replica_log_key_proposal(&pass->volume->state.id, &pass->proposal);
+    const size_t prefix = last.size - REPLICA_ID_SIZE;
     struct purge_ops *ops = &pass->ops;
-    struct replica_kv_cursor *cursor;
-    const uint8_t *bytes;
-    size_t n;
-    int rv = replica_kv_cursor_open(pass->volume->log, &cursor);
-    if (rv != 0)
-        return rv;
-    last.bytes[last.size] = 0;
-    replica_kv_cursor_seek(cursor, last.bytes, last.size + 1);
-    if (!replica_kv_cursor_within(cursor, last.bytes, last.size - REPLICA_ID_SIZE, REPLICA_ID_SIZE, &bytes,
-                                  &n))
-        return replica_kv_cursor_end(&cursor, REPLICA_E_NOTFOUND);
-    replica_kv_cursor_value(cursor, &bytes, &n);
-    rv = replica_buffer_append(&ops->record, bytes, n);
-    if (rv == 0 && replica_delta_decode(ops->record.data, n, &ops->delta) != 0)
-        rv = REPLICA_E_CORRUPT;
-    return replica_kv_cursor_end(&cursor, rv);
+    last.bytes[last.size++] = 0;
+    struct replica_scan scan = MAP_SCAN_FROM(pass->volume->log, last, prefix, REPLICA_ID_SIZE);
+    if (!replica_scan_next(&scan))
+        return replica_scan_end(&scan) != 0 ? scan.rv : REPLICA_E_NOTFOUND;
+    scan.rv = replica_buffer_append(&ops->record, scan.value, scan.value_n);
+    if (scan.rv == 0 && replica_delta_decode(ops->record.data, scan.value_n, &ops->delta) != 0)
+        scan.rv = REPLICA_E_CORRUPT;
+    return replica_scan_end(&scan);
 }
 
 /* A proposal has no stamp, and its writer's clock may be wrong, so each counts as older than any purge. A later write to a

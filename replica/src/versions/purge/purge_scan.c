@@ -17,27 +17,19 @@ static int visit_record(const struct purge_scan *scan, struct purge_item item)
 int purge_scan_some(const struct purge_scan *scan, struct map_key *position, size_t max)
 {
     const struct map_key *prefix = &scan->prefix;
-    struct replica_version version;
-    struct purge_item item = {.version = prefix->bytes[0] == 'x' ? NULL : &version};
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(scan->kv, &cursor);
-    if (rv != 0)
-        return rv;
+    struct replica_version version = {0};
     if (position->size < prefix->size || memcmp(position->bytes, prefix->bytes, prefix->size) != 0)
         *position = *prefix;
-    replica_version_init(&version);
-    replica_kv_cursor_seek(cursor, position->bytes, position->size);
+    struct replica_scan records = MAP_SCAN_FROM(scan->kv, *position, prefix->size, MAP_VERSION_SIZE);
     position->size = 0;
-    while (rv == 0 && replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE,
-                                               &item.key, &item.key_n)) {
-        replica_kv_cursor_value(cursor, &item.value, &item.value_n);
+    while (replica_scan_next(&records)) {
+        const struct purge_item item = {records.key, records.value, records.key_n, records.value_n,
+                                        .version = prefix->bytes[0] == 'x' ? NULL : &version};
         if (item.key_n > sizeof position->bytes)
-            rv = REPLICA_E_CORRUPT;
-        else if ((rv = max-- == 0 ? REPLICA_E_AGAIN : visit_record(scan, item)) != 0)
-            map_key_append(position, item.key, item.key_n);
-        else
-            replica_kv_cursor_next(cursor);
+            records.rv = REPLICA_E_CORRUPT;
+        else if ((records.rv = max-- == 0 ? REPLICA_E_AGAIN : visit_record(scan, item)) != 0)
+            map_key_set(position, item.key, item.key_n);
     }
     replica_version_close(&version);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&records);
 }

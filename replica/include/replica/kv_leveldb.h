@@ -42,8 +42,8 @@ bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv);
  * MANIFEST may still quote keys. A wipe rewrites all tables, while other threads may use the database. Keys of
  * REPLICA_KV_KEY_MAX bytes are reserved for it. One thread wipes at a time.
  *
- * Each call continues for a bounded time, and returns 1 until the wipe is complete. Errors: AGAIN (an earlier snapshot or
- * cursor is open: continue later), BUSY (concurrent writes have spoilt several attempts: begin again), NOSPACE, CORRUPT, IO,
+ * Each call continues for a bounded time, and returns 1 until the wipe is complete. Errors: AGAIN (a snapshot or a cursor
+ * pins old tables: continue later), BUSY (concurrent writes have spoilt several attempts: begin again), NOSPACE, CORRUPT, IO,
  * NOMEM. */
 void replica_kv_leveldb_begin_wipe(struct replica_kv *kv);
 int replica_kv_leveldb_continue_wipe(struct replica_kv *kv);

@@ -4,6 +4,8 @@
 #include "replica/kv_leveldb.h"
 
 #include "io/kv/leveldb_manifest.h"
+#include "io/kv/leveldb_snapshot.h"
+#include "io/kv/leveldb_split.h"
 #include "io/kv/leveldb_sync.h"
 #include "io/kv/leveldb_tail.h"
 #include "io/kv/leveldb_wipe.h"
@@ -43,20 +45,14 @@ struct level {
     /* The code of the first write or sync that failed; 0: none did. */
     atomic_int failed;
     atomic_bool damaged; /* something that was read was damaged */
+    _Atomic uint64_t
+        compacted_epoch; /* Not 0: earlier snapshots may pin the tables that a compaction replaced. */
+    struct leveldb_snapshots snapshots;
 };
 
 struct cursor {
     struct replica_kv_cursor base;
-    struct level *level;
     leveldb_iterator_t *iterator;
-};
-
-struct snapshot {
-    struct replica_kv base;
-    struct level *level;
-    const leveldb_snapshot_t *snapshot;
-    uint64_t generation; /* of leveldb_wipe.h */
-    leveldb_readoptions_t *read_options;
 };
 
 static bool starts_with(const char *text, const char *start)
@@ -105,12 +101,12 @@ static int remember_damage(struct level *level, int code)
     return code;
 }
 
-static int get_with(struct level *level, const leveldb_readoptions_t *options, const void *key, size_t key_n,
-                    struct replica_buffer *ret_value)
+static int level_get(struct replica_kv *kv, const void *key, size_t key_n, struct replica_buffer *ret_value)
 {
+    struct level *level = (struct level *)kv;
     char *message = NULL;
     size_t n;
-    char *value = leveldb_get(level->db, options, key, key_n, &n, &message);
+    char *value = leveldb_get(level->db, level->read_options, key, key_n, &n, &message);
     int rv = remember_damage(level, convert_error(message));
     if (rv == 0 && value == NULL)
         return REPLICA_E_NOTFOUND;
@@ -118,12 +114,6 @@ static int get_with(struct level *level, const leveldb_readoptions_t *options, c
         rv = replica_buffer_append(ret_value, value, n);
     leveldb_free(value);
     return rv;
-}
-
-static int level_get(struct replica_kv *kv, const void *key, size_t key_n, struct replica_buffer *ret_value)
-{
-    struct level *level = (struct level *)kv;
-    return get_with(level, level->read_options, key, key_n, ret_value);
 }
 
 struct operations {
@@ -153,7 +143,9 @@ static int level_write(struct replica_kv *kv, const struct replica_kv_batch *bat
         return rv;
     operations.batch = leveldb_writebatch_create();
     replica_kv_batch_each(batch, add_operation, &operations);
+    leveldb_snapshot_begin_write(&level->snapshots, batch);
     leveldb_write(level->db, level->write_options, operations.batch, &message);
+    leveldb_snapshot_end_write(&level->snapshots);
     leveldb_writebatch_destroy(operations.batch);
     atomic_fetch_add(&level->deleted, operations.deleted);
     return remember_failure(level, remember_damage(level, convert_error(message)));
@@ -175,44 +167,60 @@ static uint64_t size_of_all(const struct level *level)
     return size;
 }
 
+/* LevelDB deletes obsolete tables only after a compaction, for which an empty range is enough. */
+static void delete_unpinned_tables(struct level *level)
+{
+    const uint64_t epoch = atomic_load(&level->compacted_epoch);
+    if (epoch == 0 || leveldb_snapshot_exists_before(&level->snapshots, epoch))
+        return;
+    atomic_store(&level->compacted_epoch, 0);
+    leveldb_compact_range(level->db, "", 0, "", 0);
+}
+
 static void level_compact(struct replica_kv *kv)
 {
     struct level *level = (struct level *)kv;
     unsigned long deleted = atomic_load(&level->deleted);
-    if (atomic_load(&level->failed) != 0 || deleted < DELETED_MAX ||
-        deleted * DELETED_SIZE < size_of_all(level) / DELETED_SHARE)
+    if (atomic_load(&level->failed) != 0)
+        return;
+    delete_unpinned_tables(level);
+    if (deleted < DELETED_MAX || deleted * DELETED_SIZE < size_of_all(level) / DELETED_SHARE)
         return;
     atomic_store(&level->deleted, 0);
     leveldb_compact_range(level->db, NULL, 0, NULL, 0);
-}
-
-static int open_cursor_with(struct replica_kv *kv, struct level *level, const leveldb_readoptions_t *options,
-                            struct replica_kv_cursor **ret_cursor)
-{
-    struct cursor *cursor = calloc(1, sizeof *cursor);
-    if (cursor == NULL)
-        return REPLICA_E_NOMEM;
-    cursor->base.kv = kv;
-    cursor->level = level;
-    cursor->iterator = leveldb_create_iterator(level->db, options);
-    *ret_cursor = &cursor->base;
-    return 0;
+    atomic_store(&level->compacted_epoch, leveldb_snapshot_begin_epoch(&level->snapshots));
 }
 
 static int level_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **ret_cursor)
 {
     struct level *level = (struct level *)kv;
-    return open_cursor_with(kv, level, level->read_options, ret_cursor);
+    struct cursor *cursor = malloc(sizeof *cursor);
+    if (cursor == NULL)
+        return REPLICA_E_NOMEM;
+    *cursor = (struct cursor){{kv}, leveldb_create_iterator(level->db, level->read_options)};
+    *ret_cursor = &cursor->base;
+    return 0;
+}
+
+static void skip_bounds(leveldb_iterator_t *iterator)
+{
+    for (size_t n; leveldb_iter_valid(iterator); leveldb_iter_next(iterator)) {
+        leveldb_iter_key(iterator, &n);
+        if (n != LEVELDB_BOUND_SIZE)
+            return;
+    }
 }
 
 static void level_cursor_seek(struct replica_kv_cursor *cursor, const void *key, size_t key_n)
 {
     leveldb_iter_seek(((struct cursor *)cursor)->iterator, key, key_n);
+    skip_bounds(((struct cursor *)cursor)->iterator);
 }
 
 static void level_cursor_next(struct replica_kv_cursor *cursor)
 {
     leveldb_iter_next(((struct cursor *)cursor)->iterator);
+    skip_bounds(((struct cursor *)cursor)->iterator);
 }
 
 static bool level_cursor_valid(const struct replica_kv_cursor *cursor)
@@ -231,82 +239,24 @@ static void level_cursor_value(const struct replica_kv_cursor *cursor, const uin
     *ret_value = (const uint8_t *)leveldb_iter_value(((const struct cursor *)cursor)->iterator, ret_n);
 }
 
-static int level_cursor_close(struct replica_kv_cursor *base)
+static int level_cursor_error(struct replica_kv_cursor *cursor)
 {
-    struct cursor *cursor = (struct cursor *)base;
-    struct level *level = cursor->level;
     char *message = NULL;
-    leveldb_iter_get_error(cursor->iterator, &message);
-    leveldb_iter_destroy(cursor->iterator);
+    leveldb_iter_get_error(((struct cursor *)cursor)->iterator, &message);
+    return remember_damage((struct level *)cursor->kv, convert_error(message));
+}
+
+static int level_cursor_close(struct replica_kv_cursor *cursor)
+{
+    const int rv = level_cursor_error(cursor);
+    leveldb_iter_destroy(((struct cursor *)cursor)->iterator);
     free(cursor);
-    return remember_damage(level, convert_error(message));
+    return rv;
 }
-
-/* Snapshots */
-
-static int snapshot_get(struct replica_kv *kv, const void *key, size_t key_n,
-                        struct replica_buffer *ret_value)
-{
-    const struct snapshot *snapshot = (struct snapshot *)kv;
-    return get_with(snapshot->level, snapshot->read_options, key, key_n, ret_value);
-}
-
-static int snapshot_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **ret_cursor)
-{
-    const struct snapshot *snapshot = (struct snapshot *)kv;
-    return open_cursor_with(kv, snapshot->level, snapshot->read_options, ret_cursor);
-}
-
-static int snapshot_write(struct replica_kv *kv, const struct replica_kv_batch *batch)
-{
-    (void)kv;
-    (void)batch;
-    return REPLICA_E_READONLY;
-}
-
-static int snapshot_sync(struct replica_kv *kv)
-{
-    (void)kv;
-    return REPLICA_E_READONLY;
-}
-
-static void snapshot_destroy(struct replica_kv *kv)
-{
-    struct snapshot *snapshot = (struct snapshot *)kv;
-    leveldb_readoptions_destroy(snapshot->read_options);
-    leveldb_release_snapshot(snapshot->level->db, snapshot->snapshot);
-    leveldb_wipe_remove_snapshot(&snapshot->level->wipe, snapshot->generation);
-    free(snapshot);
-}
-
-static const struct replica_kv_ops snapshot_ops = {
-    .get = snapshot_get,
-    .write = snapshot_write,
-    .sync = snapshot_sync,
-    .cursor_open = snapshot_cursor_open,
-    .cursor_seek = level_cursor_seek,
-    .cursor_next = level_cursor_next,
-    .cursor_valid = level_cursor_valid,
-    .cursor_key = level_cursor_key,
-    .cursor_value = level_cursor_value,
-    .cursor_close = level_cursor_close,
-    .destroy = snapshot_destroy,
-};
 
 static int level_snapshot(struct replica_kv *kv, struct replica_kv **ret_snapshot)
 {
-    struct snapshot *snapshot = calloc(1, sizeof *snapshot);
-    if (snapshot == NULL)
-        return REPLICA_E_NOMEM;
-    snapshot->base.ops = &snapshot_ops;
-    snapshot->level = (struct level *)kv;
-    snapshot->generation = leveldb_wipe_add_snapshot(&snapshot->level->wipe);
-    snapshot->snapshot = leveldb_create_snapshot(snapshot->level->db);
-    snapshot->read_options = leveldb_readoptions_create();
-    leveldb_readoptions_set_verify_checksums(snapshot->read_options, 1);
-    leveldb_readoptions_set_snapshot(snapshot->read_options, snapshot->snapshot);
-    *ret_snapshot = &snapshot->base;
-    return 0;
+    return leveldb_snapshot_new(&((struct level *)kv)->snapshots, ret_snapshot);
 }
 
 static void level_destroy(struct replica_kv *kv)
@@ -315,7 +265,7 @@ static void level_destroy(struct replica_kv *kv)
     if (level->db != NULL)
         leveldb_close(level->db);
     leveldb_sync_close(&level->sync);
-    leveldb_wipe_close(&level->wipe);
+    leveldb_snapshot_close(&level->snapshots);
     if (level->options != NULL)
         leveldb_options_destroy(level->options);
     if (level->read_options != NULL)
@@ -384,9 +334,19 @@ static int open_mended(struct level *level, const char *path)
     return rv;
 }
 
+/* Opening can start a compaction, so the split keys are looked up before anything that waits for the disk. */
+static int find_splits(struct level *level, struct replica_kv_batch *repairs)
+{
+    char *tables = leveldb_property_value(level->db, "leveldb.sstables");
+    const int rv = leveldb_split_find(&level->base, tables, repairs);
+    leveldb_free(tables);
+    return rv;
+}
+
 static int open_database(struct level *level, const char *path)
 {
     struct leveldb_manifest manifest;
+    struct replica_kv_batch repairs = {0};
     int rv;
     if (mkdir(path, 0755) != 0 && errno != EEXIST)
         return replica_error_of_errno(errno);
@@ -394,8 +354,17 @@ static int open_database(struct level *level, const char *path)
     if (rv == 0)
         rv = open_mended(level, path);
     if (rv == 0)
+        rv = find_splits(level, &repairs);
+    if (rv == 0)
         rv = leveldb_manifest_check(level->sync.directory, &manifest); /* the new one */
-    return rv == 0 ? leveldb_sync_begin(&level->sync, manifest.number) : rv;
+    if (rv == 0)
+        rv = leveldb_sync_begin(&level->sync, manifest.number);
+    if (rv == 0)
+        rv = replica_kv_write(&level->base, &repairs);
+    if (rv == 0 && repairs.count > 0)
+        rv = level_sync(&level->base);
+    replica_kv_batch_close(&repairs);
+    return rv;
 }
 
 static void explain(int code, const char *path, char **ret_message)
@@ -418,7 +387,7 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
         return REPLICA_E_NOMEM;
     level->base.ops = &level_ops;
     leveldb_sync_init(&level->sync);
-    leveldb_wipe_init(&level->wipe);
+    leveldb_snapshot_init(&level->snapshots, &level->base, level_cursor_error);
     set_options(level, options);
     rv = open_database(level, options->path);
     if (rv != 0) {
@@ -457,11 +426,11 @@ const struct replica_kv_leveldb_dropped *replica_kv_leveldb_dropped(const struct
 
 void replica_kv_leveldb_begin_wipe(struct replica_kv *kv)
 {
-    leveldb_wipe_begin(&level_of(kv)->wipe);
+    level_of(kv)->wipe = (struct leveldb_wipe){0};
 }
 
 int replica_kv_leveldb_continue_wipe(struct replica_kv *kv)
 {
     struct level *level = level_of(kv);
-    return leveldb_wipe_continue(&level->wipe, kv, level->db, level->sync.directory);
+    return leveldb_wipe_continue(&level->wipe, &level->snapshots, level->db, level->sync.directory);
 }

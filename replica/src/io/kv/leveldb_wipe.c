@@ -11,60 +11,7 @@
 
 #define LEVEL_LINE   "--- level "
 #define SLICE_BYTES  ((uint64_t)32 << 20) /* Its compaction takes a fraction of a second. */
-#define BOUND_SIZE   REPLICA_KV_KEY_MAX   /* of the keys between slices, which no record has */
 #define ATTEMPTS_MAX 8                    /* of a flush, or of a pass over all slices */
-
-void leveldb_wipe_init(struct leveldb_wipe *wipe)
-{
-    *wipe = (struct leveldb_wipe){.generation = 0};
-    pthread_mutex_init(&wipe->lock, NULL);
-}
-
-void leveldb_wipe_close(struct leveldb_wipe *wipe)
-{
-    pthread_mutex_destroy(&wipe->lock);
-}
-
-/* Snapshots */
-
-uint64_t leveldb_wipe_add_snapshot(struct leveldb_wipe *wipe)
-{
-    uint64_t generation;
-    pthread_mutex_lock(&wipe->lock);
-    wipe->snapshots++;
-    generation = wipe->generation;
-    pthread_mutex_unlock(&wipe->lock);
-    return generation;
-}
-
-void leveldb_wipe_remove_snapshot(struct leveldb_wipe *wipe, uint64_t generation)
-{
-    pthread_mutex_lock(&wipe->lock);
-    wipe->snapshots--;
-    wipe->earlier_snapshots -= generation != wipe->generation;
-    pthread_mutex_unlock(&wipe->lock);
-}
-
-void leveldb_wipe_begin(struct leveldb_wipe *wipe)
-{
-    pthread_mutex_lock(&wipe->lock);
-    wipe->generation++;
-    wipe->earlier_snapshots = wipe->snapshots;
-    pthread_mutex_unlock(&wipe->lock);
-    wipe->first_clean = 0;
-    wipe->passes = 0;
-    wipe->is_rewritten = false;
-    memset(wipe->position, 0, BOUND_SIZE);
-}
-
-static bool has_earlier_snapshots(struct leveldb_wipe *wipe)
-{
-    bool has;
-    pthread_mutex_lock(&wipe->lock);
-    has = wipe->earlier_snapshots > 0;
-    pthread_mutex_unlock(&wipe->lock);
-    return has;
-}
 
 /* Files. Log files and tables get their numbers from one counter. */
 
@@ -153,46 +100,38 @@ static int empty_logs(leveldb_t *db, int directory, uint64_t *ret_end)
     return rv != 0 ? rv : REPLICA_E_BUSY;
 }
 
-/* The end is a key padded with zeros, or all ones for the last slice. */
-static int find_slice_end(struct replica_kv *kv, const uint8_t *start, uint8_t *ret_end, bool *ret_is_last)
+struct slice {
+    const uint8_t *start;
+    uint8_t end[LEVELDB_BOUND_SIZE]; /* a key padded with zeros, or all ones for the last slice */
+    bool is_last;
+    struct replica_kv_batch
+        cleanup; /* deletes its bounds, and those that an interrupted wipe has left in it */
+};
+
+/* It needs LevelDB's own iterator to see bounds. The compaction of the slice reports any damage. */
+static void find_slice_end(leveldb_t *db, struct slice *slice)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
-    size_t key_n, n;
+    leveldb_readoptions_t *options = leveldb_readoptions_create();
+    leveldb_readoptions_set_verify_checksums(options, 1);
+    leveldb_iterator_t *iterator = leveldb_create_iterator(db, options);
     uint64_t bytes = 0;
-    const int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, start, BOUND_SIZE);
-    while (replica_kv_cursor_within(cursor, "", 0, 0, &key, &key_n) && bytes < SLICE_BYTES) {
-        replica_kv_cursor_value(cursor, &value, &n);
+    memset(slice->end, 0xff, LEVELDB_BOUND_SIZE);
+    slice->is_last = true;
+    for (leveldb_iter_seek(iterator, (const char *)slice->start, LEVELDB_BOUND_SIZE);
+         slice->is_last && leveldb_iter_valid(iterator); leveldb_iter_next(iterator)) {
+        size_t key_n, n;
+        const char *key = leveldb_iter_key(iterator, &key_n);
+        if (key_n >= LEVELDB_BOUND_SIZE) {
+            replica_kv_batch_delete(&slice->cleanup, key, key_n);
+        } else if (bytes >= SLICE_BYTES) {
+            memcpy(memset(slice->end, 0, LEVELDB_BOUND_SIZE), key, key_n);
+            slice->is_last = false;
+        }
+        leveldb_iter_value(iterator, &n);
         bytes += key_n + n;
-        replica_kv_cursor_next(cursor);
     }
-    *ret_is_last = !replica_kv_cursor_valid(cursor) || key_n >= BOUND_SIZE;
-    memset(ret_end, *ret_is_last ? 0xff : 0, BOUND_SIZE);
-    if (!*ret_is_last)
-        memcpy(ret_end, key, key_n);
-    return replica_kv_cursor_close(&cursor);
-}
-
-static int delete_bounds(struct replica_kv *kv, const uint8_t *start, const uint8_t *end)
-{
-    struct replica_kv_batch batch;
-    int rv;
-    replica_kv_batch_init(&batch);
-    replica_kv_batch_delete(&batch, start, BOUND_SIZE);
-    replica_kv_batch_delete(&batch, end, BOUND_SIZE);
-    rv = replica_kv_write(kv, &batch);
-    replica_kv_batch_close(&batch);
-    return rv;
-}
-
-/* Any write returns the error of an earlier compaction. */
-static int check_compactions(struct replica_kv *kv)
-{
-    static const uint8_t lowest[BOUND_SIZE];
-    return delete_bounds(kv, lowest, lowest);
+    leveldb_iter_destroy(iterator);
+    leveldb_readoptions_destroy(options);
 }
 
 /* A compaction that runs out of space would fail the database. It may reach beyond its slice, and others write too. */
@@ -206,34 +145,44 @@ static int check_space(leveldb_t *db, int directory)
     return (uint64_t)status.f_bavail * status.f_frsize < needed ? REPLICA_E_NOSPACE : 0;
 }
 
-/* The snapshot keeps the deletions from being dropped before they reach the deepest level. An automatic compaction can move
- * an old value below the level at which CompactRange stops, but only once for each level. */
-static int compact_slice(struct replica_kv *kv, leveldb_t *db, const uint8_t *start, const uint8_t *end)
+/* The bounds are values, because deletions would be dropped before they reach the deepest level. An automatic compaction can
+ * move an old value below the level at which CompactRange stops, but only once for each level. */
+static int compact_slice(struct replica_kv *kv, leveldb_t *db, struct slice *slice)
 {
-    const leveldb_snapshot_t *snapshot = leveldb_create_snapshot(db);
-    const int rv = delete_bounds(kv, start, end);
-    for (uint64_t i = 0; rv == 0 && i < list_tables(db).depth; i++)
-        leveldb_compact_range(db, (const char *)start, BOUND_SIZE, (const char *)end, BOUND_SIZE);
-    leveldb_release_snapshot(db, snapshot);
-    return rv != 0 ? rv : check_compactions(kv);
+    struct replica_kv_batch bounds = {0};
+    replica_kv_batch_put(&bounds, slice->start, LEVELDB_BOUND_SIZE, "", 0);
+    replica_kv_batch_put(&bounds, slice->end, LEVELDB_BOUND_SIZE, "", 0);
+    const int rv = replica_kv_write(kv, &bounds);
+    replica_kv_batch_close(&bounds);
+    if (rv != 0)
+        return rv;
+    for (uint64_t i = 0; i < list_tables(db).depth; i++)
+        leveldb_compact_range(db, (const char *)slice->start, LEVELDB_BOUND_SIZE, (const char *)slice->end,
+                              LEVELDB_BOUND_SIZE);
+    replica_kv_batch_delete(&slice->cleanup, slice->start, LEVELDB_BOUND_SIZE);
+    replica_kv_batch_delete(&slice->cleanup, slice->end, LEVELDB_BOUND_SIZE);
+    return replica_kv_write(kv, &slice->cleanup); /* Any write returns the error of an earlier compaction. */
 }
 
 /* After a pass, each old value lies in one level with the record that replaced it. If the tables are all new, the two have
  * been merged. */
-static int rewrite_slice(struct leveldb_wipe *wipe, struct replica_kv *kv, leveldb_t *db, int directory)
+static int rewrite_slice(struct leveldb_wipe *wipe, struct leveldb_snapshots *snapshots, leveldb_t *db,
+                         int directory)
 {
-    uint8_t end[BOUND_SIZE];
-    bool is_last = false;
+    struct slice slice = {.start = wipe->position};
     int rv = wipe->passes == ATTEMPTS_MAX ? REPLICA_E_BUSY : check_space(db, directory);
-    if (rv == 0)
-        rv = find_slice_end(kv, wipe->position, end, &is_last);
-    if (rv == 0)
-        rv = compact_slice(kv, db, wipe->position, end);
     if (rv != 0)
         return rv;
-    memcpy(wipe->position, is_last ? memset(end, 0, BOUND_SIZE) : end, BOUND_SIZE);
-    wipe->passes += is_last;
-    wipe->is_rewritten = is_last && list_tables(db).lowest >= wipe->first_clean;
+    find_slice_end(db, &slice);
+    rv = compact_slice(snapshots->live, db, &slice);
+    replica_kv_batch_close(&slice.cleanup);
+    if (rv != 0)
+        return rv;
+    memcpy(wipe->position, slice.is_last ? memset(slice.end, 0, LEVELDB_BOUND_SIZE) : slice.end,
+           LEVELDB_BOUND_SIZE);
+    wipe->passes += slice.is_last;
+    if (slice.is_last && list_tables(db).lowest >= wipe->first_clean)
+        wipe->rewritten_epoch = leveldb_snapshot_begin_epoch(snapshots);
     return 0;
 }
 
@@ -252,7 +201,10 @@ static int clear_diagnostics(int directory)
 static int delete_old_files(struct replica_kv *kv, leveldb_t *db, int directory, uint64_t first_clean)
 {
     struct file_numbers numbers;
-    int rv = flush_memtable(db, directory, &numbers);
+    uint64_t end;
+    int rv = empty_logs(db, directory, &end);
+    if (rv == 0)
+        rv = list_files(directory, &numbers);
     if (rv == 0)
         rv = numbers.lowest < first_clean ? REPLICA_E_AGAIN : clear_diagnostics(directory);
     if (rv == 0 && fsync(directory) != 0)
@@ -260,16 +212,18 @@ static int delete_old_files(struct replica_kv *kv, leveldb_t *db, int directory,
     return rv != 0 ? rv : replica_kv_sync(kv);
 }
 
-int leveldb_wipe_continue(struct leveldb_wipe *wipe, struct replica_kv *kv, leveldb_t *db, int directory)
+int leveldb_wipe_continue(struct leveldb_wipe *wipe, struct leveldb_snapshots *snapshots, leveldb_t *db,
+                          int directory)
 {
     int rv;
-    if (wipe->is_rewritten)
-        return delete_old_files(kv, db, directory, wipe->first_clean);
+    /* A snapshot from the time of the rewriting can pin a new table through which an old value has passed. */
+    if (wipe->rewritten_epoch != 0)
+        return leveldb_snapshot_exists_before(snapshots, wipe->rewritten_epoch)
+                   ? REPLICA_E_AGAIN
+                   : delete_old_files(snapshots->live, db, directory, wipe->first_clean);
     if (wipe->first_clean != 0)
-        rv = rewrite_slice(wipe, kv, db, directory);
-    else if (has_earlier_snapshots(wipe))
-        rv = REPLICA_E_AGAIN;
-    else if ((rv = replica_kv_sync(kv)) == 0)
+        rv = rewrite_slice(wipe, snapshots, db, directory);
+    else if ((rv = replica_kv_sync(snapshots->live)) == 0)
         rv = empty_logs(db, directory, &wipe->first_clean);
     return rv != 0 ? rv : 1;
 }

@@ -72,8 +72,9 @@ static void a_wipe_waits_for_earlier_snapshots_and_cursors(void **state)
     assert_int_equal(replica_kv_cursor_open(fixture->kv, &cursor), 0);
     set(fixture, "key", NULL);
     replica_kv_leveldb_begin_wipe(fixture->kv);
-    assert_int_equal(replica_kv_snapshot(fixture->kv, &later), 0);
     assert_int_equal(finish_wipe(fixture), REPLICA_E_AGAIN);
+    assert_int_equal(replica_kv_get(earlier, "key", 3, &fixture->value), 0);
+    assert_int_equal(replica_kv_snapshot(fixture->kv, &later), 0); /* as a mount renews its snapshot */
     replica_kv_destroy(&earlier);
     assert_int_equal(finish_wipe(fixture), REPLICA_E_AGAIN);
     assert_true(has_secret(fixture));
@@ -81,6 +82,34 @@ static void a_wipe_waits_for_earlier_snapshots_and_cursors(void **state)
     assert_int_equal(finish_wipe(fixture), 0);
     assert_false(has_secret(fixture));
     replica_kv_destroy(&later);
+}
+
+/* The snapshot cannot read the value, but it pins the table that has it. */
+static void a_wipe_waits_for_a_snapshot_from_after_its_beginning(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_kv *snapshot;
+    set(fixture, "key", SECRET);
+    set(fixture, "key", NULL);
+    replica_kv_leveldb_begin_wipe(fixture->kv);
+    assert_int_equal(replica_kv_leveldb_continue_wipe(fixture->kv), 1);
+    assert_int_equal(replica_kv_snapshot(fixture->kv, &snapshot), 0);
+    assert_int_equal(finish_wipe(fixture), REPLICA_E_AGAIN);
+    assert_true(has_secret(fixture));
+    replica_kv_destroy(&snapshot);
+    assert_int_equal(finish_wipe(fixture), 0);
+    assert_false(has_secret(fixture));
+}
+
+static void the_bound_of_an_interrupted_wipe_is_hidden_and_removed(void **state)
+{
+    static const char bound[REPLICA_KV_KEY_MAX] = "key";
+    struct fixture *fixture = *state;
+    replica_kv_batch_put(&fixture->batch, bound, sizeof bound, "", 0);
+    set(fixture, "key", "value");
+    assert_int_equal(support_count(fixture->kv, "", 0), 1);
+    wipe(fixture);
+    assert_int_equal(replica_kv_get(fixture->kv, bound, sizeof bound, &fixture->value), REPLICA_E_NOTFOUND);
 }
 
 static atomic_bool is_writing;
@@ -121,6 +150,10 @@ static void values_in_all_levels_go_while_another_thread_writes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_wipe_waits_for_a_snapshot_from_after_its_beginning,
+                                        setup_uncompressed, teardown),
+        cmocka_unit_test_setup_teardown(the_bound_of_an_interrupted_wipe_is_hidden_and_removed,
+                                        setup_uncompressed, teardown),
         cmocka_unit_test_setup_teardown(a_value_that_never_left_the_memtable_goes, setup_uncompressed,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_wipe_waits_for_earlier_snapshots_and_cursors, setup_uncompressed,

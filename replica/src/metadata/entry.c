@@ -78,7 +78,11 @@ void replica_entry_pack(struct replica_buffer *out, const struct replica_entry *
 
 int replica_entry_read(struct replica_pack_reader *reader, struct replica_entry *ret_entry)
 {
-    return REPLICA_READ(reader, replica_entry_code, ret_entry);
+    struct replica_entry entry;
+    const int rv = REPLICA_READ(reader, replica_entry_code, &entry);
+    if (rv == 0)
+        *ret_entry = entry;
+    return rv;
 }
 
 static int count_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)

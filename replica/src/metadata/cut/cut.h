@@ -24,8 +24,8 @@ int cut_part_read(struct replica_pack_reader *reader, struct cut_item *ret_item)
 
 /* cut_scan.c: a scan over the targets of a map in the order of their keys, without the trees of tags. */
 struct cut_scan {
-    const struct replica_map *map;
-    struct replica_kv_cursor *cursor;
+    struct map_key prefix;
+    struct replica_scan records; /* It is at the next target. Its key is NULL after the last one. */
     uint64_t seq;
     struct cut_item item; /* The current target, with the version that it had at seq. */
     bool has_version;

@@ -28,8 +28,8 @@ struct taking {
     struct replica_kv_batch *log, *map;
     size_t *reads;
     /* Over this store's map, behind the last target that was dealt with. */
-    struct replica_kv_cursor *cursor;
-    size_t left; /* targets in this step */
+    struct replica_scan versions; /* Its key is NULL after the last one. */
+    size_t left;                  /* targets in this step */
 };
 
 void replica_image_code(struct replica_codec *c, struct replica_image *image)
@@ -214,7 +214,8 @@ static void seek_behind_last(struct taking *taking)
     if (taking->progress->last_n > 0)
         /* A seek behind all versions of this target, whose keys go on with 00. */
         map_key_append(&seek, "\x01", 1);
-    replica_kv_cursor_seek(taking->cursor, seek.bytes, seek.size);
+    replica_scan_seek(&taking->versions, seek.bytes, seek.size);
+    replica_scan_next(&taking->versions);
     ++*taking->reads;
 }
 
@@ -222,31 +223,23 @@ static void seek_behind_last(struct taking *taking)
  * AGAIN: not all of it in this step. */
 static int look_before(struct taking *taking, const uint8_t *upto, size_t upto_n)
 {
-    const size_t head = 1 + REPLICA_ID_SIZE;
-    int rv = 0;
-    if ((taking->image->floor == 0 && !replaces(taking->progress)) ||
-        REPLICA_MUTANT(KEEP_WHAT_AN_IMAGE_LACKS))
+    struct replica_image_progress *progress = taking->progress;
+    const struct replica_scan *scan = &taking->versions;
+    int rv = scan->rv;
+    if ((taking->image->floor == 0 && !replaces(progress)) || REPLICA_MUTANT(KEEP_WHAT_AN_IMAGE_LACKS))
         /* The giver still knows of every removal, so the image has them all. */
         return 0;
-    while (rv == 0 && replica_kv_cursor_valid(taking->cursor)) {
-        struct replica_image_progress *progress = taking->progress;
-        const uint8_t *key, *value, *target;
-        size_t n, value_n, target_n;
-        replica_kv_cursor_key(taking->cursor, &key, &n);
-        if (n < head + MAP_VERSION_SIZE || n - head - MAP_VERSION_SIZE > sizeof progress->last ||
-            key[0] != 'e' || memcmp(key + 1, taking->volume->state.id.bytes, REPLICA_ID_SIZE) != 0)
-            break;
-        target = key + head;
-        target_n = n - head - MAP_VERSION_SIZE;
-        if (upto != NULL && replica_bytes_compare(target, target_n, upto, upto_n) >= 0)
+    while (rv == 0 && scan->key != NULL) {
+        const size_t n = scan->rest_n - MAP_VERSION_SIZE;
+        if (n > sizeof progress->last ||
+            (upto != NULL && replica_bytes_compare(scan->rest, n, upto, upto_n) >= 0))
             break;
         if (taking->left == 0)
             return REPLICA_E_AGAIN;
         taking->left--;
-        if (replica_bytes_compare(target, target_n, progress->last, progress->last_n) > 0) {
-            replica_kv_cursor_value(taking->cursor, &value, &value_n);
-            rv = remove_lacking(taking, target, target_n, value, value_n);
-            set_last(progress, target, target_n);
+        if (replica_bytes_compare(scan->rest, n, progress->last, progress->last_n) > 0) {
+            rv = remove_lacking(taking, scan->rest, n, scan->value, scan->value_n);
+            set_last(progress, scan->rest, n);
         }
         seek_behind_last(taking);
     }
@@ -387,6 +380,7 @@ int replica_image_take(struct replica_volume *volume, const struct replica_image
                             .reads = reads,
                             .left = TARGETS_MAX};
     struct replica_pack_reader reader;
+    struct map_key prefix;
     size_t fields, count;
     int rv;
     assert(volume->image_seq != 0);
@@ -401,16 +395,15 @@ int replica_image_take(struct replica_volume *volume, const struct replica_image
     else
         reader.offset = progress->offset;
     progress->offset = reader.offset;
-    rv = replica_kv_cursor_open(volume->map.kv, &taking.cursor);
-    if (rv != 0)
-        return rv;
+    map_key_start(&prefix, 'e', &volume->state.id);
+    taking.versions = (struct replica_scan)MAP_SCAN(volume->map.kv, prefix, MAP_VERSION_SIZE);
     seek_behind_last(&taking);
     rv = take_items(&taking, &reader);
     if (rv == 0 && *ret_n == 0)
         rv = take_end(&taking);
     if (rv == 0)
         progress->offset = 0; /* of the next part */
-    return replica_kv_cursor_end(&taking.cursor, rv);
+    return replica_scan_end(&taking.versions) != 0 ? taking.versions.rv : rv;
 }
 
 /* Checks the result: at least as many entries as the image has, and no more unless this store knew more

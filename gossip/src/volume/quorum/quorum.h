@@ -118,7 +118,8 @@ struct reload {
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */
     uint64_t retry_at_ms, retry_ms, progress_at_ms, progress_seq;
-    struct cut_job *cut; /* NULL: it is not for a commit or a time */
+    uint64_t reported_ms; /* The caller knows of all progress up to this time. */
+    struct cut_job *cut;  /* NULL: it is not for a commit or a time */
 };
 
 /* A content that a writer will probably commit soon: fetched ahead, and not collected until then. */

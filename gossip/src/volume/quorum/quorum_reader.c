@@ -22,6 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define REPORT_MS    250 /* between two reports of progress */
 #define RETRY_MS_MAX 4000
 /* Said in one step; those reloads that are left go on in the next. */
 #define SAID_MAX       1000
@@ -153,6 +154,22 @@ static bool awaits_audit(const struct gossip_quorum *quorum, const struct reload
             (attached->audit.doubted && attached->audit.dissent.contradicts != 0));
 }
 
+/* No event announces a partial step, so a reload that waits for its commits also checks by a timer. */
+static void watch_applying(const struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
+                           struct gossip_update *update)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &reload->volume);
+    uint64_t steps;
+    if (attached == NULL || reload->phase != RELOAD_APPLYING)
+        return;
+    steps = replica_volume_state(attached->volume)->applied_seq + attached->partial_steps;
+    if (steps != reload->progress_seq) {
+        reload->progress_seq = steps;
+        reload->progress_at_ms = time.now_ms;
+    }
+    gossip_update_wake(update, time.now_ms + REPORT_MS);
+}
+
 /* Ends the reload if what it must show is applied here. */
 static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                       struct gossip_update *update)
@@ -162,10 +179,7 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
     if (attached == NULL || reload->phase != RELOAD_APPLYING)
         return 0;
     state = replica_volume_state(attached->volume);
-    if (state->applied_seq != reload->progress_seq) {
-        reload->progress_seq = state->applied_seq;
-        reload->progress_at_ms = time.now_ms;
-    }
+    watch_applying(quorum, reload, time, update);
     if ((!replica_vector_covers(&state->applied, &reload->join) && !REPLICA_MUTANT(RELOAD_BEFORE_APPLIED)) ||
         awaits_audit(quorum, reload) || has_said_enough(update))
         return 0;
@@ -441,7 +455,7 @@ static struct reload *add_reload(struct gossip_quorum *quorum, const struct goss
         reload->target = *event->up_to;
     reload->timeout_ms = event->timeout_ms > 0 ? event->timeout_ms : quorum->options.deadline_ms;
     reload->retry_ms = quorum->options.retry_ms;
-    reload->progress_at_ms = event->time.now_ms;
+    reload->progress_at_ms = reload->reported_ms = event->time.now_ms;
     quorum->reloads[quorum->reloads_n++] = reload;
     return reload;
 }
@@ -538,16 +552,36 @@ static void expire(struct gossip_quorum *quorum, struct reload *reload, struct g
                                update);
 }
 
+/* The caller has a timeout of its own, which only a report restarts. */
+static void report_step(struct reload *reload, struct gossip_time time, struct gossip_update *update)
+{
+    if (reload->progress_at_ms <= reload->reported_ms || time.now_ms < reload->reported_ms + REPORT_MS ||
+        has_said_enough(update))
+        return;
+    reload->reported_ms = time.now_ms;
+    gossip_update_progress(update, reload->token, NULL);
+}
+
+static void count_list_piece(struct gossip_quorum *quorum, const struct reload *reload,
+                             const struct replica_content_id *content)
+{
+    struct attached_volume *attached = attached_volume_find(quorum->table, &reload->volume);
+    if (attached != NULL && replica_content_id_equal(&attached->wanted, content))
+        attached->partial_steps++;
+}
+
 static int check_time(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                       struct gossip_update *update)
 {
     if (reload->phase == RELOAD_CUTTING)
         return quorum_cut_continue(quorum, reload, time, update);
+    watch_applying(quorum, reload, time, update);
     if (time.now_ms >= reload->progress_at_ms + reload->timeout_ms) {
         expire(quorum, reload, update);
         return 0;
     }
     gossip_update_wake(update, reload->progress_at_ms + reload->timeout_ms);
+    report_step(reload, time, update);
     if (reload->phase == RELOAD_APPLYING)
         return try_finish(quorum, reload, time, update);
     if (time.now_ms < reload->retry_at_ms) {
@@ -567,6 +601,8 @@ int quorum_reader_event(struct gossip_quorum *quorum, const struct gossip_quorum
         struct reload *reload = quorum->reloads[i - 1];
         if (event->kind == GOSSIP_QUORUM_EVENT_CANCEL && reload->token == event->token)
             quorum_reader_end_remove(quorum, reload);
+        else if (event->kind == GOSSIP_QUORUM_EVENT_PIECE)
+            count_list_piece(quorum, reload, &event->content);
         else if (event->kind == GOSSIP_QUORUM_EVENT_TIMER)
             rv = check_time(quorum, reload, event->time, update);
         else if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME &&

@@ -30,6 +30,7 @@ static int apply_some(struct attached_volume *attached, const struct gossip_repl
     if (ordered > 0)
         attached_volume_mark(attached, event->batch, update);
     rv = replica_volume_apply(attached->volume, &update->reads, &update->log, &update->map, &wanted);
+    attached->partial_steps += rv == REPLICA_E_AGAIN;
     attached->applying = rv == REPLICA_E_AGAIN || ordered == ORDER_MAX;
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;

@@ -99,6 +99,8 @@ struct attached_volume {
     struct replica_content_id wanted; /* op list that applying waits for; length 0: none */
     /* then it is asked for elsewhere: whoever was asked may have let go of it with the delta */
     uint64_t wanted_ms;
+    /* Counts the progress that applied_seq does not show: pieces of an op list, parts of an image and of a large delta. */
+    uint64_t partial_steps;
     struct attached_image *image; /* being taken; NULL: none */
     struct attached_floor floor;
     struct attached_trim trim;

@@ -304,6 +304,7 @@ static int merge_some(struct gossip_replication *replication, struct attached_vo
     size_t next_n;
     int rv;
     assert(image->phase == IMAGE_MERGING);
+    attached->partial_steps++;
     if (update->reads >= GOSSIP_STEP_READS_MAX / 2) {
         update->again = true;
         return 0;

@@ -225,6 +225,7 @@ static void begin_session(struct node_mount *mount)
 static void on_view(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct node_mount *mount = context;
+    mounts_tell_progress(mount, NULL);
     if (!final)
         return;
     assert(mount->state == MOUNT_OPENING); /* who gives up cancels the request */
@@ -427,7 +428,8 @@ void node_mounts_add(struct node_mounts *mounts, const struct node_mount_options
     bool is_lent = !replica_id_is_zero(&options->view);
     bool exists =
         is_lent ? mounts_find_view(mounts, &options->view) != NULL : !vacate_path(mounts, options->path);
-    const struct mount_asker asker = {.ret_view = ret_view, .done = done, .context = context};
+    const struct mount_asker asker = {
+        .ret_view = ret_view, .done = done, .context = context, .progress = options->progress};
     struct node_mount *same = is_lent ? NULL : find_same(mounts, options);
     struct node_mount *mount;
     int rv;

@@ -63,8 +63,10 @@ static void answer_unmounted(struct node_mount *mount)
 static void on_last_commit(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct node_mount *mount = context;
-    if (!final)
+    if (!final) {
+        mounts_tell_progress(mount, NULL);
         return;
+    }
     if (code != 0) {
         mounts_take_reason(mount, code, result, n);
         tell_unpublished(mount, code);
@@ -87,6 +89,7 @@ static void commit_last(struct node_mount *mount)
         return;
     }
     mounts_keep(mount);
+    mounts_tell_progress(mount, &request.view);
     node_request(mount->node, &request, on_last_commit, mount);
 }
 
@@ -145,20 +148,20 @@ static void detached(struct node_job *job)
         finish(mount);
 }
 
-static void leave(struct node_mount *mount, node_mount_done_fn done, void *context)
+static void leave(struct node_mount *mount, struct mount_asker asker)
 {
     assert(mounts_is_on_loop(mount));
     assert(mount->state == MOUNT_LIVE && mount->asker.done == NULL);
     mount->state = MOUNT_LEAVING;
     mount_remembered_note_served(mount->mounts);
-    mount->asker = (struct mount_asker){.done = done, .context = context};
+    mount->asker = asker;
     mount->job = (struct node_job){.run = run_detach, .done = detached};
     node_workers_submit(node_get_app_workers(mount->node), &mount->job);
 }
 
 void mount_end(struct node_mount *mount)
 {
-    leave(mount, NULL, NULL);
+    leave(mount, (struct mount_asker){0});
 }
 
 /* Its programs are served until the new mount takes the view (take_former in begin.c). */
@@ -173,7 +176,8 @@ void mount_end_displaced(struct node_mount *mount)
 }
 
 void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
-                        uint32_t timeout_ms, node_mount_done_fn done, void *context)
+                        uint32_t timeout_ms, node_mount_progress_fn progress, node_mount_done_fn done,
+                        void *context)
 {
     struct node_mount *mount =
         path != NULL ? mounts_find(mounts, path, false) : mounts_find_view(mounts, view);
@@ -182,7 +186,7 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, const stru
         mount = NULL; /* it has a path of its own, and the right to that is checked */
     if (mount != NULL && mount->state == MOUNT_LIVE) {
         mount->options.timeout_ms = timeout_ms;
-        leave(mount, done, context);
+        leave(mount, (struct mount_asker){.done = done, .context = context, .progress = progress});
         return;
     }
     if (path == NULL)
@@ -239,7 +243,7 @@ void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), 
         if (mount->state != MOUNT_LIVE || mounts->keeps)
             continue;
         mounts->to_leave++;
-        leave(mount, on_left, mounts);
+        leave(mount, (struct mount_asker){.done = on_left, .context = mounts});
     }
     on_left(mounts, 0, "");
 }

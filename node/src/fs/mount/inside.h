@@ -203,9 +203,10 @@ struct node_mount {
         struct replica_id *ret_view;
         node_mount_done_fn done; /* NULL: nobody */
         void *context;
-    } asker, joined;   /* joined: asked for what the node is making by itself (is_again) */
-    bool is_again;     /* the node has made it by itself, as it was before the last end */
-    bool is_restored;  /* … from the last node's journal */
+        node_mount_progress_fn progress; /* may be NULL */
+    } asker, joined;                     /* joined: asked for what the node is making by itself (is_again) */
+    bool is_again;                       /* the node has made it by itself, as it was before the last end */
+    bool is_restored;                    /* … from the last node's journal */
     bool is_displaced; /* … but it has been moved, or only bind mounts or open files are left */
     struct node_job job;
     int code;
@@ -241,6 +242,7 @@ struct node_mount *mounts_find(const struct node_mounts *mounts, const char *pat
 struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view);
 /* To whoever began or ended it. */
 void mounts_answer(struct node_mount *mount, int code);
+void mounts_tell_progress(const struct node_mount *mount, const struct replica_id *committing);
 /* Into mount->message: what the peer said of a failure, or the code's text. */
 void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n);
 /* Neither changes nor a commit that is under way. */

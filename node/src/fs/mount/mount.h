@@ -58,6 +58,9 @@ struct node_mounts;
 
 #define NODE_MOUNT_OWNER_ANY UINT32_MAX /* files show the owners that they have */
 
+/* Mounting or unmounting has made progress. context is that of `done`. committing is the view whose last commit begins, or NULL. */
+typedef void (*node_mount_progress_fn)(void *context, const struct replica_id *committing);
+
 struct node_mount_options {
     const char *path; /* absolute, without symbolic links or a slash at the end */
     struct replica_id volume;
@@ -77,6 +80,7 @@ struct node_mount_options {
     int fd;            /* of a mount that somebody else made; taken. -1: it is made here */
     uint32_t
         timeout_ms; /* how long a majority of the volume's voters is waited for; 0: as long as for any reload */
+    node_mount_progress_fn progress; /* may be NULL */
 };
 
 /* message: what is wrong and what to do; borrowed. With code 0 it is a warning, or "". */
@@ -111,7 +115,8 @@ bool node_mounts_give_up(struct node_mounts *mounts, const void *context);
  * mounted or unmounted); DENIED, IO (it could not be unmounted, and stays); those of the commit: then it is
  * unmounted all the same, and the view keeps the changes. timeout_ms: of the commit, as in the options. */
 void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
-                        uint32_t timeout_ms, node_mount_done_fn done, void *context);
+                        uint32_t timeout_ms, node_mount_progress_fn progress, node_mount_done_fn done,
+                        void *context);
 
 struct node_mount_info {
     const char *path;

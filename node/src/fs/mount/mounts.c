@@ -202,6 +202,14 @@ void mounts_answer(struct node_mount *mount, int code)
         mount->message[0] = '\0';
 }
 
+void mounts_tell_progress(const struct node_mount *mount, const struct replica_id *committing)
+{
+    if (mount->asker.progress != NULL)
+        mount->asker.progress(mount->asker.context, committing);
+    if (mount->joined.progress != NULL)
+        mount->joined.progress(mount->joined.context, committing);
+}
+
 void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n)
 {
     size_t at = (size_t)snprintf(mount->message, sizeof mount->message, "%s: ", mount->path);

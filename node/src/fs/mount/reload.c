@@ -162,10 +162,10 @@ static void answer_caller(const struct mount_reload *reload, int code, const uin
                           bool final)
 {
     const struct gossip_answer answer = {.token = reload->token, .code = code, .final = final};
-    if (reload->answer != NULL)
-        reload->answer(reload->mount, code, result, n, final);
-    else
+    if (reload->answer == NULL)
         node_request_answer(reload->mount->node, &answer, result, n);
+    else if (final)
+        reload->answer(reload->mount, code, result, n, final);
 }
 
 static void free_reload(struct mount_reload *reload)
@@ -216,6 +216,8 @@ static void on_moved(void *context, int code, const uint8_t *result, size_t n, b
 {
     if (final)
         end_reload(context, code, result, n);
+    else
+        answer_caller(context, code, result, n, final);
 }
 
 static void move_view(void *context)

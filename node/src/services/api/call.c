@@ -22,6 +22,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define STEPS_TOLD_MS       100 /* well within the time by which a client's timeout exceeds the node's */
 #define MESSAGE_TEXT_MAX    1024
 #define PROGRESS_QUEUED_MAX (64u << 10) /* a client that does not read needs no news of progress */
 
@@ -308,6 +309,15 @@ void api_call_progress_steps(struct api_call *call, uint64_t steps)
     send_progress(call, 0, 0, steps);
 }
 
+void api_call_step(struct api_call *call)
+{
+    call->steps++;
+    if (node_now_ms() < call->steps_told_ms + STEPS_TOLD_MS)
+        return;
+    call->steps_told_ms = node_now_ms();
+    api_call_progress_steps(call, call->steps);
+}
+
 static void deliver_progress(void *context)
 {
     struct api_call *call = context;
@@ -492,6 +502,7 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
         return;
     }
     call->msgid = msgid;
+    call->steps_told_ms = node_now_ms();
     call->uid = uid;
     call->gid = gid;
     call->method = api_methods_find(name, name_n);

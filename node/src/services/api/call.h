@@ -81,6 +81,9 @@ struct api_call {
     struct node_post end;
     bool edit_durable; /* the edit is answered once it is synced */
     bool looked_up;    /* the volume that it names was asked for through the control log */
+    uint64_t
+        join_until_ms; /* params.c: the end of the wait for the node to join its cluster; 0: none has begun */
+    uint64_t steps, steps_told_ms; /* api_call_step */
     char lookup_name[GOSSIP_VOLUME_NAME_MAX + 1];
     struct replica_id changed_view;         /* that the call has edited or reloaded; zero: none */
     struct node_mounts_waiter mount_waiter; /* While it waits, … */
@@ -191,6 +194,7 @@ void api_call_later(struct api_call *call, uint32_t delay_ms, void (*done)(struc
 /* On the loop. total 0: unknown. */
 void api_call_progress_now(struct api_call *call, uint64_t bytes, uint64_t total);
 void api_call_progress_steps(struct api_call *call, uint64_t steps); /* what moves no bytes */
+void api_call_step(struct api_call *call); /* Counts one such step, and limits the rate of notifications. */
 /* By a job. */
 void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total);
 bool api_call_is_gone(const struct api_call *call);
@@ -236,6 +240,9 @@ int api_params_get_view(struct api_call *call, struct replica_view **ret_view);
 int api_params_get_source(struct api_call *call, struct replica_view **ret_view);
 struct replica_view *api_view(const struct api_call *call,
                               const struct replica_id *id); /* NULL: closed meanwhile */
+/* Returns 0 if the node is part of a cluster. Otherwise the call waits for that, for up to its explicit timeout, and the method
+ * runs again from its beginning. */
+int api_params_await_cluster(struct api_call *call);
 /* By the param "name" (or "volume"). A name that this node does not know may be younger than its copy of the
  * control log: then the log is asked, and the method runs again from its beginning; so this is the first
  * thing that a method does. */

@@ -52,6 +52,18 @@ static bool is_awaited(struct mounting *mounting)
     return false;
 }
 
+static void on_mount_progress(void *context, const struct replica_id *committing)
+{
+    struct api_call *call = ((struct mounting *)context)->call;
+    if (call == NULL || call->answered)
+        return;
+    api_call_step(call);
+    if (committing != NULL) {
+        call->view_id = *committing;
+        api_view_commit_tell_settling(call);
+    }
+}
+
 /* Absolute, as the caller sees it. 0, or the call is answered. */
 static int get_path(struct api_call *call, char ret_path[NODE_MOUNT_PATH_MAX + 1])
 {
@@ -167,6 +179,7 @@ static void create(struct api_call *call, struct mounting *mounting, struct node
 {
     options->path = mounting->path;
     options->timeout_ms = call->timeout_ms;
+    options->progress = on_mount_progress;
     mounting->is_done = false;
     node_mounts_add(node_get_mounts(api_node(call->api)), options, &mounting->view, reply_mounted, mounting);
 }
@@ -272,7 +285,7 @@ void api_mount_remove(struct api_call *call)
     if (has_view)
         mounting->view = replica_view_info(view)->options.id;
     node_mounts_remove(mounts, has_view ? NULL : mounting->path, &mounting->view, call->timeout_ms,
-                       reply_unmounted, mounting);
+                       on_mount_progress, reply_unmounted, mounting);
 }
 
 /* Whether the view shows a tag that now names another tree, or has been deleted. */

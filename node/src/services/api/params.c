@@ -2,6 +2,7 @@
 #include "services/api/audit.h"
 #include "services/api/call.h"
 
+#include "daemon/revocation/exclusion.h"
 #include "gossip/scope.h"
 #include "services/api/rescue.h"
 
@@ -227,6 +228,36 @@ int api_params_get_source(struct api_call *call, struct replica_view **ret_view)
     return get_view(call, "source", NODE_RIGHT_READ, ret_view);
 }
 
+/* The call has made progress: the node knows more volumes now. */
+static void run_again(struct api_call *call)
+{
+    api_call_step(call);
+    if (api_audit_call_admit(call) == 0)
+        call->method->run(call);
+}
+
+static void poll_join(struct api_call *call)
+{
+    if (api_params_await_cluster(call) == 0)
+        run_again(call);
+}
+
+int api_params_await_cluster(struct api_call *call)
+{
+    enum { JOIN_POLL_MS = 50 };
+    const char *waiting = gossip_control_waiting(gossip_peer_control(api_peer(call)));
+    if (waiting[0] == '\0')
+        return 0;
+    if (call->join_until_ms == 0)
+        call->join_until_ms = node_now_ms() + call->timeout_ms;
+    if (node_now_ms() < call->join_until_ms && !api_is_stopping(call->api) &&
+        !node_exclusion_is_revoked(api_node(call->api)))
+        api_call_later(call, JOIN_POLL_MS, poll_join);
+    else
+        api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s", waiting);
+    return REPLICA_E_UNAVAILABLE;
+}
+
 static void looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
     (void)context;
@@ -235,8 +266,8 @@ static void looked_up(struct api_call *call, void *context, int code, const uint
                              code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code,
                              code == REPLICA_E_INDETERMINATE ? NULL : result,
                              code == REPLICA_E_INDETERMINATE ? 0 : n);
-    else if (api_audit_call_admit(call) == 0)
-        call->method->run(call);
+    else
+        run_again(call);
 }
 
 static void look_up(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MAX + 1])
@@ -319,10 +350,9 @@ static int find_volume(struct api_call *call, const char name[GOSSIP_VOLUME_NAME
         return code;
     volume = gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), name);
     if (volume == NULL) {
-        const char *waiting = gossip_control_waiting(gossip_peer_control(api_peer(call)));
-        if (waiting[0] != '\0')
-            api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s", waiting);
-        else if (is_out_of_scope(call, name))
+        if (api_params_await_cluster(call) != 0)
+            return REPLICA_E_UNAVAILABLE;
+        if (is_out_of_scope(call, name))
             api_call_fail(call, REPLICA_E_DENIED, "this node's credential may not access the volume \"%s\"",
                           name);
         else if (!call->looked_up)

@@ -65,13 +65,15 @@ static void on_progress(struct api_request *request, const uint8_t *result, size
     size_t items = 0;
     replica_pack_reader_init(&reader, result, n);
     replica_pack_read_array(&reader, 8, &items);
-    if (items >= 2) {
-        replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
-        replica_pack_read_uint(&reader, UINT64_MAX, &total);
+    request->cancelable = request->cancelable || request->is_recovery;
+    if (items < 2) { /* The progress is not measured in bytes. */
+        api_call_step(request->call);
+        return;
     }
+    replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
+    replica_pack_read_uint(&reader, UINT64_MAX, &total);
     if (items >= 4 && replica_pack_read_uint(&reader, UINT32_MAX, &arrived) == 0) /* of a group commit */
         request->call->arrived = (uint32_t)arrived;
-    request->cancelable = request->cancelable || request->is_recovery;
     api_call_progress_now(request->call, bytes, total);
 }
 

@@ -323,13 +323,9 @@ void api_volume_list(struct api_call *call)
     bool deleted = false;
     size_t n = 0, at;
     if (api_params_get_bool(call, "deleted", &deleted) != 0 ||
-        api_params_get_name(call, "after", false, after, sizeof after) != 0)
+        api_params_get_name(call, "after", false, after, sizeof after) != 0 ||
+        api_params_await_cluster(call) != 0)
         return;
-    if (gossip_control_waiting(control)[0] != '\0') {
-        api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s",
-                      gossip_control_waiting(control));
-        return;
-    }
     replica_buffer_init(&items);
     for (at = 0;
          at < gossip_control_volumes(control) && (items.size < API_REPLY_MAX || !is_new_name(control, at));

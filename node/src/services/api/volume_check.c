@@ -60,6 +60,7 @@ static void on_list(struct api_call *call, void *context, int code, const uint8_
         return;
     }
     check->fetched++;
+    api_call_step(call);
     fetch_lists(call);
 }
 
@@ -102,7 +103,7 @@ static void read_log(struct api_call *call)
     if (code < 0) {
         api_call_fail(call, code, "the log of this node cannot be read: %s", replica_error_text(code));
     } else if (check->turn_n > 0 && check->before > 1) {
-        api_call_progress_steps(call, check->commits);
+        api_call_step(call);
         api_call_later(call, YIELD_MS, read_log);
     } else {
         fetch_lists(call);

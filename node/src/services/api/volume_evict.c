@@ -86,6 +86,7 @@ static void evict_some(struct api_call *call)
     }
     evicting->walked = rv == 0;
     request.offered_n = evicting->batch_n;
+    api_call_step(call);
     if (evicting->batch_n > 0 || evicting->selection.n == 0)
         api_request(call, &request, on_released, evicting);
     else if (evicting->walked)

@@ -118,6 +118,7 @@ static void read_log(struct api_call *call)
     } else if (code == 0 && log->visited_n == visits_max) {
         if (log->before == 0) /* The turn has ended among the pending commits, which have no place. */
             log->before = UINT64_MAX;
+        api_call_step(call);
         api_call_later(call, 0, read_log);
     } else {
         reply_log(log);

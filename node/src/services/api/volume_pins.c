@@ -238,6 +238,7 @@ static void list_next(struct api_call *call)
         listing->files = listing->bytes = listing->present = 0;
         listing->at++;
     }
+    api_call_step(call);
     if (listing->at < listing->n)
         api_call_later(call, API_SELECTION_MS, list_next);
     else

@@ -237,7 +237,7 @@ static void fail_unaudited(struct api_call *call, int code)
 static void on_searched(struct api_call *call, int code)
 {
     struct purging *purging = call->state;
-    api_call_progress_steps(call, 1);
+    api_call_step(call);
     if (purging->audit_error != 0)
         fail_unaudited(call, purging->audit_error);
     else if (code == REPLICA_E_LIMIT)

@@ -83,6 +83,14 @@ int cli_call_bare(struct remora *remora, const char *method, const struct field 
     return error;
 }
 
+static bool has_timeout(const struct field *field)
+{
+    for (; field != NULL && !field->is_end; field++)
+        if (field->key == NULL ? has_timeout(field->data) : strcmp(field->key, "timeout_ms") == 0)
+            return true;
+    return false;
+}
+
 int cli_call_try(struct cli *cli, const char *method, const struct field *params, struct cli_value **answer)
 {
     int error;
@@ -91,7 +99,10 @@ int cli_call_try(struct cli *cli, const char *method, const struct field *params
     if (cli_interrupted())
         return REPLICA_E_CANCELLED;
     cli_patience_begin(cli);
-    error = cli_call_bare(cli->remora, method, params, -1, answer);
+    error = cli_call_bare(cli->remora, method,
+                          FIELDS(field_group(params),
+                                 field_if(!has_timeout(params), field_uint("timeout_ms", cli->timeout_ms))),
+                          -1, answer);
     cli_patience_end(cli);
     return error;
 }

@@ -1,7 +1,8 @@
 /* call: how a command calls a method of the node (docs/api.md) and reads the pages of a listing.
  *
  * Parameters are a list of fields (client/field.h), and answers are trees (value.h). A call frees the tree in *answer, which must be
- * initialized, and stores the new one there, or NULL after a failure. `answer` may be NULL. */
+ * initialized, and stores the new one there, or NULL after a failure. `answer` may be NULL. Except for the bare call, each passes
+ * --timeout to the node, unless the parameters have their own "timeout_ms". */
 #ifndef CLI_CALL_H
 #define CLI_CALL_H
 
@@ -10,11 +11,9 @@
 
 struct cli;
 
-#define CLI_TIMEOUT(cli) field_uint("timeout_ms", (cli)->timeout_ms)
 /* The parameters of a method that reads a volume, and honors --local. */
 #define CLI_VOLUME(cli, name)                                                                                \
-    field_group(                                                                                             \
-        FIELDS(field_text("name", name), field_bool("local", cli_flag(cli, "local")), CLI_TIMEOUT(cli)))
+    field_group(FIELDS(field_text("name", name), field_bool("local", cli_flag(cli, "local"))))
 
 /* Connects if necessary, calls the method and reports a failure. Returns 0 or an exit code. */
 int cli_call_method(struct cli *cli, const char *method, const struct field *params,

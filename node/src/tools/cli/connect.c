@@ -28,8 +28,7 @@ void cli_connect_prepare(struct cli *cli)
 /* The node may be starting; who sits before a terminal is told what the verb waits for. */
 static int connect_patiently(struct cli *cli, char **ret_message)
 {
-    int wait_ms =
-        cli_flag(cli, "timeout") && cli->timeout_ms < CLI_CONNECT_MS ? (int)cli->timeout_ms : CLI_CONNECT_MS;
+    int wait_ms = (int)cli_number(cli, "timeout", CLI_CONNECT_MS);
     bool tells = wait_ms > CLI_SILENCE_MS && !cli->quiet && isatty(STDERR_FILENO) == 1;
     int error =
         remora_connect(cli_text(cli, "socket"), tells ? CLI_SILENCE_MS : wait_ms, &cli->remora, ret_message);

@@ -8,17 +8,17 @@
 #include <stdio.h>
 #include <time.h>
 
-#define BUSY_TRIES 60 /* A node that has just started first looks for the other voters. */
-#define BUSY_NS    500000000
+#define BUSY_MS 500 /* between tries. A node that has just started first looks for the other voters. */
 
 static int call_recover(struct cli *cli, bool is_dry_run, struct cli_value **answer)
 {
     int error = REPLICA_E_BUSY;
-    for (int i = 0; i < BUSY_TRIES && error == REPLICA_E_BUSY && !cli_interrupted(); i++) {
+    for (uint32_t i = 0; i <= cli->timeout_ms / BUSY_MS && error == REPLICA_E_BUSY && !cli_interrupted();
+         i++) {
         if (i == 1)
             cli_say(cli, "waiting for the node to look for the other voters");
         if (i > 0)
-            nanosleep(&(struct timespec){.tv_nsec = BUSY_NS}, NULL);
+            nanosleep(&(struct timespec){.tv_nsec = BUSY_MS * 1000000L}, NULL);
         error = cli_call_bare(cli->remora, "cluster.recover", FIELDS(field_bool("dry_run", is_dry_run)), -1,
                               answer);
     }

@@ -69,7 +69,7 @@ static int call_commit(struct cli *cli, const char *method, const struct field *
 int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
 {
     const struct field *params =
-        FIELDS(field_id("source", copy->source.id), CLI_TIMEOUT(cli),
+        FIELDS(field_id("source", copy->source.id),
                field_text("default_message", copy->default_message != NULL ? copy->default_message : ""),
                field_text("message", cli_flag(cli, "message") ? cli_text(cli, "message") : ""),
                field_id("view", cli->view.id), field_bool("merge", copy->merges),
@@ -116,9 +116,8 @@ int cli_verb_volume_clone(struct cli *cli)
         return code;
     return call_commit(
         cli, "volume.clone",
-        FIELDS(field_id("source", source.id), CLI_TIMEOUT(cli),
-               field_bool("encrypt", cli_flag(cli, "encrypt")), cli_bucket_field(cli),
-               field_text("name", cli->args.words[1])),
+        FIELDS(field_id("source", source.id), field_bool("encrypt", cli_flag(cli, "encrypt")),
+               cli_bucket_field(cli), field_text("name", cli->args.words[1])),
         "cloned",
         "the node deletes a clone that is not complete; `remora volume list` shows whether it exists");
 }

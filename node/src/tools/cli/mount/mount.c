@@ -253,7 +253,7 @@ static bool is_visible(const struct cli *cli, const char *path)
 /* Returns 0 or an exit code. */
 static int remove_mount(struct cli *cli, const char *path)
 {
-    return cli_call_method(cli, "mount.remove", FIELDS(field_text("path", path), CLI_TIMEOUT(cli)), NULL);
+    return cli_call_method(cli, "mount.remove", FIELDS(field_text("path", path)), NULL);
 }
 
 /* Whether the node's last error says that it cannot find the mount point. */

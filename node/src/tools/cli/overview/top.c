@@ -291,7 +291,7 @@ static int ask_all(struct top *top, struct answers *ret_answers)
     *ret_answers = (struct answers){0};
     if (error != 0)
         return error;
-    remora_set_timeout(top->cli->remora, ANSWER_MS);
+    remora_set_timeout(top->cli->remora, (uint32_t)cli_number(top->cli, "timeout", ANSWER_MS));
     remora_on_progress(top->cli->remora, on_waiting, top);
     error = ask(top, "cluster.status", &ret_answers->status);
     if (error == 0)

@@ -123,6 +123,6 @@ int cli_verb_volume_bucket(struct cli *cli)
                           FIELDS(field_bool("encrypt", cli_flag(cli, "encrypt")),
                                  field_text("name", cli->args.words[0]),
                                  field_text("url", cli->args.words_n > 1 ? cli->args.words[1] : NULL),
-                                 field_bool("wait", cli_flag(cli, "wait")), CLI_TIMEOUT(cli)),
+                                 field_bool("wait", cli_flag(cli, "wait"))),
                           print_bucket);
 }

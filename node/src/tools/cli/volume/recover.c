@@ -33,7 +33,7 @@ int cli_verb_volume_recover(struct cli *cli)
     const struct field *params =
         FIELDS(field_text("name", cli->args.words[0]), field_text("from", cli_text(cli, "from")),
                field_bool("force", cli_flag(cli, "force")),
-               field_bool("allow_unencrypted", cli_flag(cli, "allow-unencrypted")), CLI_TIMEOUT(cli),
+               field_bool("allow_unencrypted", cli_flag(cli, "allow-unencrypted")),
                field_text("at", cli_text(cli, "at")));
     struct cli_value *result = NULL;
     int code;

@@ -30,9 +30,8 @@ int cli_verb_volume_create(struct cli *cli)
         return code;
     /* Without a version, a new volume gets 2, and one that exists may have any. */
     code = cli_call_print(cli, "volume.create",
-                          FIELDS(field_text("name", name), CLI_TIMEOUT(cli),
-                                 field_bool("encrypt", cli_flag(cli, "encrypt")), cli_bucket_field(cli),
-                                 field_group(settings.params),
+                          FIELDS(field_text("name", name), field_bool("encrypt", cli_flag(cli, "encrypt")),
+                                 cli_bucket_field(cli), field_group(settings.params),
                                  field_bool("if_missing", cli_flag(cli, "if-missing")),
                                  field_if(version != 0, field_uint("version", version)),
                                  field_if(voters != 0, field_uint("voters", voters))),
@@ -54,9 +53,8 @@ int cli_verb_volume_set(struct cli *cli)
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
     if (code == 0)
-        code = cli_call_print(
-            cli, "volume.set",
-            FIELDS(field_text("name", name), CLI_TIMEOUT(cli), field_group(settings.params)), NULL);
+        code = cli_call_print(cli, "volume.set",
+                              FIELDS(field_text("name", name), field_group(settings.params)), NULL);
     if (code == 0)
         cli_settings_tell(cli, name, &settings);
     return code;
@@ -155,8 +153,7 @@ static void print_info(const struct cli *cli, const struct cli_value *info)
 
 int cli_verb_volume_info(struct cli *cli)
 {
-    return cli_call_print(cli, "volume.info",
-                          FIELDS(field_text("name", cli->args.words[0]), CLI_TIMEOUT(cli)), print_info);
+    return cli_call_print(cli, "volume.info", FIELDS(field_text("name", cli->args.words[0])), print_info);
 }
 
 int cli_verb_volume_rename(struct cli *cli)
@@ -164,9 +161,8 @@ int cli_verb_volume_rename(struct cli *cli)
     const char *name = cli->args.words[0], *new_name = cli->args.words[1];
     int code = cli_confirm(cli, "Rename the volume", name);
     if (code == 0)
-        code = cli_call_print(
-            cli, "volume.rename",
-            FIELDS(field_text("name", name), field_text("new_name", new_name), CLI_TIMEOUT(cli)), NULL);
+        code = cli_call_print(cli, "volume.rename",
+                              FIELDS(field_text("name", name), field_text("new_name", new_name)), NULL);
     if (code == 0)
         cli_say(cli, "volume %s is now %s", name, new_name);
     return code;
@@ -181,7 +177,7 @@ int cli_verb_volume_delete(struct cli *cli)
         code = cli_connect(cli);
     if (code != 0)
         return code;
-    error = cli_call_try(cli, "volume.delete", FIELDS(field_text("name", name), CLI_TIMEOUT(cli)), &volume);
+    error = cli_call_try(cli, "volume.delete", FIELDS(field_text("name", name)), &volume);
     if (error == REPLICA_E_NOTFOUND && cli_flag(cli, "allow-missing")) {
         cli_say(cli, "there is no volume %s", name);
         cli_print_json(cli, FIELDS(field_text("name", name), field_bool("missing", true)));
@@ -198,8 +194,8 @@ int cli_verb_volume_delete(struct cli *cli)
 
 int cli_verb_volume_undelete(struct cli *cli)
 {
-    const int code = cli_call_print(cli, "volume.undelete",
-                                    FIELDS(field_text("name", cli->args.words[0]), CLI_TIMEOUT(cli)), NULL);
+    const int code =
+        cli_call_print(cli, "volume.undelete", FIELDS(field_text("name", cli->args.words[0])), NULL);
     if (code == 0)
         cli_say(cli, "volume %s is restored", cli->args.words[0]);
     return code;

@@ -106,12 +106,43 @@ static int judge(const char *voters, const char *before, const char *wanted)
     return cli_fail(CLI_FAILED, "the voters were changed again in the meantime, and are now %s", voters);
 }
 
+static bool is_voter(const struct cli_value *change, const struct cli_value *name)
+{
+    CLI_EACH (voter, change, "voters")
+        if (strcmp(cli_value_text(voter, NULL), cli_value_text(name, NULL)) == 0)
+            return true;
+    return false;
+}
+
+static bool is_online(const struct cli_value *members, const struct cli_value *name)
+{
+    CLI_EACH (member, members, "members")
+        if (strcmp(cli_value_text(member, "name"), cli_value_text(name, NULL)) == 0 &&
+            strcmp(cli_value_text(member, "state"), "alive") == 0)
+            return true;
+    return false;
+}
+
+/* This node cannot see how much the new voters have copied. It can see that one of them is offline, or that the control log has no
+ * leader, and then the change makes no progress. */
+static bool is_stalled(struct cli *cli, const struct cli_value *change)
+{
+    struct cli_value *answer = NULL;
+    bool stalled =
+        cli_call_try(cli, "cluster.status", NULL, &answer) == 0 && !cli_value_has(answer, "leader");
+    if (cli_call_try(cli, "cluster.members", NULL, &answer) == 0 && !cli_value_bool(answer, "more"))
+        CLI_EACH (name, change, "next_voters")
+            stalled = stalled || (!is_voter(change, name) && !is_online(answer, name));
+    cli_value_destroy(&answer);
+    return stalled;
+}
+
 /* Waits until the change that has begun ends; *result is the last state. If this is interrupted, the cluster goes on with the
  * change. */
 static int follow(struct cli *cli, struct cli_value **result)
 {
     char told[TEXT] = "", change[TEXT], voters[TEXT], before[TEXT], wanted[TEXT];
-    uint64_t epoch = 0;
+    uint64_t epoch = 0, stalled_ms = 0;
     for (int code = 0;; code = ask_voters(cli, NULL, result)) {
         const struct cli_value *map = *result;
         if (code != 0)
@@ -126,6 +157,12 @@ static int follow(struct cli *cli, struct cli_value **result)
         memcpy(before, voters, sizeof before);
         join_names(map, "next_voters", wanted);
         tell(cli, told, change);
+        stalled_ms = is_stalled(cli, map) ? stalled_ms + POLL_MS : 0;
+        if (stalled_ms > cli->timeout_ms)
+            return cli_fail(
+                CLI_UNAVAILABLE,
+                "the change is stalled, because a new voter is offline or the control log has no leader; "
+                "the cluster finishes or aborts it in the background");
         if (!pause_a_little())
             return cli_fail(CLI_INTERRUPTED, "interrupted; the change continues in the background");
     }

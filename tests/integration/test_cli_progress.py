@@ -1,6 +1,7 @@
 """--timeout limits the time without progress: a command outlasts it while data arrives, and waits for a node that is still joining."""
 import os
 import subprocess
+import sys
 import unittest
 
 import remora
@@ -8,6 +9,15 @@ from test_mount import FUSE
 
 TIMEOUT = ("--timeout", str(3 * remora.SLOW))
 SLOW_MIB = round(6 * remora.SLOW)  # At 1 MiB/s, this takes twice the timeout.
+
+
+def make_links(parent, n):
+    """Returns a directory with 3,800 bytes of metadata in each of n entries."""
+    directory = os.path.join(parent, "links")
+    os.mkdir(directory)
+    for i in range(n):
+        os.symlink(os.urandom(1900).hex(), os.path.join(directory, str(i)))
+    return directory
 
 
 class Case(unittest.TestCase):
@@ -40,11 +50,7 @@ class Case(unittest.TestCase):
 
 class SlowLink(Case):
     def test_readers_outlast_the_timeout_while_one_large_commit_arrives(self):
-        source = os.path.join(self.cluster.directory, "links")
-        os.mkdir(source)
-        for i in range(SLOW_MIB * 270):
-            os.symlink(os.urandom(1900).hex(), os.path.join(source, str(i)))
-        self.voter.cli("put", "v", source, "/links")
+        self.voter.cli("put", "v", make_links(self.cluster.directory, SLOW_MIB * 270), "/links")
         cache = self.add("cache", "--download-limit", "1M")
         commands = [("ls", "v"), ("log", "v"), ("tag", "v"), ("du", "v"), ("volume", "info", "v")]
         if FUSE:
@@ -61,6 +67,30 @@ class SlowLink(Case):
             file.write(data)
         cache.cli("umount", path, *TIMEOUT)
         self.assertEqual(self.voter.cli("cat", "v", "file").stdout, data)
+
+
+class ShapedLink(unittest.TestCase):
+    def test_repeated_requests_do_not_fill_a_link_with_duplicates(self):
+        """One batch of commits takes longer on this link than a node at first waits for it."""
+        shape = "tc qdisc add dev lo root tbf rate 1500kbit burst 20k latency 300ms"
+        if "REMORA_OWN_NETWORK" not in os.environ:
+            if subprocess.run(f"unshare --net {shape}", shell=True, capture_output=True, check=False).returncode != 0:
+                self.skipTest("needs a network namespace, and tc with tbf")
+            subprocess.run(["unshare", "--net", sys.executable, __file__, "ShapedLink"], env={**os.environ, "REMORA_OWN_NETWORK": "1"}, check=True)
+            return
+        subprocess.run("ip link set lo up mtu 1500".split(), check=True)
+        with remora.Cluster(1) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            source = make_links(cluster.directory, 32)
+            for i in range(12):
+                cluster[1].cli("put", "v", source, f"/{i}")
+            cache = cluster.add("cache").start()
+            cache.wait_cluster()
+            subprocess.run(shape.split(), check=True)
+            self.assertEqual(len(cache.cli("ls", "v").stdout.split()), 12)
+            with cache.api() as api:
+                status = api.call("cluster.status")
+            self.assertLess(status["received_bytes"], 2 * status["volumes"][0]["log_size"])
 
 
 class Waiting(Case):

@@ -91,6 +91,7 @@ struct attached_volume {
     struct replica_vector target; /* to be pulled */
     struct replica_id source;     /* asked in the pull in course; zero: none */
     uint64_t pull_deadline_ms;
+    unsigned pull_doublings; /* of the wait for an answer; see pull_back_off */
     /* No pull begins before this time, so that the voters' links stay free for the commits of a crowd of writers
      * (bucket_upload.c). Whoever needs the deltas now sets it to 0. */
     uint64_t quiet_until_ms;

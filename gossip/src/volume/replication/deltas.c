@@ -292,6 +292,11 @@ static void pull_answered(struct gossip_replication *replication, struct attache
                           struct gossip_update *update)
 {
     assert(replica_id_equal(&attached->source, &event->message.from->store));
+    if (more && !fresh &&
+        pull_back_off(attached, &event->message)) { /* The awaited answer is queued behind it. */
+        attached->pull_deadline_ms = event->time.now_ms + pull_wait_ms(replication, attached);
+        return;
+    }
     memset(&attached->source, 0, sizeof attached->source);
     attached->pull_deadline_ms = fresh ? 0 : event->time.now_ms + replication->options.pull_ms;
     if (more && fresh)

@@ -121,7 +121,7 @@ static void ask_for_part(struct gossip_replication *replication, struct attached
     gossip_update_send(update, &image->source, GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_PULL, &payload,
                        image->position_n == 0);
     replica_buffer_close(&payload);
-    image->deadline_ms = time.now_ms + replication->options.pull_ms;
+    image->deadline_ms = time.now_ms + pull_wait_ms(replication, attached);
     gossip_update_wake(update, image->deadline_ms);
 }
 
@@ -430,10 +430,14 @@ int image_receive_part(struct gossip_replication *replication, struct attached_v
     if (reader->failed)
         return REPLICA_E_MALFORMED;
     if (image == NULL || image->phase != IMAGE_TAKING ||
-        !replica_id_equal(&image->source, &event->message.from->store) ||
-        apply_seq != image->image.apply_seq || position_n != image->position_n ||
-        (position_n > 0 && memcmp(position, image->position, position_n) != 0))
-        return 0; /* late, or a duplicate */
+        !replica_id_equal(&image->source, &event->message.from->store) || apply_seq != image->image.apply_seq)
+        return 0; /* late */
+    if (position_n != image->position_n ||
+        (position_n > 0 && memcmp(position, image->position, position_n) != 0)) { /* a duplicate */
+        if (pull_back_off(attached, &event->message))
+            image->deadline_ms = event->time.now_ms + pull_wait_ms(replication, attached);
+        return 0;
+    }
     if (!gossip_control_from_seat(replication->control, &attached->id, event->message.from))
         return REPLICA_E_DENIED; /* its credential is another by now */
     replica_buffer_clear(&image->part);

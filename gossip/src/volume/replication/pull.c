@@ -6,6 +6,24 @@
 #include <assert.h>
 #include <string.h>
 
+#define LARGE_ANSWER_SIZE (DELTAS_SIZE_MAX / 4)
+#define DOUBLINGS_MAX                                                                                        \
+    3 /* A source that dies is still replaced well within the default timeout of a reload. */
+
+uint64_t pull_wait_ms(const struct gossip_replication *replication, const struct attached_volume *attached)
+{
+    return (uint64_t)replication->options.pull_ms << attached->pull_doublings;
+}
+
+bool pull_back_off(struct attached_volume *attached, const struct gossip_message *duplicate)
+{
+    if (duplicate->size < LARGE_ANSWER_SIZE)
+        return false;
+    if (attached->pull_doublings < DOUBLINGS_MAX)
+        attached->pull_doublings++;
+    return true;
+}
+
 bool pull_is_needed(const struct attached_volume *attached, const struct replica_vector *theirs)
 {
     struct replica_vector stored;
@@ -60,7 +78,7 @@ void pull_send(struct gossip_replication *replication, struct attached_volume *a
               gossip_control_has_seat(replication->control, &attached->id, &replication->self),
               replica_volume_state(attached->volume)->map_lost || following, update);
     attached->source = *to;
-    attached->pull_deadline_ms = time.now_ms + replication->options.pull_ms;
+    attached->pull_deadline_ms = time.now_ms + pull_wait_ms(replication, attached);
     gossip_update_wake(update, attached->pull_deadline_ms);
 }
 
@@ -102,6 +120,7 @@ void pull_begin(struct gossip_replication *replication, struct attached_volume *
         if (attached->wanted.length > 0)
             gossip_update_wake(update, attached->wanted_ms);
         memset(&attached->source, 0, sizeof attached->source);
+        attached->pull_doublings = 0;
         return;
     }
     if (time.now_ms < attached->quiet_until_ms) {

@@ -82,6 +82,11 @@ bool replication_admit(const struct gossip_replication *replication, const struc
 
 /* pull.c: whether this node lacks something of theirs. */
 bool pull_is_needed(const struct attached_volume *attached, const struct replica_vector *theirs);
+/* How long a request for deltas or for a part of an image waits before it is repeated. */
+uint64_t pull_wait_ms(const struct gossip_replication *replication, const struct attached_volume *attached);
+/* An answer has brought nothing new. If it is large, the link is too slow for the wait, and further repetitions would fill it with
+ * duplicates. Then the wait doubles until the volume has caught up, and the result is true. */
+bool pull_back_off(struct attached_volume *attached, const struct gossip_message *duplicate);
 /* Brings the volume up to its target. One seat is asked at a time: hint, which has it (NULL: not known), or
  * any. */
 void pull_begin(struct gossip_replication *replication, struct attached_volume *attached,

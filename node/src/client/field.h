@@ -9,7 +9,7 @@
 #include "replica/pack.h"
 
 struct field {
-    const char *key; /* NULL: a group, whose data is a list of fields */
+    const char *key; /* NULL: a group, whose data is a list of fields. So a zeroed field adds nothing. */
     void (*pack)(struct replica_buffer *out, const struct field *field); /* It appends the value. */
     const void *data;
     uint64_t n;

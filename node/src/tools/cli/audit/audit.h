@@ -17,7 +17,7 @@ struct cli_audit_info {
 
 int cli_verb_audit(struct cli *cli);
 
-/* Calls audit.heads or audit.nodes. The caller closes ret_result. */
+/* Calls audit.heads or audit.nodes. The answer is as for cli_call_method. */
 int cli_audit_ask(struct cli *cli, const char *method, const struct replica_id *voter,
                   const struct replica_id *store, uint64_t after, struct cli_value **answer);
 /* Reports an errno of the log's files, unless it is 0. */

@@ -1,6 +1,5 @@
 /* remora bucket check. It runs in this process, with the caller's credentials, and needs no node. */
 #include "tools/cli/cli.h"
-#include "tools/cli/output/json.h"
 
 #include "platform/http/format.h"
 #include "platform/s3/check.h"
@@ -91,45 +90,35 @@ static const char *style_of(const struct session *session)
     return s3_address_is_virtual(&session->settings, &session->bucket) ? "virtual" : "path";
 }
 
-static void print_probe_json(struct cli_json *json, enum s3_probe which, const struct s3_probe_result *probe)
+static void print_probe_json(const struct cli *cli, enum s3_probe which, const struct s3_probe_result *probe)
 {
-    cli_json_begin(json, '{');
-    cli_json_pair_text(json, "name", s3_check_probe_name(which));
-    cli_json_pair_text(json, "permission", s3_check_probe_permission(which));
-    cli_json_pair_text(json, "status", status_of(probe));
-    if (probe->error.cause != S3_OK) {
-        cli_json_pair_text(json, "cause", s3_error_name(probe->error.cause));
-        cli_json_pair_text(json, "message", probe->error.message);
-    }
-    cli_json_end(json, '}');
+    const struct field *failure = probe->error.cause == S3_OK
+                                      ? NULL
+                                      : FIELDS(field_text("cause", s3_error_name(probe->error.cause)),
+                                               field_text("message", probe->error.message));
+    cli_print_json(cli, FIELDS(field_text("name", s3_check_probe_name(which)),
+                               field_text("permission", s3_check_probe_permission(which)),
+                               field_text("status", status_of(probe)), field_group(failure)));
 }
 
-static void print_check_json(const struct session *session)
+static void print_check_json(const struct cli *cli, const struct session *session)
 {
     const struct s3_check *check = &session->check;
-    struct cli_json json;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_bool(&json, "ok", s3_check_verdict(check) == NULL);
-    cli_json_pair_text(&json, "bucket", session->bucket.name);
-    cli_json_pair_text(&json, "prefix", check->prefix);
-    cli_json_pair_text(&json, "endpoint", http_format_text(&session->endpoint));
-    cli_json_pair_text(&json, "addressing_style", style_of(session));
-    cli_json_pair_text(&json, "region", s3_address_region(&session->settings, &session->bucket));
-    cli_json_pair_text(&json, "credentials", s3_chain_name(session->origin.kind));
-    cli_json_key(&json, "probes");
-    cli_json_begin(&json, '[');
+    cli_print_list(cli,
+                   FIELDS(field_bool("ok", s3_check_verdict(check) == NULL),
+                          field_text("bucket", session->bucket.name), field_text("prefix", check->prefix),
+                          field_text("endpoint", http_format_text(&session->endpoint)),
+                          field_text("addressing_style", style_of(session)),
+                          field_text("region", s3_address_region(&session->settings, &session->bucket)),
+                          field_text("credentials", s3_chain_name(session->origin.kind))),
+                   "probes");
     for (enum s3_probe which = 0; which < S3_PROBES_N; which++)
-        print_probe_json(&json, which, &check->probes[which]);
-    cli_json_end(&json, ']');
-    cli_json_key(&json, "left_behind");
-    cli_json_begin(&json, '[');
+        print_probe_json(cli, which, &check->probes[which]);
+    cli_print_list(cli, NULL, "left_behind");
     for (size_t i = 0; i < S3_CHECK_OBJECTS_N; i++)
         if (check->objects[i].may_exist)
-            cli_json_text(&json, check->objects[i].key, strlen(check->objects[i].key));
-    cli_json_end(&json, ']');
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+            cli_print_string(cli, check->objects[i].key);
+    cli_print_list_end(NULL);
 }
 
 static void print_check(struct session *session)
@@ -184,7 +173,7 @@ int cli_verb_bucket_check(struct cli *cli)
         return cli_fail(cli_exit_of(rv), "%s", error.message);
     s3_address_endpoint(&session.settings, &session.bucket, &session.endpoint);
     if (cli->json)
-        print_check_json(&session);
+        print_check_json(cli, &session);
     else if (!cli->quiet)
         print_check(&session);
     replica_buffer_close(&session.endpoint);

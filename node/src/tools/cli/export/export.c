@@ -2,7 +2,6 @@
  * upload. Both walks see the same snapshot. */
 #include "client/json.h"
 #include "tools/cli/export/uploader.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/ignore.h"
 #include "tools/cli/paths/walk.h"
@@ -90,47 +89,32 @@ static int walk_source(struct export_job *job)
 static void report_export(const struct export_job *job, const struct cli_uploader_totals *totals)
 {
     char written[CLI_COUNT_TEXT];
-    struct cli_json json;
     cli_format_count(&totals->written, written);
     cli_say(job->cli, "%s to %s: %s; %" PRIu64 " unchanged",
             cli_flag(job->cli, "dry-run") ? "would export" : "exported", job->url, written,
             totals->unchanged);
-    if (!job->cli->json)
-        return;
-    cli_json_init(&json, stdout);
-    cli_json_begin(&json, '{');
-    cli_json_pair_text(&json, "url", job->url);
-    cli_json_pair_uint(&json, "files", totals->written.files);
-    cli_json_pair_uint(&json, "bytes", totals->written.bytes);
-    cli_json_pair_uint(&json, "unchanged", totals->unchanged);
-    cli_json_pair_uint(&json, "left_out", job->left_out);
-    cli_json_end(&json, '}');
-    cli_json_close(&json);
+    cli_print_json(job->cli,
+                   FIELDS(field_text("url", job->url), field_uint("files", totals->written.files),
+                          field_uint("bytes", totals->written.bytes),
+                          field_uint("unchanged", totals->unchanged), field_uint("left_out", job->left_out)));
 }
 
 /* The prefix in which the volume keeps its own data must hold nothing else. This check is skipped where the node
  * cannot answer: without a quorum, and for a rescued copy. */
 static int check_destination(const struct export_job *job)
 {
-    struct replica_pack_reader volume, bucket;
-    struct replica_buffer params = {0};
-    struct cli_result result = {0};
-    char own[sizeof "s3:///" + S3_BUCKET_MAX + S3_KEY_MAX] = "";
-    const char *source = job->cli->args.words[0];
-    replica_pack_map(&params, 1);
-    replica_pack_cstr(&params, "name");
-    replica_pack_str(&params, source, strcspn(source, "@:"));
-    if (!params.failed && !cli_flag(job->cli, "local"))
-        (void)remora_call(job->cli->remora, "volume.info", params.data, params.size, NULL, 0, &result.data,
-                          &result.size, NULL, NULL);
-    replica_buffer_close(&params);
-    cli_result_reader(&result, &volume);
-    if (cli_result_find(&volume, "bucket", &bucket))
-        cli_result_text(&bucket, "url", own, sizeof own);
-    cli_result_close(&result);
+    const char *source = job->cli->args.words[0], *own;
+    struct cli_value *volume = NULL;
+    char name[CLI_VIEW_TEXT];
+    int code = 0;
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(source, "@:"), source);
+    if (!cli_flag(job->cli, "local"))
+        (void)cli_call_try(job->cli, "volume.info", FIELDS(field_text("name", name)), &volume);
+    own = cli_value_text(cli_value_get(volume, "bucket"), "url");
     if (own[0] != '\0' && cli_path_is_within(job->url, own))
-        return cli_fail(CLI_REFUSED, "the volume keeps its own data in %s; export to another prefix", own);
-    return 0;
+        code = cli_fail(CLI_REFUSED, "the volume keeps its own data in %s; export to another prefix", own);
+    cli_value_destroy(&volume);
+    return code;
 }
 
 static int run_export(struct export_job *job)

@@ -48,27 +48,6 @@ int cli_call_fail(struct cli *cli, int error, const char *about)
     return cli_fail(cli_exit_of(error), "%s", text);
 }
 
-int cli_call(struct cli *cli, const char *method, struct replica_buffer *params, const char *about,
-             struct cli_result *ret_result)
-{
-    int error;
-    *ret_result = (struct cli_result){0};
-    if (params->failed) {
-        replica_buffer_close(params);
-        return cli_no_memory();
-    }
-    if (cli_interrupted()) {
-        replica_buffer_close(params);
-        return cli_fail(CLI_INTERRUPTED, "interrupted");
-    }
-    cli_patience_begin(cli);
-    error = remora_call(cli->remora, method, params->data, params->size, NULL, 0, &ret_result->data,
-                        &ret_result->size, NULL, NULL);
-    cli_patience_end(cli);
-    replica_buffer_close(params);
-    return error == 0 ? 0 : cli_call_fail(cli, error, about);
-}
-
 int cli_call_bare(struct remora *remora, const char *method, const struct field *params, int fd,
                   struct cli_value **answer)
 {

@@ -8,7 +8,6 @@
 
 #include "remora/remora.h"
 #include "replica/error.h"
-#include "replica/pack.h"
 #include "tools/cli/args.h"
 #include "tools/cli/call.h"
 #include "tools/cli/output/format.h"
@@ -114,31 +113,6 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
  * as before. 0 or an exit code. */
 int cli_commit_join(struct remora_commit *all, struct remora_commit *next);
 void cli_disconnect(struct cli *cli);
-
-/* Any method; params is taken. result is closed by cli_result_close either way. 0 or an exit code. */
-struct cli_result {
-    void *data;
-    size_t size;
-};
-int cli_call(struct cli *cli, const char *method, struct replica_buffer *params, const char *about,
-             struct cli_result *ret_result);
-void cli_result_close(struct cli_result *result);
-void cli_result_reader(const struct cli_result *result, struct replica_pack_reader *ret_reader);
-
-/* Values of a result's map, which comes from a node that may be newer: what is missing reads as nothing. */
-bool cli_result_find(const struct replica_pack_reader *map, const char *key,
-                     struct replica_pack_reader *ret_reader);
-void cli_result_text(const struct replica_pack_reader *map, const char *key, char *ret_text,
-                     size_t size); /* cut to size */
-/* The same for what is printed, such as names that other nodes gave themselves: without control characters. */
-void cli_result_label(const struct replica_pack_reader *map, const char *key, char *ret_text, size_t size);
-uint64_t cli_result_number(const struct replica_pack_reader *map, const char *key);
-bool cli_result_bool(const struct replica_pack_reader *map, const char *key);
-/* Says so if a listing did not fit into the answer. what: "volumes" */
-void cli_result_warn_more(const struct replica_pack_reader *map, const char *what);
-/* Enters the array under key: its number of items, with ret_reader at the first; 0 if there is none. */
-size_t cli_result_array(const struct replica_pack_reader *map, const char *key,
-                        struct replica_pack_reader *ret_reader);
 
 /* How many nodes are to vote, as an option said. 0, or CLI_REFUSED after saying why not. */
 int cli_voters_check(const char *option, uint64_t n);

@@ -1,6 +1,6 @@
 /* What the command line shows: sizes, times, modes, bars, JSON. */
+#include "client/json.h"
 #include "tools/cli/output/format.h"
-#include "tools/cli/output/json.h"
 #include "tools/cli/output/progress.h"
 
 #include <setjmp.h>
@@ -148,53 +148,37 @@ static void a_bar_survives_odd_figures(void **state)
 
 /* JSON */
 
-struct capture {
-    FILE *out;
-    char *text;
-    size_t n;
-};
-
-static void open_capture(struct capture *capture)
+static void expect_json(struct replica_buffer *json, const char *expected)
 {
-    capture->text = NULL;
-    capture->out = open_memstream(&capture->text, &capture->n);
-    assert_non_null(capture->out);
+    replica_buffer_append(json, "", 1);
+    assert_string_equal(json->data, expected);
+    replica_buffer_close(json);
 }
 
-static void expect_json(struct capture *capture, const char *expected)
+static void expect_text(const char *text, size_t n, const char *expected)
 {
-    fclose(capture->out);
-    assert_string_equal(capture->text, expected);
-    free(capture->text);
+    struct replica_buffer json = {0};
+    json_add_text(&json, text, n);
+    expect_json(&json, expected);
 }
 
 static void json_text_is_valid_whatever_the_name(void **state)
 {
-    struct capture capture;
-    struct cli_json json;
     (void)state;
-    open_capture(&capture);
-    cli_json_init(&json, capture.out);
-    cli_json_begin(&json, '[');
-    cli_json_text(&json, "a\"\\\n\0b", 6);
-    cli_json_text(&json, "\xc3\xbc\xe5\x90\x8d\xf0\x9f\x90\x9f", 9);
-    cli_json_text(&json, "\x7f\xc2\x9b\xc2\xa0", 5);
-    cli_json_text(&json, "\xff\xc3", 2);         /* not UTF-8 */
-    cli_json_text(&json, "\xc0\xaf", 2);         /* overlong */
-    cli_json_text(&json, "\xed\xa0\x80", 3);     /* a surrogate */
-    cli_json_text(&json, "\xf4\x90\x80\x80", 4); /* beyond U+10FFFF */
-    cli_json_end(&json, ']');
-    expect_json(&capture, "[\"a\\\"\\\\\\u000a\\u0000b\", \"\xc3\xbc\xe5\x90\x8d\xf0\x9f\x90\x9f\", "
-                          "\"\\u007f\\u009b\xc2\xa0\", \"\\udcff\\udcc3\", "
-                          "\"\\udcc0\\udcaf\", \"\\udced\\udca0\\udc80\", \"\\udcf4\\udc90\\udc80\\udc80\"]");
+    expect_text("a\"\\\n\0b", 6, "\"a\\\"\\\\\\u000a\\u0000b\"");
+    expect_text("\xc3\xbc\xe5\x90\x8d\xf0\x9f\x90\x9f", 9, "\"\xc3\xbc\xe5\x90\x8d\xf0\x9f\x90\x9f\"");
+    expect_text("\x7f\xc2\x9b\xc2\xa0", 5, "\"\\u007f\\u009b\xc2\xa0\"");
+    expect_text("\xff\xc3", 2, "\"\\udcff\\udcc3\"");                       /* not UTF-8 */
+    expect_text("\xc0\xaf", 2, "\"\\udcc0\\udcaf\"");                       /* overlong */
+    expect_text("\xed\xa0\x80", 3, "\"\\udced\\udca0\\udc80\"");            /* a surrogate */
+    expect_text("\xf4\x90\x80\x80", 4, "\"\\udcf4\\udc90\\udc80\\udc80\""); /* beyond U+10FFFF */
 }
 
 static void json_follows_any_answer(void **state)
 {
     struct replica_pack_reader reader;
     struct replica_buffer buffer;
-    struct capture capture;
-    struct cli_json json;
+    struct replica_buffer json = {0};
     (void)state;
     replica_buffer_init(&buffer);
     replica_pack_map(&buffer, 5);
@@ -211,11 +195,9 @@ static void json_follows_any_answer(void **state)
     replica_pack_bool(&buffer, true);
     replica_pack_map(&buffer, 0);
     replica_pack_reader_init(&reader, buffer.data, buffer.size);
-    open_capture(&capture);
-    cli_json_init(&json, capture.out);
-    cli_json_item(&json, &reader);
+    json_add_item(&json, &reader);
     expect_json(
-        &capture,
+        &json,
         "{\"n\": 18446744073709551615, \"minus\": -9223372036854775808, \"id\": \"00ff\", \"none\": null, "
         "\"list\": [true, {}]}");
     replica_buffer_close(&buffer);
@@ -236,15 +218,11 @@ static void json_survives_a_cut_answer(void **state)
     replica_pack_cstr(&buffer, "n");
     replica_pack_uint(&buffer, 7);
     for (size_t n = 0; n < buffer.size; n++) {
-        struct capture capture;
-        struct cli_json json;
-        open_capture(&capture);
-        cli_json_init(&json, capture.out);
+        struct replica_buffer json = {0};
         replica_pack_reader_init(&reader, buffer.data, n);
-        cli_json_item(&json, &reader);
-        fclose(capture.out);
-        assert_true(capture.n < 100);
-        free(capture.text);
+        json_add_item(&json, &reader);
+        assert_true(json.size < 100);
+        replica_buffer_close(&json);
     }
     replica_buffer_close(&buffer);
 }

@@ -1,7 +1,6 @@
 #include "tools/cli/import/report.h"
 
 #include "replica/plural.h"
-#include "tools/cli/output/json.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -38,16 +37,11 @@ bool import_report_unpack(const struct cli_value *note, const char *node, struct
     return true;
 }
 
-static void print_result_json(const struct import_result *result)
+static void print_result_json(const struct cli *cli, const struct import_result *result)
 {
     struct replica_buffer packed = {0};
-    struct replica_pack_reader reader;
-    struct cli_json json;
     import_report_pack(&packed, result);
-    replica_pack_reader_init(&reader, packed.data, packed.size);
-    cli_json_init(&json, stdout);
-    cli_json_item(&json, &reader);
-    cli_json_close(&json);
+    cli_print_packed(cli, &packed);
     replica_buffer_close(&packed);
 }
 
@@ -57,7 +51,7 @@ void import_report_print(const struct cli *cli, const struct import_result *resu
     cli_format_count(&(struct cli_count){.files = result->files, .bytes = result->bytes}, count);
     cli_format_size(result->downloaded, downloaded);
     if (cli->json)
-        print_result_json(result);
+        print_result_json(cli, result);
     else if (result->commit[0] == '\0')
         cli_say(cli, "the volume is up to date with %s: %s", result->source, count);
     else if (result->node[0] != '\0')

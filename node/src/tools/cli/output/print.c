@@ -25,7 +25,7 @@ static void write_json(const struct replica_buffer *packed, size_t trim)
     replica_buffer_close(&json);
 }
 
-static void write_item(const struct cli *cli, const struct replica_buffer *packed)
+void cli_print_packed(const struct cli *cli, const struct replica_buffer *packed)
 {
     if (!cli->json)
         return;
@@ -41,21 +41,21 @@ void cli_print_json(const struct cli *cli, const struct field *fields)
 {
     struct replica_buffer packed = {0};
     field_pack(&packed, fields);
-    write_item(cli, &packed);
+    cli_print_packed(cli, &packed);
     replica_buffer_close(&packed);
 }
 
 void cli_print_answer(const struct cli *cli, const struct cli_value *answer)
 {
     if (answer != NULL)
-        write_item(cli, &answer->packed);
+        cli_print_packed(cli, &answer->packed);
 }
 
 void cli_print_string(const struct cli *cli, const char *text)
 {
     struct replica_buffer packed = {0};
     replica_pack_cstr(&packed, text);
-    write_item(cli, &packed);
+    cli_print_packed(cli, &packed);
     replica_buffer_close(&packed);
 }
 

@@ -11,9 +11,10 @@ struct cli;
     field_group(FIELDS(field_uint("files", (count)->files), field_uint("directories", (count)->directories), \
                        field_uint("bytes", (count)->bytes)))
 
-/* Each prints one object: as the next item of the open list, or else on its own line. A NULL answer prints nothing. */
+/* Each prints one value: as the next item of the open list, or else on its own line. A NULL answer prints nothing. */
 void cli_print_json(const struct cli *cli, const struct field *fields);
 void cli_print_answer(const struct cli *cli, const struct cli_value *answer);
+void cli_print_packed(const struct cli *cli, const struct replica_buffer *packed);
 void cli_print_string(const struct cli *cli, const char *text);
 
 /* An object with lists of any length, which are printed item by item: {HEAD, "key": [ITEMS], TAIL}. If a list is open, the same key

@@ -31,49 +31,41 @@ struct flushing {
     uint64_t seq, until_ms;
 };
 
-static void pack_voters(const struct api_call *call, struct replica_buffer *out)
+static void pack_voters(const struct api_call *call, struct api_pack *out)
 {
     const struct gossip_configuration *members = gossip_control_members(gossip_peer_control(api_peer(call)));
-    api_pack_key(out, "voters");
-    replica_pack_array(out, members->voters_n);
+    api_pack_list(out, "voters");
     for (size_t i = 0; i < members->voters_n; i++) {
-        replica_pack_map(out, 2);
+        api_pack_map(out, NULL);
         api_pack_id(out, "store", &members->voters[i]);
-        api_pack_key(out, "name");
-        api_pack_store_name(out, gossip_peer_member(api_peer(call)), &members->voters[i]);
+        api_pack_store_name(out, "name", gossip_peer_member(api_peer(call)), &members->voters[i]);
+        api_pack_end(out);
     }
-}
-
-static void reply_when_anchored(struct api_call *call)
-{
-    const struct flushing *flushing = call->state;
-    const uint64_t anchored = audit_anchor_confirmed(audit_life_anchor(audit_of(call)));
-    const struct replica_id store = own_store(call);
-    struct replica_buffer reply;
-    if (anchored < flushing->seq && node_now_ms() < flushing->until_ms) {
-        audit_life_flush(audit_of(call));
-        api_call_later(call, POLL_MS, reply_when_anchored);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_cstr(&reply, "directory", audit_life_directory(audit_of(call)));
-    api_pack_id(&reply, "store", &store);
-    api_pack_uint(&reply, "seq", flushing->seq);
-    api_pack_uint(&reply, "anchored", anchored);
-    pack_voters(call, &reply);
-    api_call_reply(call, &reply);
+    api_pack_end(out);
 }
 
 void api_audit_info(struct api_call *call)
 {
-    struct flushing *flushing = api_call_new_state(call, sizeof *flushing, free);
+    struct flushing *flushing = api_call_state(call, sizeof *flushing, free);
+    const uint64_t anchored = audit_anchor_confirmed(audit_life_anchor(audit_of(call)));
+    const struct replica_id store = own_store(call);
     bool flush = false;
-    if (flushing == NULL || api_params_get_bool(call, "flush", &flush) != 0)
-        return;
-    flushing->seq = audit_life_status(audit_of(call)).written.seq;
-    flushing->until_ms = flush ? node_now_ms() + wait_ms(call) : 0;
-    reply_when_anchored(call);
+    API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("flush", &flush)) != 0)
+            return;
+        flushing->seq = audit_life_status(audit_of(call)).written.seq;
+        flushing->until_ms = flush ? node_now_ms() + wait_ms(call) : 0;
+        while (anchored < flushing->seq && node_now_ms() < flushing->until_ms) {
+            audit_life_flush(audit_of(call));
+            API_AWAIT(call, api_task_sleep(call, POLL_MS));
+        }
+        api_pack_cstr(&call->result, "directory", audit_life_directory(audit_of(call)));
+        api_pack_id(&call->result, "store", &store);
+        api_pack_uint(&call->result, "seq", flushing->seq);
+        api_pack_uint(&call->result, "anchored", anchored);
+        pack_voters(call, &call->result);
+        api_call_reply(call);
+    }
 }
 
 /* audit.heads, audit.nodes */
@@ -86,12 +78,14 @@ static void free_question(void *state)
 
 static void forward_answer(void *context, const uint8_t *map, size_t n)
 {
-    struct replica_buffer reply;
-    if (!api_call_goes_on(context))
+    struct api_call *call = context;
+    struct replica_pack_reader reader = {.data = map, .size = n};
+    size_t pairs;
+    if (!api_call_goes_on(call))
         return;
-    api_call_reply_begin(context, &reply);
-    replica_buffer_append(&reply, map, n);
-    api_call_reply(context, &reply);
+    replica_pack_read_map(&reader, SIZE_MAX, &pairs);
+    replica_buffer_append(api_pack_values(&call->result, pairs), map + reader.offset, n - reader.offset);
+    api_call_reply(call);
 }
 
 static void fail_silent_voter(struct api_call *call)
@@ -115,11 +109,11 @@ static bool get_store(struct api_call *call, const char *key, struct replica_id 
 
 static void ask_voter(struct api_call *call, enum audit_message_type type)
 {
-    struct audit_question *question = api_call_new_state(call, sizeof *question, free_question);
+    struct audit_question *question = api_call_state(call, sizeof *question, free_question);
     struct gossip_principal own;
     if (question == NULL || !get_store(call, "voter", &question->voter) ||
         !get_store(call, "store", &question->message.store) ||
-        api_params_get_uint(call, "after", false, AUDIT_SEQ_MAX, &question->message.seq) != 0)
+        API_PARAMS(call, API_UINT("after", &question->message.seq, AUDIT_SEQ_MAX)) != 0)
         return;
     question->message.type = type;
     question->on_answer = forward_answer;

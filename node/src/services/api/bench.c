@@ -19,7 +19,6 @@ struct bench {
     struct node_bench_link *link; /* Set while the link test runs. */
     const char *data;
     uint64_t capacity, kept_free;
-    int code; /* Of the job. */
     uint64_t began_ms, told_ms;
     uint64_t planned_end_ms; /* If the remaining parts take their duration. */
 };
@@ -34,96 +33,87 @@ static void free_bench(void *state)
 
 /* Reply */
 
-static void pack_measured(struct replica_buffer *out, const char *key, uint64_t value)
+static void pack_measured(struct api_pack *out, const char *key, uint64_t value)
 {
-    api_pack_key(out, key);
-    if (value > 0)
-        replica_pack_uint(out, value);
-    else
-        replica_pack_nil(out);
+    api_pack_uint_or_nil(out, key, value > 0, value);
 }
 
-static void pack_disk(struct replica_buffer *out, const struct node_bench_disk *disk)
+static void pack_disk(struct api_pack *out, const struct node_bench_disk *disk)
 {
-    api_pack_key(out, "disk");
-    replica_pack_map(out, 5);
+    api_pack_map(out, "disk");
     pack_measured(out, "write", disk->write);
     pack_measured(out, "read", disk->read);
     api_pack_uint(out, "bytes", disk->bytes);
     api_pack_bool(out, "cached", disk->cached);
     api_pack_cstr(out, "problem", disk->problem);
+    api_pack_end(out);
 }
 
-static void pack_cpu(struct replica_buffer *out, const char *key, const struct node_bench_cpu *rates)
+static void pack_cpu(struct api_pack *out, const char *key, const struct node_bench_cpu *rates)
 {
-    api_pack_key(out, key);
-    replica_pack_map(out, 2);
+    api_pack_map(out, key);
     api_pack_uint(out, "core", rates->core);
     api_pack_uint(out, "all", rates->all);
+    api_pack_end(out);
 }
 
-static void pack_throughput(struct replica_buffer *out, const char *key,
+static void pack_throughput(struct api_pack *out, const char *key,
                             const struct node_bench_throughput *throughput)
 {
-    api_pack_key(out, key);
-    replica_pack_map(out, 5);
+    api_pack_map(out, key);
     pack_measured(out, "rate", throughput->rate);
     api_pack_uint(out, "connections", throughput->connections);
     pack_measured(out, "own_limit", throughput->own_limit);
     pack_measured(out, "peer_limit", throughput->peer_limit);
     api_pack_cstr(out, "problem", throughput->problem);
+    api_pack_end(out);
 }
 
-static void pack_link(struct replica_buffer *out, const struct node_bench_report *report)
+static void pack_link(struct api_pack *out, const struct node_bench_report *report)
 {
-    api_pack_key(out, "link");
-    if (report->peer[0] == '\0') {
-        replica_pack_nil(out);
+    if (!api_pack_has(out, "link", report->peer[0] != '\0'))
         return;
-    }
-    replica_pack_map(out, 4);
+    api_pack_map(out, "link");
     api_pack_cstr(out, "peer", report->peer);
     pack_measured(out, "round_trip_us", report->round_trip_us);
     pack_throughput(out, "receive", &report->link[NODE_BENCH_RECEIVE]);
     pack_throughput(out, "send", &report->link[NODE_BENCH_SEND]);
+    api_pack_end(out);
 }
 
-static void pack_verdict(struct replica_buffer *out, const char *key, const struct node_bench_report *report,
+static void pack_verdict(struct api_pack *out, const char *key, const struct node_bench_report *report,
                          enum node_bench_direction direction)
 {
     struct node_bench_verdict verdict;
     node_bench_verdict(report, direction, &verdict);
-    api_pack_key(out, key);
-    replica_pack_map(out, 4);
+    api_pack_map(out, key);
     api_pack_cstr(out, "limit", verdict.limit);
     pack_measured(out, "rate", verdict.rate);
     api_pack_cstr(out, "text", verdict.text);
     api_pack_cstr(out, "advice", verdict.advice);
+    api_pack_end(out);
 }
 
 static void reply_bench(struct api_call *call)
 {
     const struct bench *bench = call->state;
     const struct node_bench_report *report = &bench->report;
-    struct replica_buffer reply;
-    if (bench->code != 0) {
-        api_call_fail(call, bench->code,
+    if (call->code != 0) {
+        api_call_fail(call, call->code,
                       "the benchmark cannot run its threads: %s; check the node's limits on "
                       "memory and tasks",
-                      replica_error_text(bench->code));
+                      replica_error_text(call->code));
         return;
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 8);
-    api_pack_uint(&reply, "cpus", report->cpus);
-    api_pack_bool(&reply, "encrypts", report->encrypts);
-    pack_disk(&reply, &report->disk);
-    pack_cpu(&reply, "hashing", &report->hashing);
-    pack_cpu(&reply, "encryption", &report->encryption);
-    pack_link(&reply, report);
-    pack_verdict(&reply, "receive", report, NODE_BENCH_RECEIVE);
-    pack_verdict(&reply, "send", report, NODE_BENCH_SEND);
-    api_call_reply(call, &reply);
+    api_pack_uint(&call->result, "cpus", report->cpus);
+    api_pack_bool(&call->result, "encrypts", report->encrypts);
+    pack_disk(&call->result, &report->disk);
+    pack_cpu(&call->result, "hashing", &report->hashing);
+    pack_cpu(&call->result, "encryption", &report->encryption);
+    pack_link(&call->result, report);
+    pack_verdict(&call->result, "receive", report, NODE_BENCH_RECEIVE);
+    pack_verdict(&call->result, "send", report, NODE_BENCH_SEND);
+    api_call_reply(call);
 }
 
 /* Parts */
@@ -151,16 +141,17 @@ static bool on_tick(void *context)
     return !api_call_is_gone(context);
 }
 
-static void run_local_parts(struct api_call *call)
+static int run_local_parts(struct api_call *call)
 {
     struct bench *bench = call->state;
     plan_parts(bench, LOCAL_PARTS);
-    bench->code = node_bench_cpu_hashing(&bench->options, &bench->report.hashing);
-    if (bench->code == 0)
-        bench->code = node_bench_cpu_encryption(&bench->options, &bench->report.encryption);
-    if (bench->code == 0)
+    int rv = node_bench_cpu_hashing(&bench->options, &bench->report.hashing);
+    if (rv == 0)
+        rv = node_bench_cpu_encryption(&bench->options, &bench->report.encryption);
+    if (rv == 0)
         node_bench_disk_measure(&bench->options, bench->data, bench->capacity, bench->kept_free,
                                 &bench->report.disk);
+    return rv;
 }
 
 static void start_local_parts(struct api_call *call)
@@ -170,22 +161,22 @@ static void start_local_parts(struct api_call *call)
     bench->data = node_get_config(node)->data;
     bench->capacity = node_space_measure(node).limit;
     bench->kept_free = node_config_free_space(node_get_config(node));
-    api_job(call, run_local_parts, reply_bench);
+    api_job(call, run_local_parts);
 }
 
 static void poll_link(struct api_call *call)
 {
     struct bench *bench = call->state;
-    if (!node_bench_link_ask_poll(bench->link)) {
-        if (bench->planned_end_ms < node_now_ms() + (uint64_t)LOCAL_PARTS * bench->options.duration_ms)
-            plan_parts(bench, LOCAL_PARTS);
-        tell_progress(call, api_call_progress_now);
-        api_call_later(call, POLL_MS, poll_link);
-        return;
+    API_TASK (call) {
+        while (!node_bench_link_ask_poll(bench->link)) {
+            if (bench->planned_end_ms < node_now_ms() + (uint64_t)LOCAL_PARTS * bench->options.duration_ms)
+                plan_parts(bench, LOCAL_PARTS);
+            tell_progress(call, api_call_progress_now);
+            API_AWAIT(call, api_task_sleep(call, POLL_MS));
+        }
+        node_bench_link_ask_end(bench->link);
+        bench->link = NULL;
     }
-    node_bench_link_ask_end(bench->link);
-    bench->link = NULL;
-    start_local_parts(call);
 }
 
 static void start_link(struct api_call *call, const struct replica_id *peer)
@@ -199,7 +190,7 @@ static void start_link(struct api_call *call, const struct replica_id *peer)
     }
     bench->link = link;
     plan_parts(bench, NODE_BENCH_DIRECTIONS + LOCAL_PARTS);
-    poll_link(call);
+    api_task_call(call, poll_link);
 }
 
 /* Request */
@@ -231,7 +222,7 @@ static int read_peer(struct api_call *call, struct replica_id *ret_peer)
     struct gossip_member_record self;
     const char *name = NULL;
     size_t n = 0;
-    if (api_params_get_text(call, "peer", false, &name, &n) != 0)
+    if (API_PARAMS(call, API_TEXT("peer", &name, &n)) != 0)
         return REPLICA_E_INVALID;
     if (name == NULL) {
         *ret_peer = pick_peer(member);
@@ -257,13 +248,12 @@ static int read_peer(struct api_call *call, struct replica_id *ret_peer)
 static int read_duration(struct api_call *call, uint32_t *ret_ms)
 {
     uint64_t ms = NODE_BENCH_DURATION_MS_DEFAULT;
-    if (api_params_get_uint(call, "duration_ms", false, UINT64_MAX, &ms) != 0)
+    if (API_PARAMS(call, API_UINT("duration_ms", &ms, UINT64_MAX)) != 0)
         return REPLICA_E_INVALID;
-    if (ms < NODE_BENCH_DURATION_MS_MIN || ms > NODE_BENCH_DURATION_MS_MAX) {
-        api_call_fail(call, REPLICA_E_INVALID, "the duration of a part must be between %g and %g seconds",
-                      NODE_BENCH_DURATION_MS_MIN / 1e3, NODE_BENCH_DURATION_MS_MAX / 1e3);
-        return REPLICA_E_INVALID;
-    }
+    if (ms < NODE_BENCH_DURATION_MS_MIN || ms > NODE_BENCH_DURATION_MS_MAX)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "the duration of a part must be between %g and %g seconds",
+                             NODE_BENCH_DURATION_MS_MIN / 1e3, NODE_BENCH_DURATION_MS_MAX / 1e3);
     *ret_ms = (uint32_t)ms;
     return 0;
 }
@@ -277,12 +267,13 @@ static bool is_another_running(const struct api_call *call)
     return false;
 }
 
-void api_bench(struct api_call *call)
+/* Operation: checks the request, and measures the link if there is a peer. */
+static void begin_bench(struct api_call *call)
 {
     const struct node_config *config = node_get_config(api_node(call->api));
     struct replica_id peer;
     struct bench *bench;
-    uint32_t duration_ms;
+    uint32_t duration_ms = 0;
     if (read_duration(call, &duration_ms) != 0 || read_peer(call, &peer) != 0)
         return;
     if (is_another_running(call)) {
@@ -290,7 +281,7 @@ void api_bench(struct api_call *call)
                       "another benchmark is running on this node; try again when it has ended");
         return;
     }
-    bench = api_call_new_state(call, sizeof *bench, free_bench);
+    bench = api_call_state(call, sizeof *bench, free_bench);
     if (bench == NULL)
         return;
     bench->options = (struct node_bench_options){
@@ -300,8 +291,15 @@ void api_bench(struct api_call *call)
     bench->report.link[NODE_BENCH_RECEIVE].own_limit = config->download_limit;
     bench->report.link[NODE_BENCH_SEND].own_limit = config->upload_limit;
     bench->began_ms = node_now_ms();
-    if (replica_id_is_zero(&peer))
-        start_local_parts(call);
-    else
+    if (!replica_id_is_zero(&peer))
         start_link(call, &peer);
+}
+
+void api_bench(struct api_call *call)
+{
+    API_TASK (call) {
+        API_AWAIT(call, begin_bench(call));
+        API_AWAIT(call, start_local_parts(call));
+        reply_bench(call);
+    }
 }

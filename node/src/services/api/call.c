@@ -2,7 +2,7 @@
  *
  *   running ──▶ waiting for the peer (requests), for a worker (job_running) or for time (later)
  *      ▲  │        │
- *      │  │        └─ its continuation, unless the call was answered or its client has gone
+ *      │  │        └─ its task resumes, unless the call was answered or its client has gone
  *      └──┼────────┘
  *         └──▶ answered ──▶ freed, once nothing that it waits for can come any more
  *
@@ -49,6 +49,8 @@ void api_call_destroy(struct api_call *call)
     node_mounts_wait_cancel(&call->mount_waiter);
     node_make_space_cancel(&call->space_waiter);
     replica_buffer_close(&call->held_reply);
+    replica_buffer_close(&call->result.bytes);
+    replica_buffer_close(&call->page.bytes);
     replica_buffer_close(&call->message);
     free(call);
 }
@@ -88,7 +90,7 @@ bool api_call_is_gone(const struct api_call *call)
 
 /* Answers */
 
-void api_call_reply_begin(const struct api_call *call, struct replica_buffer *reply)
+static void begin_reply(const struct api_call *call, struct replica_buffer *reply)
 {
     replica_buffer_init(reply);
     replica_pack_array(reply, 4);
@@ -138,9 +140,27 @@ static void send_reply(struct api_call *call, struct replica_buffer *reply, int 
     destroy_if_finished(call);
 }
 
-void api_call_reply(struct api_call *call, struct replica_buffer *reply)
+static struct replica_buffer take_result(struct api_call *call)
 {
-    send_reply(call, reply, NULL, 0);
+    struct replica_buffer reply;
+    assert(call->result.depth == 1);
+    api_pack_end(&call->result);
+    reply = call->result.bytes;
+    call->result = (struct api_pack){0};
+    return reply;
+}
+
+void api_call_reply(struct api_call *call)
+{
+    struct replica_buffer reply = take_result(call);
+    send_reply(call, &reply, NULL, 0);
+}
+
+void api_call_reply_page(struct api_call *call, const char *key, bool has_more)
+{
+    api_pack_page(&call->result, key, &call->page);
+    api_pack_bool(&call->result, "more", has_more);
+    api_call_reply(call);
 }
 
 /* False: the call is answered. Those that the node makes for itself do not count. */
@@ -162,16 +182,16 @@ static bool may_go_on(struct api_call *call)
     return false;
 }
 
-bool api_call_reply_and_go_on(struct api_call *call, struct replica_buffer *reply)
+bool api_call_reply_and_go_on(struct api_call *call)
 {
+    struct replica_buffer reply;
     struct api_connection *connection;
     assert(call->session != NULL);
     connection = api_session_connection(call->session);
-    if (!may_go_on(call)) {
-        replica_buffer_close(reply);
+    if (!may_go_on(call))
         return false;
-    }
-    api_connection_send(connection, reply, NULL, 0);
+    reply = take_result(call);
+    api_connection_send(connection, &reply, NULL, 0);
     api_bound_queued(call->api);
     api_connection_end(connection, call->message.size);
     call->session = NULL;
@@ -187,18 +207,19 @@ void api_call_end(struct api_call *call)
     send_reply(call, &nothing, NULL, 0);
 }
 
-void api_call_reply_fd(struct api_call *call, struct replica_buffer *reply, int fd)
+void api_call_reply_fd(struct api_call *call, int fd)
 {
+    struct replica_buffer reply = take_result(call);
     assert(fd >= 0);
-    send_reply(call, reply, &fd, 1);
+    send_reply(call, &reply, &fd, 1);
 }
 
 void api_call_reply_nil(struct api_call *call)
 {
     struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
+    begin_reply(call, &reply);
     replica_pack_nil(&reply);
-    api_call_reply(call, &reply);
+    send_reply(call, &reply, NULL, 0);
 }
 
 static void pack_error(struct replica_buffer *reply, uint64_t msgid, const char *symbol, const char *text)
@@ -213,7 +234,7 @@ static void pack_error(struct replica_buffer *reply, uint64_t msgid, const char 
     replica_pack_nil(reply);
 }
 
-void api_call_fail(struct api_call *call, int code, const char *format, ...)
+int api_call_fail(struct api_call *call, int code, const char *format, ...)
 {
     char text[MESSAGE_TEXT_MAX];
     struct replica_buffer reply;
@@ -241,6 +262,7 @@ void api_call_fail(struct api_call *call, int code, const char *format, ...)
     api_audit_call_ended(call, code);
     pack_error(&reply, call->msgid, replica_error_symbol(code), text);
     send_reply(call, &reply, NULL, 0);
+    return code;
 }
 
 void api_call_fail_answer(struct api_call *call, const char *about, int code, const uint8_t *result, size_t n)
@@ -260,16 +282,12 @@ void api_call_fail_answer(struct api_call *call, const char *about, int code, co
         api_call_fail(call, code, "%s: %.*s", about, (int)size, reason);
 }
 
-bool api_call_enter_answer(struct api_call *call, int code, const uint8_t *result, size_t n, size_t items_max,
-                           struct replica_pack_reader *ret_reader, size_t *ret_items)
+struct replica_pack_reader api_call_enter_answer(const struct api_call *call)
 {
-    if (code != 0) {
-        api_call_fail_answer(call, NULL, code, result, n);
-        return false;
-    }
-    replica_pack_reader_init(ret_reader, result, n);
-    replica_pack_read_array(ret_reader, items_max, ret_items);
-    return true;
+    struct replica_pack_reader reader = {.data = call->answer, .size = call->answer_n};
+    size_t items;
+    replica_pack_read_array(&reader, SIZE_MAX, &items);
+    return reader;
 }
 
 /* Progress */
@@ -277,26 +295,27 @@ bool api_call_enter_answer(struct api_call *call, int code, const uint8_t *resul
 static void send_progress(struct api_call *call, uint64_t bytes, uint64_t total, uint64_t steps)
 {
     struct api_connection *connection;
-    struct replica_buffer message;
+    struct api_pack message = {0};
     assert(node_loop_is_here(node_get_loop(api_node(call->api))));
     if (call->session == NULL || call->answered)
         return;
     connection = api_session_connection(call->session);
     if (api_connection_queued(connection) > PROGRESS_QUEUED_MAX)
         return;
-    replica_buffer_init(&message);
-    replica_pack_array(&message, 3);
-    replica_pack_uint(&message, 2);
-    replica_pack_cstr(&message, "progress");
-    replica_pack_array(&message, 2);
-    replica_pack_uint(&message, call->msgid);
-    replica_pack_map(&message, 3u + (call->arrived > 0));
+    api_pack_list(&message, NULL);
+    api_pack_uint(&message, NULL, 2);
+    api_pack_cstr(&message, NULL, "progress");
+    api_pack_list(&message, NULL);
+    api_pack_uint(&message, NULL, call->msgid);
+    api_pack_map(&message, NULL);
     api_pack_uint(&message, "bytes", bytes);
     api_pack_uint(&message, "total", total);
     api_pack_uint(&message, "steps", steps);
     if (call->arrived > 0)
         api_pack_uint(&message, "arrived", call->arrived);
-    api_connection_send(connection, &message, NULL, 0);
+    while (message.depth > 0)
+        api_pack_end(&message);
+    api_connection_send(connection, &message.bytes, NULL, 0);
 }
 
 void api_call_progress_now(struct api_call *call, uint64_t bytes, uint64_t total)
@@ -340,25 +359,37 @@ void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total)
 
 /* State */
 
-void *api_call_new_state(struct api_call *call, size_t size, void (*free_state)(void *state))
+void *api_call_state(struct api_call *call, size_t size, void (*free_state)(void *state))
 {
-    void *state = calloc(1, size);
-    if (state == NULL) {
+    assert(call->state == NULL || call->free_state == free_state);
+    if (call->state == NULL)
+        call->state = calloc(1, size);
+    if (call->state == NULL)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
-        return NULL;
-    }
-    if (call->free_state != NULL)
-        call->free_state(call->state);
-    call->state = state;
-    call->free_state = free_state;
-    return state;
+    else
+        call->free_state = free_state;
+    return call->state;
+}
+
+struct replica_view *api_call_view(const struct api_call *call)
+{
+    return api_view(call, &call->view_id);
+}
+
+const struct gossip_volume *api_call_volume(const struct api_call *call)
+{
+    return gossip_control_volume(gossip_peer_control(api_peer(call)), &call->volume_id);
+}
+
+struct replica_volume *api_call_replica(const struct api_call *call)
+{
+    return gossip_peer_volume(api_peer(call), &call->volume_id);
 }
 
 /* Waiting */
 
 void api_call_later(struct api_call *call, uint32_t delay_ms, void (*done)(struct api_call *call))
 {
-    assert(!call->job_running); /* both have one continuation */
     call->later = true;
     call->later_ms = node_now_ms() + delay_ms;
     call->continuation = done;
@@ -437,31 +468,35 @@ static struct api_call *new_call(struct node_api *api, struct api_session *sessi
     return call;
 }
 
-/* What every method takes. 0, or the call is answered. */
-static int read_timeout(struct api_call *call)
+/* The method also starts over here after a look-up of its volume. */
+void api_call_run(struct api_call *call)
 {
-    uint64_t timeout_ms = 0;
-    int code = api_params_get_uint(call, "timeout_ms", false, UINT32_MAX, &timeout_ms);
-    call->timeout_ms = (uint32_t)timeout_ms;
-    return code;
+    if (api_audit_call_admit(call) == 0 && api_params_get_subject(call) == 0)
+        api_task_call(call, call->method->run);
 }
 
-/* Runs the method if the disk has the space for its effect. space_code: the result of the last wait for that. */
-static void admit(struct api_call *call, int space_code)
+static int check_space(const struct api_call *call, char ret_text[MESSAGE_TEXT_MAX])
 {
-    enum api_effect effect = call->method->effect;
+    const enum api_effect effect = call->method->effect;
+    return effect == API_READS
+               ? 0
+               : node_space_refuses(api_node(call->api), effect == API_GROWS, ret_text, MESSAGE_TEXT_MAX);
+}
+
+/* Runs the method once the disk has the space for its effect. */
+static void admit(struct api_call *call)
+{
     char text[MESSAGE_TEXT_MAX];
-    const int code = effect == API_READS
-                         ? 0
-                         : node_space_refuses(api_node(call->api), effect == API_GROWS, text, sizeof text);
-    if (code == 0) {
+    int code;
+    API_TASK (call) {
+        while ((code = check_space(call, text)) == REPLICA_E_NOSPACE && call->code == 0)
+            API_AWAIT(call, api_call_make_space(call, 0, false));
         api_call_reset_space(call);
-        if (api_audit_call_admit(call) == 0)
-            call->method->run(call);
-    } else if (code == REPLICA_E_NOSPACE && space_code == 0) {
-        api_call_make_space(call, 0, false, admit);
-    } else {
-        api_call_fail(call, code, "%s", text);
+        call->code = code;
+        if (code != 0)
+            api_call_fail(call, code, "%s", text);
+        else
+            API_AWAIT(call, api_call_run(call));
     }
 }
 
@@ -505,6 +540,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     call->steps_told_ms = node_now_ms();
     call->uid = uid;
     call->gid = gid;
+    begin_reply(call, &call->result.bytes);
+    api_pack_map(&call->result, NULL);
     call->method = api_methods_find(name, name_n);
     api_link_call(api, call);
     api_connection_begin(api_session_connection(session), n);
@@ -522,8 +559,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
                       call->method->name);
     else if (!has_params)
         api_call_fail(call, REPLICA_E_INVALID, "%s: params must be an array of one map", call->method->name);
-    else if (read_timeout(call) == 0)
-        admit(call, 0);
+    else if (API_PARAMS(call, API_UINT("timeout_ms", &call->timeout_ms, UINT32_MAX)) == 0)
+        api_task_call(call, admit);
 }
 
 int api_call_make(struct node_api *api, const char *method, const struct replica_id *kept,
@@ -539,6 +576,6 @@ int api_call_make(struct node_api *api, const char *method, const struct replica
     call->kept = *kept;
     api_link_call(api, call);
     replica_pack_reader_init(&call->params, call->message.data, call->message.size);
-    call->method->run(call);
+    api_call_run(call);
     return 0;
 }

@@ -1,11 +1,9 @@
 /* call: one request of an app, from its message to its answer; and what all methods share. Loop thread only,
  * but for run of a job.
  *
- * A method gets the call and answers it exactly once (api_call_reply…, api_call_fail), at once or from a
- * continuation: the done of api_request, api_job or api_call_later. When the client goes, requests that can
- * be taken back are, the rest runs to its end, and no continuation is called any more (nor after the answer):
- * what a continuation would have tidied belongs into free_state. The call and its state outlive the callback
- * that answered it. */
+ * A method is a task (task.h). It reads its parameters (fields.h), writes call->result (pack.h), and answers exactly once, with
+ * api_call_reply… or api_call_fail. When the client goes, requests that can be cancelled are, and the others run to their end. The
+ * call and its state outlive the function that answered it. */
 #ifndef NODE_API_CALL_H
 #define NODE_API_CALL_H
 
@@ -15,15 +13,18 @@
 #include "platform/config/policy.h"
 #include "platform/config/version_word.h"
 #include "platform/process/guess.h"
+#include "replica/error.h"
 #include "services/api/api.h"
 #include "services/api/connection.h"
+#include "services/api/fields.h"
+#include "services/api/pack.h"
+#include "services/api/task.h"
 
 #include <stdatomic.h>
 #include <sys/types.h>
 
 #define API_DATA_MAX    (1u << 20) /* bytes that travel in a message */
 #define API_ENTRIES_MAX 1000       /* of a listing */
-#define API_REPLY_MAX   (2u << 20) /* a listing ends early at this, well within a message */
 
 /* Calls that go on without their clients: nothing else bounds what they hold, up to 40 MB each. */
 #define API_DETACHED_OF_USER_MAX 8
@@ -32,7 +33,6 @@
 struct api_call;
 struct api_request;
 
-typedef void (*api_method_fn)(struct api_call *call);
 /* n bytes of result are borrowed. */
 typedef void (*api_done_fn)(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
 
@@ -44,9 +44,19 @@ enum api_effect {
     API_GROWS,
 };
 
+/* What the parameters of a method name. It is looked up, and the caller's permission is checked, before the method runs. */
+enum api_subject {
+    API_ON_NODE,     /* nothing, or the method looks it up itself */
+    API_ON_VOLUME,   /* `name` */
+    API_ON_VERSION,  /* `name`, which may be VOL@X */
+    API_ON_VIEW,     /* `view` */
+    API_ON_WRITABLE, /* `view`, which must not be read-only */
+};
+
 struct api_method {
     const char *name;
-    api_method_fn run;
+    api_task_fn run;
+    enum api_subject subject;
     enum node_right needs; /* of the caller, for the volume or view that it names; ALL: only the node's own */
     bool takes_fds;        /* its params, or their entries, may name descriptors */
     enum api_effect effect;
@@ -74,7 +84,21 @@ struct api_call {
     struct replica_id
         kept; /* the volume whose pins the node itself looks after by this call; zero: an app's */
 
+    /* The subject, as it was when the method began */
+    struct replica_id view_id, volume_id;
+    char volume_name[GOSSIP_VOLUME_NAME_MAX + 1];
+    struct replica_view_version version;
+
+    /* The outcome of the last operation (task.h) */
+    int code;
+    const uint8_t *answer;
+    size_t answer_n;
+
+    struct api_pack result; /* an open map, which api_call_reply sends */
+    struct api_pack page;   /* the items of a listing; a job may add them */
+
     /* private */
+    struct api_tasks tasks;
     bool answered;
     bool detached; /* its client was told, and what was asked goes on without him */
     bool ending;   /* a post is under way that destroys it */
@@ -83,15 +107,15 @@ struct api_call {
     bool looked_up;    /* the volume that it names was asked for through the control log */
     uint64_t
         join_until_ms; /* params.c: the end of the wait for the node to join its cluster; 0: none has begun */
-    uint64_t steps, steps_told_ms; /* api_call_step */
-    char lookup_name[GOSSIP_VOLUME_NAME_MAX + 1];
+    uint64_t steps, steps_told_ms;          /* api_call_step */
     struct replica_id changed_view;         /* that the call has edited or reloaded; zero: none */
     struct node_mounts_waiter mount_waiter; /* While it waits, … */
     struct replica_buffer held_reply;       /* … this is not sent. */
     bool later, job_running;
     uint64_t later_ms;
-    void (*continuation)(struct api_call *call); /* of later or job */
-    void (*run)(struct api_call *call);
+    void (*continuation)(struct api_call *call); /* of later */
+    int (*run)(struct api_call *call);
+    int job_code;
     struct node_job job;
     struct api_call *next_job; /* of those that wait for a worker */
     struct api_request *requests;
@@ -101,21 +125,15 @@ struct api_call {
     struct node_post progress_post;
     struct api_call *next, *previous; /* of the api */
 
-    struct replica_id view_id; /* the view that the call closes, commits or reloads */
-    uint32_t arrived;          /* of a group commit: the ranks that the peer has last counted */
+    uint32_t arrived; /* of a group commit: the ranks that the peer has last counted */
     /* fs.c: the edit under way */
     int (*edit)(void *state, struct replica_view *view, struct replica_kv_batch *log);
     uint64_t edit_told_ms, edit_steps; /* when progress was last said */
     /* call_wait.c: while cached data is evicted for the call */
     struct node_space_waiter space_waiter;
-    void (*space_done)(struct api_call *call, int code);
     /* call_wait.c: the content whose sync the call waits for */
     struct replica_content_id complete_content;
     uint64_t complete_from_ms;
-    void (*complete_done)(struct api_call *call, int code);
-    /* feature.c: while a feature is being enabled for the volume of this name */
-    char feature_volume[GOSSIP_VOLUME_NAME_MAX + 1];
-    void (*feature_done)(struct api_call *call);
 };
 
 /* api.c */
@@ -138,6 +156,9 @@ struct api_connection *api_session_connection(const struct api_session *session)
 /* The view is private: it ends with the caller's connection. */
 void api_view_owner_set(struct api_call *call, const struct replica_id *view);
 void api_view_owner_drop(struct api_call *call, const struct replica_id *view); /* it has ended */
+/* Operation: opens a private view under a new id, which *ret_view has at once. */
+void api_view_owner_open(struct api_call *call, struct replica_view_options options,
+                         enum gossip_reload_mode mode, struct replica_id *ret_view);
 /* Whether any connection has that private view. */
 bool api_view_owner_exists(const struct node_api *api, const struct replica_id *view);
 /* Whether the caller may use a view at all; his rights to its volume are another matter. */
@@ -147,6 +168,8 @@ bool api_view_owner_allows(const struct api_call *call, const struct replica_vie
 /* A whole message of a session; answers what is not a call itself. message borrowed. */
 void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid, gid_t gid,
                     const uint8_t *message, size_t n);
+/* Audits the call, looks its subject up, and runs the method from its beginning. */
+void api_call_run(struct api_call *call);
 void api_call_abandon(struct api_call *call);
 void api_call_destroy(struct api_call *call);
 void api_call_wake(struct api_call *call); /* its time has come */
@@ -159,37 +182,42 @@ int api_call_make(struct node_api *api, const char *method, const struct replica
 /* Sends the answer, and goes on: what follows is only logged, and ends with api_call_end or api_call_fail. If
  * too many calls go on like that, of its user or of all, the answer is BUSY instead. False: the call has
  * ended. */
-bool api_call_reply_and_go_on(struct api_call *call, struct replica_buffer *reply);
+bool api_call_reply_and_go_on(struct api_call *call);
 void api_call_end(struct api_call *call);
 
-/* The method's state, zeroed; free_state frees it with the call. It takes the place of an earlier one, which
- * is freed now. NULL: there is no memory, and the call is answered. */
-void *api_call_new_state(struct api_call *call, size_t size, void (*free_state)(void *state));
+/* The subject as it is now, or NULL if it is gone. It is borrowed until the next await. */
+struct replica_view *api_call_view(const struct api_call *call);
+const struct gossip_volume *api_call_volume(const struct api_call *call);
+struct replica_volume *api_call_replica(const struct api_call *call);
 
-/* request.c. done is called unless the client goes before. What request points to must live as long as the
- * call's state. The call's timeout is the request's. */
+/* The method's state, which the first use allocates as zeros, and free_state frees with the call. NULL: there is no memory, and
+ * the call is answered. */
+void *api_call_state(struct api_call *call, size_t size, void (*free_state)(void *state));
+
+/* request.c. What a request points to must live as long as the call's state. It has the call's timeout. */
+
+/* Operation: the peer's answer is its outcome. */
+void api_request_await(struct api_call *call, const struct gossip_peer_request *request);
+/* The same, but an error answers the call, as api_call_fail_answer does. about stays borrowed. */
+void api_request_need(struct api_call *call, const struct gossip_peer_request *request, const char *about);
+/* Runs beside the task. done is called unless the call ends first. */
 void api_request(struct api_call *call, const struct gossip_peer_request *request, api_done_fn done,
                  void *context);
 void api_request_cancel_all(struct api_call *call); /* what can be taken back: nobody waits for it any more */
 void api_request_free_all(struct api_call *call);   /* the node has ended */
 /* call_wait.c */
-/* After a request to the peer that ended with code, for want of free space. True: others will give some back,
- * and `again` is called in a moment. False: there is nothing to wait for. */
-bool api_call_wait_for_space(struct api_call *call, struct node_space_wait *wait, int code,
-                             void (*again)(struct api_call *call));
-/* After NOSPACE: evicts cached data until `bytes` fit, as node_make_space does. Then done is called with 0 (try again) or
- * NOSPACE, the latter perhaps at once. It is not called if the client has gone. */
-void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity,
-                         void (*done)(struct api_call *call, int code));
+/* Whether a request that ended with code lacked space that others will free, so that it is worth repeating after
+ * NODE_SPACE_AGAIN_MS. */
+bool api_call_space_is_coming(struct api_call *call, struct node_space_wait *wait, int code);
+/* Operation: evicts cached data until `bytes` fit, as node_make_space does. Its outcome is 0 (try again) or an error. */
+void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity);
 /* The call has made progress, so its next api_call_make_space is a first attempt. */
 void api_call_reset_space(struct api_call *call);
-/* Calls done once content is COMPLETE here (0), or with a code: it was filled and waits for the next sync.
- * ABSENT: a cache has let go of it since. */
-void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content,
-                                void (*done)(struct api_call *call, int code));
-/* job.c: run on a worker (touching only the call's state and descriptors), then done on the loop. One at a
- * time. */
-void api_job(struct api_call *call, void (*run)(struct api_call *call), void (*done)(struct api_call *call));
+/* Operation: waits for the sync that makes a filled content COMPLETE. Errors: ABSENT (it was evicted), IO. */
+void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content);
+/* Operation: calls `run` on a worker, where it touches only the call's state, page and descriptors. It returns the outcome. */
+void api_job(struct api_call *call, int (*run)(struct api_call *call));
+/* The call's one timer, which runs beside the task. */
 void api_call_later(struct api_call *call, uint32_t delay_ms, void (*done)(struct api_call *call));
 /* On the loop. total 0: unknown. */
 void api_call_progress_now(struct api_call *call, uint64_t bytes, uint64_t total);
@@ -199,40 +227,30 @@ void api_call_step(struct api_call *call); /* Counts one such step, and limits t
 void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total);
 bool api_call_is_gone(const struct api_call *call);
 
-/* reply is initialised and begun by api_call_reply_begin; the method appends its result (one item) and hands
- * it over. */
-void api_call_reply_begin(const struct api_call *call, struct replica_buffer *reply);
-void api_call_reply(struct api_call *call, struct replica_buffer *reply);
-void api_call_reply_fd(struct api_call *call, struct replica_buffer *reply, int fd); /* fd taken */
+/* Sends call->result. */
+void api_call_reply(struct api_call *call);
+/* Adds call->page under `key`, and "more", and sends the result. */
+void api_call_reply_page(struct api_call *call, const char *key, bool has_more);
+void api_call_reply_fd(struct api_call *call, int fd); /* fd taken */
 void api_call_reply_nil(struct api_call *call);
-/* The message names the thing; without a format it is the text of code. */
-void api_call_fail(struct api_call *call, int code, const char *format, ...)
+/* The message names the thing; without a format it is the text of code. Returns code. */
+int api_call_fail(struct api_call *call, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* What a module of the peer answered: its reason if it gave one. about: the thing, or NULL. */
 void api_call_fail_answer(struct api_call *call, const char *about, int code, const uint8_t *result,
                           size_t n);
-/* Enters an answer of the peer, an array of so many items at most. False: it was a failure, and the caller
- * has been told. */
-bool api_call_enter_answer(struct api_call *call, int code, const uint8_t *result, size_t n, size_t items_max,
-                           struct replica_pack_reader *ret_reader, size_t *ret_items);
+/* A reader at the first item of call->answer, which is an array. */
+struct replica_pack_reader api_call_enter_answer(const struct api_call *call);
 
-/* params.c. The getters return 0, or answer the call (INVALID, naming the key) and return the code. Optional
- * ones leave *ret untouched if the key is missing or nil. Text and bytes are borrowed from the message. */
+/* params.c. Functions that return a code have answered the call unless it is 0. */
 bool api_params_find(const struct api_call *call, const char *key, struct replica_pack_reader *ret_reader);
-int api_params_get_text(struct api_call *call, const char *key, bool required, const char **ret_text,
-                        size_t *ret_n);
-/* NUL-terminated, of at most size - 1 bytes. */
-int api_params_get_name(struct api_call *call, const char *key, bool required, char *ret_text, size_t size);
-int api_params_get_uint(struct api_call *call, const char *key, bool required, uint64_t max,
-                        uint64_t *ret_value);
-int api_params_get_bool(struct api_call *call, const char *key, bool *ret_value);
-int api_params_get_data(struct api_call *call, const char *key, const uint8_t **ret_data, size_t *ret_n);
+bool api_params_has(const struct api_call *call, const char *key);
+int api_params_get_subject(struct api_call *call);
 
 struct api_path {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
 };
-int api_params_get_path(struct api_call *call, const char *key, bool required, struct api_path *ret_path);
 /* "path" → canonical; on failure the call is answered. */
 int api_params_parse_path(struct api_call *call, const char *text, size_t n, struct api_path *ret_path);
 int api_params_get_view(struct api_call *call, struct replica_view **ret_view);
@@ -261,8 +279,8 @@ int api_need(struct api_call *call, const char *volume, enum node_right right);
 int api_need_map(struct api_call *call, const struct replica_id *volume);
 
 /* entry.c */
-/* One item: an entry of docs/api.md under the key "path" or "name". */
-void api_entry_pack(struct replica_buffer *out, struct replica_contents *contents, const char *key,
+/* The keys of an entry of docs/api.md under the key "path" or "name". */
+void api_entry_pack(struct api_pack *out, struct replica_contents *contents, const char *key,
                     struct replica_path path, const struct replica_version *version);
 const char *api_entry_kind_name(enum replica_kind kind); /* "file" */
 /* What an app says of an entry: kind, mode, owner, times, target, device, xattrs (encoded into xattrs, which
@@ -270,19 +288,6 @@ const char *api_entry_kind_name(enum replica_kind kind); /* "file" */
  * failure, naming path. */
 int api_entry_read(struct api_call *call, const char *path, const struct replica_pack_reader *map,
                    struct replica_entry *entry, struct replica_buffer *xattrs);
-
-/* pack.c: keys of a map, and their values. */
-void api_pack_key(struct replica_buffer *out, const char *key);
-void api_pack_uint(struct replica_buffer *out, const char *key, uint64_t value);
-void api_pack_int(struct replica_buffer *out, const char *key, int64_t value);
-void api_pack_bool(struct replica_buffer *out, const char *key, bool value);
-void api_pack_cstr(struct replica_buffer *out, const char *key, const char *text);
-void api_pack_id(struct replica_buffer *out, const char *key, const struct replica_id *id);
-/* The name of a store for people: the member's, or its id in hex. A value alone. */
-void api_pack_store_name(struct replica_buffer *out, const struct gossip_member *member,
-                         const struct replica_id *store);
-/* The next item of reader, which is an answer of our own peer's. */
-void api_pack_copy(struct replica_buffer *out, struct replica_pack_reader *reader);
 
 /* fs_put.c: how many descriptors a message takes, whatever becomes of it: the highest `fd` of its entries,
  * and one. */

@@ -12,25 +12,18 @@
 
 /* Free space */
 
-bool api_call_wait_for_space(struct api_call *call, struct node_space_wait *wait, int code,
-                             void (*again)(struct api_call *call))
+bool api_call_space_is_coming(struct api_call *call, struct node_space_wait *wait, int code)
 {
-    const uint32_t patience_ms = call->timeout_ms != 0 ? call->timeout_ms : SPACE_WAIT_MS;
-    if (!node_space_is_coming(api_node(call->api), wait, code, patience_ms))
-        return false;
-    api_call_later(call, NODE_SPACE_AGAIN_MS, again);
-    return true;
+    return node_space_is_coming(api_node(call->api), wait, code,
+                                call->timeout_ms != 0 ? call->timeout_ms : SPACE_WAIT_MS);
 }
 
 static void on_space(struct node_space_waiter *waiter, int code)
 {
-    struct api_call *call = waiter->context;
-    if (api_call_goes_on(call))
-        call->space_done(call, code);
+    api_task_resume(waiter->context, code, NULL, 0);
 }
 
-void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity,
-                         void (*done)(struct api_call *call, int code))
+void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity)
 {
     struct node_space_waiter *waiter = &call->space_waiter;
     waiter->disk_bytes = bytes;
@@ -39,9 +32,9 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
     waiter->timeout_ms = call->timeout_ms;
     waiter->done = on_space;
     waiter->context = call;
-    call->space_done = done;
+    api_task_wait(call);
     if (!node_make_space(api_node(call->api), waiter))
-        done(call, REPLICA_E_NOSPACE);
+        api_task_resume(call, REPLICA_E_NOSPACE, NULL, 0);
 }
 
 void api_call_reset_space(struct api_call *call)
@@ -57,21 +50,20 @@ static void look_again(struct api_call *call)
     uint64_t now_ms = node_now_ms(), waited_ms = now_ms - call->complete_from_ms;
     enum replica_contents_state state = replica_contents_state(api_contents(call), &call->complete_content);
     if (state == REPLICA_CONTENTS_COMPLETE)
-        call->complete_done(call, 0);
+        api_task_resume(call, 0, NULL, 0);
     else if (state < REPLICA_CONTENTS_FILLED)
-        call->complete_done(call, REPLICA_E_ABSENT);
+        api_task_resume(call, REPLICA_E_ABSENT, NULL, 0);
     else if (waited_ms > COMPLETE_WAIT_MS)
-        call->complete_done(call, REPLICA_E_IO);
+        api_task_resume(call, REPLICA_E_IO, NULL, 0);
     else
         api_call_later(call, waited_ms < COMPLETE_MS_MAX ? COMPLETE_MS : COMPLETE_MS_MAX, look_again);
 }
 
-void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content,
-                                void (*done)(struct api_call *call, int code))
+void api_call_wait_for_complete(struct api_call *call, const struct replica_content_id *content)
 {
     call->complete_content = *content;
     call->complete_from_ms = node_now_ms();
-    call->complete_done = done;
+    api_task_wait(call);
     if (replica_contents_state(api_contents(call), content) != REPLICA_CONTENTS_COMPLETE)
         node_step_contents_filled(api_node(call->api));
     look_again(call);

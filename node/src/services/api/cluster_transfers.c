@@ -9,16 +9,12 @@
 
 struct wish {
     bool cluster;
-    bool one; /* volume only */
-    struct replica_id volume;
+    bool one; /* only the call's volume */
 };
 
-static void pack_content(struct replica_buffer *out, const struct replica_content_id *content)
+static void pack_content(struct api_pack *out, const struct replica_content_id *content)
 {
-    char text[2 * sizeof content->root + 1];
-    replica_hex_format(content->root, sizeof content->root, text);
-    api_pack_key(out, "content");
-    replica_pack_cstr(out, text);
+    api_pack_hex(out, "content", content->root, sizeof content->root);
     api_pack_uint(out, "size", content->length);
 }
 
@@ -27,7 +23,7 @@ static const struct gossip_volume *shown_volume(const struct api_call *call, con
 {
     const struct wish *wish = call->state;
     const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(api_peer(call)), id);
-    if (volume == NULL || volume->deleted || (wish->one && !replica_id_equal(id, &wish->volume)) ||
+    if (volume == NULL || volume->deleted || (wish->one && !replica_id_equal(id, &call->volume_id)) ||
         !api_may(call, volume->name, NODE_RIGHT_READ))
         return NULL;
     return volume;
@@ -35,10 +31,10 @@ static const struct gossip_volume *shown_volume(const struct api_call *call, con
 
 /* Nodes */
 
-static void pack_node(struct replica_buffer *out, const struct gossip_member_record *record,
+static void pack_node(struct api_pack *out, const struct gossip_member_record *record,
                       const struct node_sheet *sheet, uint64_t age_ms)
 {
-    replica_pack_map(out, 10);
+    api_pack_map(out, NULL);
     api_pack_cstr(out, "name", record->name);
     api_pack_id(out, "store", &record->store);
     api_pack_cstr(out, "zone", record->zone);
@@ -49,38 +45,38 @@ static void pack_node(struct replica_buffer *out, const struct gossip_member_rec
     api_pack_uint(out, "fetching", sheet == NULL ? 0 : sheet->fetching);
     api_pack_uint(out, "age_ms", sheet == NULL ? 0 : age_ms);
     api_pack_bool(out, "answered", sheet != NULL);
+    api_pack_end(out);
 }
 
 /* Transfers */
 
-static void pack_feeds(struct replica_buffer *out, const struct gossip_member *member,
+static void pack_feeds(struct api_pack *out, const struct gossip_member *member,
                        const struct gossip_volume *volume, const struct gossip_swarm_transfer *transfer)
 {
-    api_pack_key(out, "from");
-    replica_pack_array(out, transfer->from_n);
+    api_pack_list(out, "from");
     for (size_t i = 0; i < transfer->from_n; i++) {
-        replica_pack_map(out, 3);
-        api_pack_key(out, "node");
+        api_pack_map(out, NULL);
         if (replica_id_equal(&transfer->from[i].store, &GOSSIP_BUCKET_SOURCE))
-            replica_pack_cstr(out, volume->bucket.address[0] != '\0' ? volume->bucket.address : "bucket");
+            api_pack_cstr(out, "node", volume->bucket.address[0] != '\0' ? volume->bucket.address : "bucket");
         else
-            api_pack_store_name(out, member, &transfer->from[i].store);
+            api_pack_store_name(out, "node", member, &transfer->from[i].store);
         api_pack_uint(out, "rate", transfer->from[i].rate);
         api_pack_uint(out, "bytes", transfer->from[i].bytes);
+        api_pack_end(out);
     }
+    api_pack_end(out);
 }
 
-static void pack_transfer(struct replica_buffer *out, const struct gossip_member *member,
+static void pack_transfer(struct api_pack *out, const struct gossip_member *member,
                           const struct replica_id *to, const struct gossip_volume *volume,
                           const struct node_sheet_transfer *transfer)
 {
     const struct gossip_swarm_transfer *swarm = &transfer->swarm;
-    replica_pack_map(out, 11);
+    api_pack_map(out, NULL);
     pack_content(out, &swarm->content);
     api_pack_cstr(out, "volume", volume->name);
     api_pack_cstr(out, "path", transfer->path);
-    api_pack_key(out, "to");
-    api_pack_store_name(out, member, to);
+    api_pack_store_name(out, "to", member, to);
     api_pack_id(out, "to_store", to);
     api_pack_uint(out, "present",
                   swarm->present < swarm->content.length ? swarm->present : swarm->content.length);
@@ -88,11 +84,11 @@ static void pack_transfer(struct replica_buffer *out, const struct gossip_member
     api_pack_cstr(out, "stall", gossip_swarm_report_cause(swarm->stall));
     api_pack_uint(out, "duplicate_bytes", swarm->duplicate_bytes);
     pack_feeds(out, member, volume, swarm);
+    api_pack_end(out);
 }
 
 struct lists {
-    struct replica_buffer nodes, transfers;
-    size_t nodes_n, transfers_n;
+    struct api_pack nodes, transfers;
     bool more;
 };
 
@@ -107,7 +103,6 @@ static void add_node(struct api_call *call, const struct gossip_member_record *r
             ? node_overview_of(node_get_overview(api_node(call->api)), &record->store, &age_ms)
             : NULL;
     pack_node(&lists->nodes, record, sheet, age_ms);
-    lists->nodes_n++;
     if (sheet == NULL || record->state > GOSSIP_MEMBER_SUSPECT)
         return;
     lists->more = lists->more || sheet->more;
@@ -115,30 +110,28 @@ static void add_node(struct api_call *call, const struct gossip_member_record *r
         const struct gossip_volume *volume = shown_volume(call, &sheet->transfers[i].swarm.volume);
         if (volume == NULL)
             continue;
-        if (lists->transfers.size >= API_REPLY_MAX) {
+        if (api_pack_is_full(&lists->transfers, UINT64_MAX)) {
             lists->more = true;
             return;
         }
         pack_transfer(&lists->transfers, member, &record->store, volume, &sheet->transfers[i]);
-        lists->transfers_n++;
     }
 }
 
-static void pack_contents(struct api_call *call, struct replica_buffer *out)
+static void pack_contents(struct api_call *call, struct api_pack *out)
 {
     struct node_overview_content contents[NODE_SUBJECTS_MAX];
-    size_t n = node_overview_copies_count(node_get_overview(api_node(call->api)), contents), shown = 0;
-    for (size_t i = 0; i < n; i++)
-        shown += shown_volume(call, &contents[i].volume) != NULL;
-    api_pack_key(out, "contents");
-    replica_pack_array(out, shown);
+    size_t n = node_overview_copies_count(node_get_overview(api_node(call->api)), contents);
+    api_pack_list(out, "contents");
     for (size_t i = 0; i < n; i++) {
         if (shown_volume(call, &contents[i].volume) == NULL)
             continue;
-        replica_pack_map(out, 3);
+        api_pack_map(out, NULL);
         pack_content(out, &contents[i].content);
         api_pack_uint(out, "copies", contents[i].copies);
+        api_pack_end(out);
     }
+    api_pack_end(out);
 }
 
 static void answer(struct api_call *call)
@@ -147,56 +140,31 @@ static void answer(struct api_call *call)
     const struct gossip_member *member = gossip_peer_member(api_peer(call));
     struct gossip_member_record self, record;
     struct lists lists = {.more = false};
-    struct replica_buffer reply;
     size_t cursor = 0;
     gossip_member_self(member, &self);
-    replica_buffer_init(&lists.nodes);
-    replica_buffer_init(&lists.transfers);
-    while (lists.nodes.size < API_REPLY_MAX && gossip_member_next(member, &cursor, &record))
+    while (!api_pack_is_full(&lists.nodes, UINT64_MAX) && gossip_member_next(member, &cursor, &record))
         add_node(call, &record, replica_id_equal(&record.store, &self.store), &lists);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_key(&reply, "nodes");
-    replica_pack_array(&reply, lists.nodes_n);
-    replica_buffer_append(&reply, lists.nodes.data, lists.nodes.size);
-    api_pack_key(&reply, "transfers");
-    replica_pack_array(&reply, lists.transfers_n);
-    replica_buffer_append(&reply, lists.transfers.data, lists.transfers.size);
-    pack_contents(call, &reply);
-    api_pack_bool(&reply, "more", lists.more || lists.nodes_n < gossip_member_count(member));
-    api_pack_uint(&reply, "sampled",
+    lists.more |= api_pack_count(&lists.nodes) < gossip_member_count(member);
+    api_pack_page(&call->result, "nodes", &lists.nodes);
+    api_pack_page(&call->result, "transfers", &lists.transfers);
+    pack_contents(call, &call->result);
+    api_pack_bool(&call->result, "more", lists.more);
+    api_pack_uint(&call->result, "sampled",
                   wish->cluster ? node_overview_asked(node_get_overview(api_node(call->api))) : 0);
-    replica_buffer_close(&lists.nodes);
-    replica_buffer_close(&lists.transfers);
-    api_call_reply(call, &reply);
-}
-
-static void look_for_news(struct api_call *call)
-{
-    const struct wish *wish = call->state;
-    if (node_overview_refresh(node_get_overview(api_node(call->api)), wish->cluster))
-        answer(call);
-    else
-        api_call_later(call, LOOK_AGAIN_MS, look_for_news);
+    api_call_reply(call);
 }
 
 void api_cluster_transfers(struct api_call *call)
 {
-    const struct gossip_volume *volume = NULL;
-    struct replica_pack_reader named;
-    struct wish *wish;
-    bool cluster = true;
-    if (api_params_find(call, "volume", &named) && api_params_get_volume(call, "volume", &volume) != 0)
-        return;
-    if (api_params_get_bool(call, "cluster", &cluster) != 0)
-        return;
-    wish = api_call_new_state(call, sizeof *wish, free);
-    if (wish == NULL)
-        return;
-    wish->cluster = cluster;
-    if (volume != NULL) {
-        wish->one = true;
-        wish->volume = volume->id;
+    struct wish *wish = api_call_state(call, sizeof *wish, free);
+    const struct gossip_volume *volume;
+    API_TASK (call) {
+        *wish = (struct wish){.cluster = true, .one = api_params_has(call, "volume")};
+        if ((wish->one && api_params_get_volume(call, "volume", &volume) != 0) ||
+            API_PARAMS(call, API_BOOL("cluster", &wish->cluster)) != 0)
+            return;
+        while (!node_overview_refresh(node_get_overview(api_node(call->api)), wish->cluster))
+            API_AWAIT(call, api_task_sleep(call, LOOK_AGAIN_MS));
+        answer(call);
     }
-    look_for_news(call);
 }

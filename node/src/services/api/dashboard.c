@@ -10,18 +10,16 @@ void api_dashboard_link(struct api_call *call)
     struct node_dashboard *dashboard = node_get_dashboard(api_node(call->api));
     struct node_visitor visitor = {.uid = call->uid, .gid = call->gid, .caller = call->session->caller};
     const struct gossip_volume *volume = NULL;
-    struct replica_pack_reader given;
     struct node_dashboard_link link;
-    struct replica_buffer reply;
     char url[NODE_DASHBOARD_URL_MAX + GOSSIP_VOLUME_NAME_MAX + 16];
     uint64_t life_s = NODE_DASHBOARD_LIFE_S;
     bool writes = false;
     int code;
-    if (api_params_find(call, "volume", &given) && (api_params_get_volume(call, "volume", &volume) != 0 ||
-                                                    api_need(call, volume->name, NODE_RIGHT_READ) != 0))
+    if (api_params_has(call, "volume") && (api_params_get_volume(call, "volume", &volume) != 0 ||
+                                           api_need(call, volume->name, NODE_RIGHT_READ) != 0))
         return;
-    if (api_params_get_bool(call, "writes", &writes) != 0 ||
-        api_params_get_uint(call, "life_s", false, NODE_DASHBOARD_LIFE_MAX_S, &life_s) != 0)
+    if (API_PARAMS(call, API_BOOL("writes", &writes),
+                   API_UINT("life_s", &life_s, NODE_DASHBOARD_LIFE_MAX_S)) != 0)
         return;
     if (dashboard == NULL) {
         api_call_fail(call, REPLICA_E_REFUSED,
@@ -39,9 +37,7 @@ void api_dashboard_link(struct api_call *call)
     }
     snprintf(url, sizeof url, "%s%s%s", link.url, volume != NULL ? "&volume=" : "",
              volume != NULL ? volume->name : "");
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_cstr(&reply, "url", url);
-    api_pack_uint(&reply, "ends_ms", link.ends_ms);
-    api_call_reply(call, &reply);
+    api_pack_cstr(&call->result, "url", url);
+    api_pack_uint(&call->result, "ends_ms", link.ends_ms);
+    api_call_reply(call);
 }

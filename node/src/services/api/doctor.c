@@ -441,7 +441,7 @@ static void look_at_peers(struct api_call *call, struct doctor *doctor)
 
 /* What blocks */
 
-static void run_doctor(struct api_call *call)
+static int run_doctor(struct api_call *call)
 {
     struct doctor *doctor = call->state;
     doctor_machine(&doctor->report, doctor->config, true);
@@ -451,44 +451,34 @@ static void run_doctor(struct api_call *call)
     if (doctor->peers_n > 0)
         doctor_reach(&doctor->report, "peers", doctor->peers, doctor->peers_n,
                      "if that node is running, open its three ports in all firewalls, in both directions");
-}
-
-static void reply_doctor(struct api_call *call)
-{
-    const struct doctor *doctor = call->state;
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_key(&reply, "findings");
-    replica_pack_array(&reply, doctor->report.n);
-    replica_buffer_append(&reply, doctor->report.items.data, doctor->report.items.size);
-    api_call_reply(call, &reply);
-}
-
-static void start_job(struct api_call *call)
-{
-    api_job(call, run_doctor, reply_doctor);
+    return 0;
 }
 
 void api_doctor(struct api_call *call)
 {
-    struct doctor *doctor = api_call_new_state(call, sizeof *doctor, free_doctor);
-    if (doctor == NULL)
-        return;
-    doctor->config = node_get_config(api_node(call->api));
-    doctor_report_init(&doctor->report);
-    look_at_node(call, &doctor->report);
-    look_at_contents(call, &doctor->report);
-    look_at_space(call, &doctor->report);
-    look_at_pins(call, &doctor->report);
-    look_at_peers(call, doctor);
-    look_at_required_encryption(call, &doctor->report);
-    look_at_views(call, &doctor->report);
-    look_at_conflicts(call, &doctor->report);
-    look_at_following(call, &doctor->report);
-    api_rescue_diagnose(call, &doctor->report);
-    api_audit_diagnose(call, &doctor->report);
-    look_at_clocks(call, &doctor->report);
-    doctor->buckets = (struct api_doctor_buckets){.report = &doctor->report, .done = start_job};
-    api_doctor_bucket_examine(call, &doctor->buckets);
+    struct doctor *doctor = api_call_state(call, sizeof *doctor, free_doctor);
+    API_TASK (call) {
+        doctor->config = node_get_config(api_node(call->api));
+        doctor_report_init(&doctor->report);
+        look_at_node(call, &doctor->report);
+        look_at_contents(call, &doctor->report);
+        look_at_space(call, &doctor->report);
+        look_at_pins(call, &doctor->report);
+        look_at_peers(call, doctor);
+        look_at_required_encryption(call, &doctor->report);
+        look_at_views(call, &doctor->report);
+        look_at_conflicts(call, &doctor->report);
+        look_at_following(call, &doctor->report);
+        api_rescue_diagnose(call, &doctor->report);
+        api_audit_diagnose(call, &doctor->report);
+        look_at_clocks(call, &doctor->report);
+        doctor->buckets.report = &doctor->report;
+        API_AWAIT(call, api_doctor_bucket_examine(call, &doctor->buckets));
+        API_AWAIT(call, api_job(call, run_doctor));
+        api_pack_list(&call->result, "findings");
+        replica_buffer_append(api_pack_values(&call->result, doctor->report.n), doctor->report.items.data,
+                              doctor->report.items.size);
+        api_pack_end(&call->result);
+        api_call_reply(call);
+    }
 }

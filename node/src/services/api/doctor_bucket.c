@@ -16,7 +16,7 @@ static void conclude_buckets(struct api_call *call, struct api_doctor_buckets *b
     if (buckets->volumes_n > 0 && buckets->report->n == buckets->findings_before)
         doctor_say(buckets->report, "buckets", DOCTOR_WELL, "", "%zu %s a bucket, and there are no errors",
                    buckets->volumes_n, replica_plural(buckets->volumes_n, "volume has", "volumes have"));
-    buckets->done(call);
+    api_task_resume(call, 0, NULL, 0);
 }
 
 static void examine_status(struct api_call *call, struct doctor_report *report,
@@ -100,6 +100,7 @@ static void examine_volume(struct api_call *call, struct api_doctor_buckets *buc
 void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets *buckets)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    api_task_wait(call);
     buckets->findings_before = buckets->report->n;
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);

@@ -10,7 +10,6 @@
 
 struct api_doctor_buckets {
     struct doctor_report *report;
-    void (*done)(struct api_call *call);
     /* private */
     size_t findings_before, volumes_n, waiting_n;
     struct api_doctor_bucket {
@@ -19,7 +18,7 @@ struct api_doctor_buckets {
     } asked[API_DOCTOR_BUCKETS_MAX];
 };
 
-/* Adds the findings to the report, and then calls done, perhaps at once. buckets is part of the call's state. */
+/* Operation: adds the findings to the report. buckets is part of the call's state. */
 void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets *buckets);
 
 #endif

@@ -1,8 +1,6 @@
 /* Entries as apps see them, both ways. */
 #include "services/api/call.h"
 
-#include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,66 +23,41 @@ const char *api_entry_kind_name(enum replica_kind kind)
     return "file";
 }
 
-static void pack_hex(struct replica_buffer *out, const uint8_t *bytes, size_t n)
-{
-    char text[2 * REPLICA_HASH_SIZE + 1];
-    assert(n <= REPLICA_HASH_SIZE);
-    replica_hex_format(bytes, n, text);
-    replica_pack_str(out, text, 2 * n);
-}
-
-static int count_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
-{
-    (void)name;
-    (void)name_n;
-    (void)value;
-    (void)n;
-    ++*(size_t *)context;
-    return 0;
-}
-
 static int pack_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
 {
-    replica_pack_str(context, name, name_n);
-    replica_pack_bin(context, value, n);
+    struct replica_buffer *pair = api_pack_values(context, 1);
+    replica_pack_str(pair, name, name_n);
+    replica_pack_bin(pair, value, n);
     return 0;
 }
 
-static void pack_bytes(struct replica_buffer *out, struct replica_contents *contents,
+static void pack_bytes(struct api_pack *out, struct replica_contents *contents,
                        const struct replica_entry *entry)
 {
     bool is_content = entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT;
-    api_pack_key(out, "content");
-    if (is_content)
-        pack_hex(out, entry->blob.content.root, REPLICA_HASH_SIZE);
-    else
-        replica_pack_nil(out);
+    if (api_pack_has(out, "content", is_content))
+        api_pack_hex(out, "content", entry->blob.content.root, REPLICA_HASH_SIZE);
     api_pack_bool(out, "complete",
                   !is_content ||
                       replica_contents_state(contents, &entry->blob.content) >= REPLICA_CONTENTS_FILLED);
 }
 
-static void pack_kind_specific(struct replica_buffer *out, const struct replica_entry *entry)
+static void pack_kind_specific(struct api_pack *out, const struct replica_entry *entry)
 {
     if (entry->kind == REPLICA_KIND_SYMLINK) {
-        api_pack_key(out, "target");
-        replica_pack_str(out, entry->target, entry->target_size);
+        api_pack_str(out, "target", entry->target, entry->target_size);
     } else if (entry->kind == REPLICA_KIND_CHARACTER_DEVICE || entry->kind == REPLICA_KIND_BLOCK_DEVICE) {
         api_pack_uint(out, "major", entry->major);
         api_pack_uint(out, "minor", entry->minor);
     }
 }
 
-void api_entry_pack(struct replica_buffer *out, struct replica_contents *contents, const char *key,
+void api_entry_pack(struct api_pack *out, struct replica_contents *contents, const char *key,
                     struct replica_path path, const struct replica_version *version)
 {
     const struct replica_entry *entry = &version->entry;
     uint8_t stamp[REPLICA_STAMP_SIZE];
-    size_t xattrs = 0;
-    bool is_device = entry->kind == REPLICA_KIND_CHARACTER_DEVICE || entry->kind == REPLICA_KIND_BLOCK_DEVICE;
-    replica_pack_map(out, 13u + (entry->kind == REPLICA_KIND_SYMLINK) + 2u * is_device);
-    api_pack_key(out, key);
-    replica_pack_str(out, path.text, path.size);
+    api_pack_str(out, key, path.text, path.size);
     api_pack_cstr(out, "kind", api_entry_kind_name(entry->kind));
     api_pack_uint(out, "mode", entry->mode);
     api_pack_uint(out, "uid", entry->uid);
@@ -95,42 +68,21 @@ void api_entry_pack(struct replica_buffer *out, struct replica_contents *content
                   : entry->kind == REPLICA_KIND_SYMLINK ? entry->target_size
                                                         : 0);
     api_pack_uint(out, "links", version->links > 0 ? version->links : 1);
-    api_pack_key(out, "object");
-    if (replica_id_is_zero(&version->object))
-        replica_pack_nil(out);
-    else
-        replica_pack_id(out, &version->object);
-    api_pack_key(out, "stamp");
+    if (api_pack_has(out, "object", !replica_id_is_zero(&version->object)))
+        api_pack_id(out, "object", &version->object);
     replica_stamp_encode(&version->stamp, stamp);
-    pack_hex(out, stamp, sizeof stamp);
+    api_pack_hex(out, "stamp", stamp, sizeof stamp);
     pack_bytes(out, contents, entry);
-    api_pack_key(out, "xattrs");
-    (void)replica_entry_each_xattr(entry, count_xattr, &xattrs);
-    replica_pack_map(out, xattrs);
+    api_pack_map(out, "xattrs");
     (void)replica_entry_each_xattr(entry, pack_xattr, out);
+    api_pack_end(out);
     pack_kind_specific(out, entry);
 }
 
 static int refuse(struct api_call *call, const char *path, const char *key, const char *what)
 {
-    api_call_fail(call, REPLICA_E_INVALID, "%s: %s: `%s` must be %s", call->method->name, path, key, what);
-    return REPLICA_E_INVALID;
-}
-
-static int read_number(struct api_call *call, const char *path, const struct replica_pack_reader *map,
-                       const char *key, uint32_t max, uint32_t *ret_value)
-{
-    struct replica_pack_reader reader;
-    uint64_t value;
-    char what[64];
-    if (!replica_pack_find(map, key, &reader))
-        return 0;
-    if (replica_pack_read_uint(&reader, max, &value) == 0) {
-        *ret_value = (uint32_t)value;
-        return 0;
-    }
-    snprintf(what, sizeof what, "a whole number from 0 to %u", max);
-    return refuse(call, path, key, what);
+    return api_call_fail(call, REPLICA_E_INVALID, "%s: %s: `%s` must be %s", call->method->name, path, key,
+                         what);
 }
 
 static int read_kind(struct api_call *call, const char *path, const struct replica_pack_reader *map,
@@ -189,11 +141,10 @@ static int read_xattrs(struct api_call *call, const char *path, const struct rep
         replica_pack_str(xattrs, items[i].text, items[i].n);
         replica_pack_bin(xattrs, items[i].value, items[i].value_n);
     }
-    if (xattrs->failed || xattrs->size > REPLICA_XATTRS_SIZE_MAX) {
-        api_call_fail(call, REPLICA_E_TOOBIG, "%s: the extended attributes of one file have at most %d KiB",
-                      path, REPLICA_XATTRS_SIZE_MAX / 1024);
-        return REPLICA_E_TOOBIG;
-    }
+    if (xattrs->failed || xattrs->size > REPLICA_XATTRS_SIZE_MAX)
+        return api_call_fail(call, REPLICA_E_TOOBIG,
+                             "%s: the extended attributes of one file have at most %d KiB", path,
+                             REPLICA_XATTRS_SIZE_MAX / 1024);
     entry->xattrs = n > 0 ? xattrs->data : NULL;
     entry->xattrs_size = n > 0 ? xattrs->size : 0;
     return 0;
@@ -202,23 +153,19 @@ static int read_xattrs(struct api_call *call, const char *path, const struct rep
 int api_entry_read(struct api_call *call, const char *path, const struct replica_pack_reader *map,
                    struct replica_entry *entry, struct replica_buffer *xattrs)
 {
-    struct replica_pack_reader reader;
+    const struct api_field fields[] = {
+        API_UINT("mode", &entry->mode, 07777),
+        API_UINT("uid", &entry->uid, UINT32_MAX),
+        API_UINT("gid", &entry->gid, UINT32_MAX),
+        API_UINT("major", &entry->major, UINT32_MAX),
+        API_UINT("minor", &entry->minor, UINT32_MAX),
+        API_INT("mtime_ns", &entry->mtime_ns),
+        API_TEXT("target", &entry->target, &entry->target_size, .max = REPLICA_SYMLINK_MAX,
+                 .must_be = "a string of at most 4096 bytes"),
+        {0},
+    };
     int code = read_kind(call, path, map, entry);
     if (code == 0)
-        code = read_number(call, path, map, "mode", 07777, &entry->mode);
-    if (code == 0)
-        code = read_number(call, path, map, "uid", UINT32_MAX, &entry->uid);
-    if (code == 0)
-        code = read_number(call, path, map, "gid", UINT32_MAX, &entry->gid);
-    if (code == 0)
-        code = read_number(call, path, map, "major", UINT32_MAX, &entry->major);
-    if (code == 0)
-        code = read_number(call, path, map, "minor", UINT32_MAX, &entry->minor);
-    if (code == 0 && replica_pack_find(map, "mtime_ns", &reader) &&
-        replica_pack_read_int(&reader, &entry->mtime_ns) != 0)
-        code = refuse(call, path, "mtime_ns", "a whole number");
-    if (code == 0 && replica_pack_find(map, "target", &reader) &&
-        replica_pack_read_str(&reader, REPLICA_SYMLINK_MAX, &entry->target, &entry->target_size) != 0)
-        code = refuse(call, path, "target", "a string of at most 4096 bytes");
+        code = api_fields_read(call, map, path, fields);
     return code == 0 ? read_xattrs(call, path, map, entry, xattrs) : code;
 }

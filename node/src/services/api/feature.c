@@ -12,37 +12,35 @@ static void on_enabled(struct api_call *call, void *context, int code, const uin
     (void)context;
     if (code == REPLICA_E_DENIED)
         api_call_fail(call, code, "this node's credential may not write to the volume \"%s\"",
-                      call->feature_volume);
+                      call->volume_name);
     else if (code != 0)
-        api_call_fail_answer(call, call->feature_volume, code, result, n);
+        api_call_fail_answer(call, call->volume_name, code, result, n);
     else
-        call->feature_done(call);
+        api_task_resume(call, 0, NULL, 0);
 }
 
-void api_feature_require(struct api_call *call, const struct gossip_volume *volume, uint32_t feature,
-                         void (*then)(struct api_call *call))
+void api_feature_require(struct api_call *call, uint32_t feature)
 {
+    const struct gossip_volume *volume = api_call_volume(call);
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_CONTROL,
-        .control = {.kind = GOSSIP_CONTROL_SET, .name = call->feature_volume, .features = feature}};
-    if ((feature & ~volume->features) == 0) {
-        then(call);
+        .control = {.kind = GOSSIP_CONTROL_SET, .name = call->volume_name, .features = feature}};
+    if (volume != NULL && (feature & ~volume->features) == 0)
+        return;
+    if (volume == NULL || volume->deleted) { /* Its name may belong to another volume by now. */
+        api_call_fail(call, REPLICA_E_DELETED, volume == NULL ? "the view's volume no longer exists" : NULL);
         return;
     }
-    if (volume->deleted) { /* Its name may belong to another volume by now. */
-        api_call_fail(call, REPLICA_E_DELETED, NULL);
-        return;
-    }
-    memcpy(call->feature_volume, volume->name, sizeof call->feature_volume);
-    call->feature_done = then;
+    memcpy(call->volume_name, volume->name, sizeof call->volume_name);
+    api_task_wait(call);
     api_request(call, &request, on_enabled, NULL);
 }
 
-void api_feature_pack(struct replica_buffer *out, uint32_t features)
+void api_feature_pack(struct api_pack *out, uint32_t features)
 {
-    api_pack_key(out, "features");
-    replica_pack_array(out, (size_t)__builtin_popcount(features & GOSSIP_FEATURES));
+    api_pack_list(out, "features");
     for (size_t i = 0; i < NAMES_N; i++)
         if ((features >> i & 1) != 0)
-            replica_pack_cstr(out, NAMES[i]);
+            api_pack_cstr(out, NULL, NAMES[i]);
+    api_pack_end(out);
 }

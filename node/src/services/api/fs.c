@@ -31,16 +31,16 @@ static int run_edit(void *context, struct replica_view *view, struct replica_kv_
     return code;
 }
 
-void api_fs_run_edit(struct api_call *call, const struct replica_id *view, api_edit_fn edit, api_done_fn done)
+void api_fs_run_edit(struct api_call *call, api_edit_fn edit)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT, .view = *view};
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id};
     assert(call->requests == NULL); /* a call has one edit at a time, which run_edit finds in it */
     call->edit = edit;
     call->edit_told_ms = node_now_ms();
     request.edit = run_edit;
     request.context = call;
     request.durable = call->edit_durable;
-    api_request(call, &request, done, NULL);
+    api_request_await(call, &request);
 }
 
 /* Sentences */
@@ -155,13 +155,12 @@ int api_fs_get_writable_view(struct api_call *call, struct replica_view **ret_vi
 int api_fs_get_at(struct api_call *call, struct api_at *ret_at)
 {
     char text[33] = "";
-    int code = api_params_get_name(call, "at", false, text, sizeof text);
+    int code = API_PARAMS(call, API_NAME("at", text, sizeof text));
     ret_at->given = text[0] != '\0';
     if (code != 0 || !ret_at->given || replica_id_parse(text, &ret_at->commit) == 0)
         return code;
-    api_call_fail(call, REPLICA_E_INVALID, "%s: `at` must be a commit's id, 32 hex digits, not \"%s\"",
-                  call->method->name, text);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID, "%s: `at` must be a commit's id, 32 hex digits, not \"%s\"",
+                         call->method->name, text);
 }
 
 int api_fs_look_up(struct replica_view *view, struct replica_path path, const struct api_at *at,

@@ -11,11 +11,10 @@
 #define EDIT_ENTRIES_MAX 50 /* entries looked at or changed in one step: a few milliseconds of the loop */
 #define EDIT_BYTES_MAX   (1u << 20) /* of a step's batch */
 
-/* Calls edit(call's state, view, log) in steps of the peer until it does not return AGAIN, then done. What it
+/* Operation: calls edit(call's state, view, log) in steps of the peer until it does not return AGAIN. What it
  * wrote in one step is seen by the next one only. Edits of one view come one after the other. */
 typedef int (*api_edit_fn)(void *state, struct replica_view *view, struct replica_kv_batch *log);
-void api_fs_run_edit(struct api_call *call, const struct replica_id *view, api_edit_fn edit,
-                     api_done_fn done);
+void api_fs_run_edit(struct api_call *call, api_edit_fn edit);
 
 /* "PATH: what is wrong, and what to do". result: the answer's, may be NULL. */
 void api_fs_fail_path(struct api_call *call, struct replica_path path, int code, const uint8_t *result,

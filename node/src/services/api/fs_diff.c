@@ -12,8 +12,7 @@ struct diff {
     struct api_tree tree; /* The source is the older side. */
     struct api_path path, position;
     uint64_t max;
-    struct replica_buffer changes;
-    size_t changes_n;
+    struct api_pack *changes;
     bool has_more;
 };
 
@@ -21,7 +20,6 @@ static void free_diff(void *state)
 {
     struct diff *diff = state;
     api_tree_close(&diff->tree);
-    replica_buffer_close(&diff->changes);
     free(diff);
 }
 
@@ -45,22 +43,20 @@ static const char *classify(const struct replica_tree_change *change)
     return replica_entry_equal(&before, after) ? "attributes" : "modified";
 }
 
-static void pack_side(struct replica_buffer *out, const char *key, const struct replica_version *version)
+static void pack_side(struct api_pack *out, const char *key, const struct replica_version *version)
 {
     const struct replica_entry *entry;
-    api_pack_key(out, key);
-    if (version == NULL) {
-        replica_pack_nil(out);
+    if (!api_pack_has(out, key, version != NULL))
         return;
-    }
     entry = &version->entry;
-    replica_pack_map(out, 6);
+    api_pack_map(out, key);
     api_pack_cstr(out, "kind", api_entry_kind_name(entry->kind));
     api_pack_uint(out, "size", entry->kind == REPLICA_KIND_FILE ? entry->size : entry->target_size);
     api_pack_uint(out, "mode", entry->mode);
     api_pack_uint(out, "uid", entry->uid);
     api_pack_uint(out, "gid", entry->gid);
     api_pack_int(out, "mtime_ns", entry->mtime_ns);
+    api_pack_end(out);
 }
 
 static int add_change(void *context, const struct replica_tree_change *change)
@@ -72,23 +68,24 @@ static int add_change(void *context, const struct replica_tree_change *change)
     const int rv = replica_path_join(diff->path.path, change->path, text, &path);
     if (rv != 0 || kind == NULL)
         return rv;
-    replica_pack_map(&diff->changes, 4);
-    api_pack_key(&diff->changes, "path");
-    replica_pack_str(&diff->changes, path.text, path.size);
-    api_pack_cstr(&diff->changes, "change", kind);
-    pack_side(&diff->changes, "before", change->before);
-    pack_side(&diff->changes, "after", change->after);
-    diff->changes_n++;
-    return diff->changes.failed ? REPLICA_E_NOMEM : 0;
+    api_pack_map(diff->changes, NULL);
+    api_pack_str(diff->changes, "path", path.text, path.size);
+    api_pack_cstr(diff->changes, "change", kind);
+    pack_side(diff->changes, "before", change->before);
+    pack_side(diff->changes, "after", change->after);
+    api_pack_end(diff->changes);
+    return diff->changes->bytes.failed ? REPLICA_E_NOMEM : 0;
 }
 
 /* How many more changes certainly fit into the page. */
 static size_t room_left(const struct diff *diff)
 {
     const size_t change_size_max = REPLICA_PATH_MAX + 256;
-    const size_t fitting =
-        diff->changes.size >= API_REPLY_MAX ? 0 : (API_REPLY_MAX - diff->changes.size) / change_size_max;
-    const size_t wanted = diff->changes_n >= diff->max ? 0 : diff->max - diff->changes_n;
+    const size_t fitting = diff->changes->bytes.size >= API_REPLY_MAX
+                               ? 0
+                               : (API_REPLY_MAX - diff->changes->bytes.size) / change_size_max;
+    const size_t wanted =
+        api_pack_count(diff->changes) >= diff->max ? 0 : diff->max - api_pack_count(diff->changes);
     return fitting < wanted ? fitting : wanted;
 }
 
@@ -136,43 +133,29 @@ static int read_page(struct api_call *call, struct replica_view *source, struct 
     return rv;
 }
 
-static void on_page(struct api_call *call, int code)
-{
-    const struct diff *diff = call->state;
-    struct replica_buffer reply;
-    if (code != 0) {
-        api_fs_fail_path(call, diff->path.path, code, NULL, 0);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_key(&reply, "changes");
-    replica_pack_array(&reply, diff->changes_n);
-    replica_buffer_append(&reply, diff->changes.data, diff->changes.size);
-    api_pack_key(&reply, "next");
-    if (diff->has_more)
-        replica_pack_str(&reply, diff->position.text, diff->position.path.size);
-    else
-        replica_pack_nil(&reply);
-    api_call_reply(call, &reply);
-}
-
 void api_fs_diff(struct api_call *call)
 {
+    struct diff *diff = api_call_state(call, sizeof *diff, free_diff);
     struct replica_view *before, *after;
-    struct diff *diff;
-    if (api_params_get_source(call, &before) != 0 || api_params_get_view(call, &after) != 0)
-        return;
-    diff = api_call_new_state(call, sizeof *diff, free_diff);
-    if (diff == NULL)
-        return;
-    diff->tree.source = replica_view_info(before)->options.id;
-    diff->tree.target = replica_view_info(after)->options.id;
-    if (api_params_get_path(call, "path", false, &diff->path) != 0 ||
-        api_params_get_path(call, "after", false, &diff->position) != 0 ||
-        api_params_get_uint(call, "limit", false, UINT64_MAX, &diff->max) != 0)
-        return;
-    if (diff->max == 0 || diff->max > API_ENTRIES_MAX)
-        diff->max = API_ENTRIES_MAX;
-    api_tree_read(call, read_page, on_page);
+    API_TASK (call) {
+        if (api_params_get_source(call, &before) != 0 || api_params_get_view(call, &after) != 0)
+            return;
+        diff->changes = &call->page;
+        diff->tree.source = replica_view_info(before)->options.id;
+        diff->tree.target = replica_view_info(after)->options.id;
+        if (API_PARAMS(call, API_PATH("path", &diff->path), API_PATH("after", &diff->position),
+                       API_UINT("limit", &diff->max, UINT64_MAX)) != 0)
+            return;
+        if (diff->max == 0 || diff->max > API_ENTRIES_MAX)
+            diff->max = API_ENTRIES_MAX;
+        API_AWAIT(call, api_tree_read(call, read_page));
+        if (call->code != 0) {
+            api_fs_fail_path(call, diff->path.path, call->code, NULL, 0);
+            return;
+        }
+        api_pack_page(&call->result, "changes", &call->page);
+        if (api_pack_has(&call->result, "next", diff->has_more))
+            api_pack_str(&call->result, "next", diff->position.text, diff->position.path.size);
+        api_call_reply(call);
+    }
 }

@@ -16,11 +16,10 @@
 
 struct change {
     struct api_call *call;
-    struct replica_id view;
     struct api_path path, to;
     struct api_at at; /* of a copy */
     bool parents, recursive;
-    uint32_t mode, uid, gid;
+    uint32_t mode;
     int64_t now_ns;
     struct replica_id object;
     struct api_walk walk;
@@ -34,70 +33,53 @@ struct change {
     struct replica_kv_batch *log;
 };
 
-/* NULL: answered. second: the key of another path, or NULL. */
-static struct change *new_change(struct api_call *call, const char *first, const char *second)
+/* second: the key of another path, or NULL. Returns 0, or answers the call. */
+static int read_change(struct api_call *call, const char *first, const char *second)
 {
-    struct replica_view *view;
-    struct change *change;
-    if (api_fs_get_writable_view(call, &view) != 0)
-        return NULL;
-    change = api_call_new_state(call, sizeof *change, free);
-    if (change == NULL)
-        return NULL;
+    struct change *change = call->state;
     change->call = call;
-    change->view = replica_view_info(view)->options.id;
-    change->uid = call->uid;
-    change->gid = call->gid;
     change->now_ns = api_fs_now_ns();
-    if (api_params_get_path(call, first, true, &change->path) != 0 ||
-        (second != NULL && api_params_get_path(call, second, true, &change->to) != 0))
-        return NULL;
-    return change;
+    return API_PARAMS(call, API_PATH(first, &change->path, API_REQUIRED),
+                      API_PATH(second, &change->to, API_REQUIRED));
 }
 
-static void on_done(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_done(struct api_call *call)
 {
     const struct change *change = call->state;
-    (void)context;
-    if (code != 0)
-        api_fs_fail_path(call, change->path.path, code, result, n);
+    if (call->code != 0)
+        api_fs_fail_path(call, change->path.path, call->code, call->answer, call->answer_n);
     else
         api_call_reply_nil(call);
 }
 
-static void on_counted(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_counted(struct api_call *call)
 {
     const struct change *change = call->state;
-    struct replica_buffer reply;
-    (void)context;
-    if (code != 0) {
-        api_fs_fail_path(call, change->path.path, code, result, n);
+    if (call->code != 0) {
+        api_fs_fail_path(call, change->path.path, call->code, call->answer, call->answer_n);
         return;
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_uint(&reply, "count", change->count);
-    api_call_reply(call, &reply);
+    api_pack_uint(&call->result, "count", change->count);
+    api_call_reply(call);
 }
 
 /* Which of two paths a failure is about. */
-static void on_moved(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_moved(struct api_call *call)
 {
     const struct change *change = call->state;
-    (void)context;
-    if (code == REPLICA_E_EXISTS || code == REPLICA_E_NOTEMPTY || code == REPLICA_E_ISDIR ||
-        code == REPLICA_E_NOTDIR)
-        api_call_fail(call, code, "/%s: %s", change->to.text, replica_error_text(code));
-    else if (code == REPLICA_E_INVALID)
-        api_call_fail(call, code,
+    if (call->code == REPLICA_E_EXISTS || call->code == REPLICA_E_NOTEMPTY || call->code == REPLICA_E_ISDIR ||
+        call->code == REPLICA_E_NOTDIR)
+        api_call_fail(call, call->code, "/%s: %s", change->to.text, replica_error_text(call->code));
+    else if (call->code == REPLICA_E_INVALID)
+        api_call_fail(call, call->code,
                       "cannot rename or link /%s to /%s: the root cannot be moved, and a directory cannot be "
                       "moved into itself",
                       change->path.text, change->to.text);
-    else if (code == REPLICA_E_NOTFOUND && n == 0)
-        api_call_fail(call, code, "/%s, or the parent directory of /%s: %s", change->path.text,
-                      change->to.text, replica_error_text(code));
+    else if (call->code == REPLICA_E_NOTFOUND && call->answer_n == 0)
+        api_call_fail(call, call->code, "/%s, or the parent directory of /%s: %s", change->path.text,
+                      change->to.text, replica_error_text(call->code));
     else
-        on_done(call, NULL, code, result, n);
+        reply_done(call);
 }
 
 /* fs.mkdir */
@@ -107,12 +89,12 @@ static int edit_mkdir(void *state, struct replica_view *view, struct replica_kv_
     struct change *change = state;
     struct replica_entry entry = {.kind = REPLICA_KIND_DIRECTORY,
                                   .mode = change->mode,
-                                  .uid = change->uid,
-                                  .gid = change->gid,
+                                  .uid = change->call->uid,
+                                  .gid = change->call->gid,
                                   .mtime_ns = change->now_ns};
     struct replica_version version;
-    int rv = change->parents ? replica_view_write_parents(view, change->path.path, change->uid, change->gid,
-                                                          change->now_ns, log)
+    int rv = change->parents ? replica_view_write_parents(view, change->path.path, change->call->uid,
+                                                          change->call->gid, change->now_ns, log)
                              : 0;
     if (rv != 0)
         return rv;
@@ -128,13 +110,15 @@ static int edit_mkdir(void *state, struct replica_view *view, struct replica_kv_
 
 void api_fs_edit_mkdir(struct api_call *call)
 {
-    struct change *change = new_change(call, "path", NULL);
-    uint64_t mode = 0755;
-    if (change == NULL || api_params_get_uint(call, "mode", false, 07777, &mode) != 0 ||
-        api_params_get_bool(call, "parents", &change->parents) != 0)
-        return;
-    change->mode = (uint32_t)mode;
-    api_fs_run_edit(call, &change->view, edit_mkdir, on_done);
+    struct change *change = api_call_state(call, sizeof *change, free);
+    API_TASK (call) {
+        change->mode = 0755;
+        if (read_change(call, "path", NULL) != 0 || API_PARAMS(call, API_UINT("mode", &change->mode, 07777),
+                                                               API_BOOL("parents", &change->parents)) != 0)
+            return;
+        API_AWAIT(call, api_fs_run_edit(call, edit_mkdir));
+        reply_done(call);
+    }
 }
 
 /* fs.remove */
@@ -230,19 +214,19 @@ static int edit_remove(void *state, struct replica_view *view, struct replica_kv
     return rv;
 }
 
-static void on_removed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    if (code == REPLICA_E_INVALID)
-        api_call_fail(call, code, "/: the root cannot be removed; remove its entries instead");
-    else
-        on_counted(call, context, code, result, n);
-}
-
 void api_fs_edit_remove(struct api_call *call)
 {
-    struct change *change = new_change(call, "path", NULL);
-    if (change != NULL && api_params_get_bool(call, "recursive", &change->recursive) == 0)
-        api_fs_run_edit(call, &change->view, edit_remove, on_removed);
+    struct change *change = api_call_state(call, sizeof *change, free);
+    API_TASK (call) {
+        if (read_change(call, "path", NULL) != 0 ||
+            API_PARAMS(call, API_BOOL("recursive", &change->recursive)) != 0)
+            return;
+        API_AWAIT(call, api_fs_run_edit(call, edit_remove));
+        if (call->code == REPLICA_E_INVALID)
+            api_call_fail(call, call->code, "/: the root cannot be removed; remove its entries instead");
+        else
+            reply_counted(call);
+    }
 }
 
 /* fs.rename, fs.link */
@@ -252,16 +236,20 @@ static int edit_rename(void *state, struct replica_view *view, struct replica_kv
     const struct change *change = state;
     int rv = replica_view_rename(view, change->path.path, change->to.path, EDIT_ENTRIES_MAX, log);
     if (rv == 0)
-        node_mounts_renamed(node_get_mounts(api_node(change->call->api)), &change->view, change->path.path,
-                            change->to.path);
+        node_mounts_renamed(node_get_mounts(api_node(change->call->api)), &change->call->view_id,
+                            change->path.path, change->to.path);
     return rv;
 }
 
 void api_fs_edit_rename(struct api_call *call)
 {
-    struct change *change = new_change(call, "from", "to");
-    if (change != NULL)
-        api_fs_run_edit(call, &change->view, edit_rename, on_moved);
+    api_call_state(call, sizeof(struct change), free);
+    API_TASK (call) {
+        if (read_change(call, "from", "to") != 0)
+            return;
+        API_AWAIT(call, api_fs_run_edit(call, edit_rename));
+        reply_moved(call);
+    }
 }
 
 static int edit_link(void *state, struct replica_view *view, struct replica_kv_batch *log)
@@ -272,11 +260,14 @@ static int edit_link(void *state, struct replica_view *view, struct replica_kv_b
 
 void api_fs_edit_link(struct api_call *call)
 {
-    struct change *change = new_change(call, "from", "to");
-    if (change == NULL)
-        return;
-    api_random_id(&change->object);
-    api_fs_run_edit(call, &change->view, edit_link, on_moved);
+    struct change *change = api_call_state(call, sizeof *change, free);
+    API_TASK (call) {
+        if (read_change(call, "from", "to") != 0)
+            return;
+        api_random_id(&change->object);
+        API_AWAIT(call, api_fs_run_edit(call, edit_link));
+        reply_moved(call);
+    }
 }
 
 /* fs.copy */
@@ -353,33 +344,38 @@ static int edit_copy(void *state, struct replica_view *view, struct replica_kv_b
     return change->walking ? api_fs_walk_step(&change->walk, view) : begin_copy(change);
 }
 
-static void on_copied(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_copied(struct api_call *call)
 {
     const struct change *change = call->state;
-    if (code == REPLICA_E_ISDIR && change->at.given)
-        api_call_fail(call, code,
+    if (call->code == REPLICA_E_ISDIR && change->at.given)
+        api_call_fail(call, call->code,
                       "/%s: is a directory, or was one at that commit; `at` applies only to files",
                       change->path.text);
-    else if (code == REPLICA_E_NOTFOUND && change->at.given)
-        api_fs_fail_look_up(call, change->path.path, &change->at, code);
-    else if (code == REPLICA_E_ISDIR && !change->recursive)
-        api_call_fail(call, code, "/%s: is a directory; `recursive` copies it with its entries",
+    else if (call->code == REPLICA_E_NOTFOUND && change->at.given)
+        api_fs_fail_look_up(call, change->path.path, &change->at, call->code);
+    else if (call->code == REPLICA_E_ISDIR && !change->recursive)
+        api_call_fail(call, call->code, "/%s: is a directory; `recursive` copies it with its entries",
                       change->path.text);
-    else if (code != 0)
-        on_moved(call, context, code, result, n);
+    else if (call->code != 0)
+        reply_moved(call);
     else
-        on_counted(call, context, code, result, n);
+        reply_counted(call);
 }
 
 void api_fs_edit_copy(struct api_call *call)
 {
-    struct change *change = new_change(call, "from", "to");
-    if (change == NULL || api_params_get_bool(call, "recursive", &change->recursive) != 0 ||
-        api_fs_get_at(call, &change->at) != 0)
-        return;
-    if (!change->at.given && change->path.path.size == change->to.path.size &&
-        strcmp(change->path.text, change->to.text) == 0)
-        api_call_fail(call, REPLICA_E_INVALID, "/%s: cannot be copied to itself", change->path.text);
-    else
-        api_fs_run_edit(call, &change->view, edit_copy, on_copied);
+    struct change *change = api_call_state(call, sizeof *change, free);
+    API_TASK (call) {
+        if (read_change(call, "from", "to") != 0 ||
+            API_PARAMS(call, API_BOOL("recursive", &change->recursive)) != 0 ||
+            api_fs_get_at(call, &change->at) != 0)
+            return;
+        if (!change->at.given && change->path.path.size == change->to.path.size &&
+            strcmp(change->path.text, change->to.text) == 0) {
+            api_call_fail(call, REPLICA_E_INVALID, "/%s: cannot be copied to itself", change->path.text);
+            return;
+        }
+        API_AWAIT(call, api_fs_run_edit(call, edit_copy));
+        reply_copied(call);
+    }
 }

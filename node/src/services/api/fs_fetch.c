@@ -22,12 +22,11 @@
 
 struct fetching {
     struct api_call *call;
-    struct replica_id view;
     struct api_path path;
     struct api_walk walk;
     struct replica_path_set trees; /* with `follow`: path, then the targets of links */
     size_t tree;                   /* the position in `trees` that is being walked */
-    bool recursive, follow, is_in_tree, walked, turning;
+    bool recursive, follow, is_in_tree, walked;
     /* All that contents may take on this node, and what has been asked for. If a tree needs more, its last
      * files would push out the first ones before anybody has read them: so it is refused. */
     uint64_t limit_bytes, asked_bytes;
@@ -48,8 +47,6 @@ static void free_fetching(void *state)
     replica_path_set_close(&fetching->trees);
     free(fetching);
 }
-
-static void go_on(struct api_call *call);
 
 static void report(void *context)
 {
@@ -91,8 +88,9 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
     if (code == 0) {
         note_filled(fetching, &result->content);
         report(fetching);
-        go_on(call);
-    } else if (!fetching->recursive && api_call_wait_for_space(call, &fetching->space, code, ask_again)) {
+        api_task_wake(call);
+    } else if (!fetching->recursive && api_call_space_is_coming(call, &fetching->space, code)) {
+        api_call_later(call, NODE_SPACE_AGAIN_MS, ask_again);
         fetching->refused = result->content;
     } else {
         api_fs_fail_content(call, result->path, &result->content,
@@ -108,7 +106,7 @@ static int add_target(struct fetching *fetching, struct replica_path link)
     struct replica_version version;
     int rv;
     replica_version_init(&version);
-    rv = replica_resolve_in_view(api_view(fetching->call, &fetching->view), link, &resolved, &version);
+    rv = replica_resolve_in_view(api_call_view(fetching->call), link, &resolved, &version);
     replica_version_close(&version);
     if (rv == 0)
         return replica_path_set_add(&fetching->trees, resolved.path);
@@ -150,29 +148,6 @@ static int fetch_file(void *context, struct replica_path path, const struct repl
     return node_fetch_queue_add(fetching->queue, &entry->blob.content, path);
 }
 
-static void on_complete(struct api_call *call, int code)
-{
-    const struct fetching *fetching = call->state;
-    struct replica_buffer reply;
-    if (code != 0 && code != REPLICA_E_ABSENT) {
-        api_fs_fail_path(call, fetching->path.path, code, NULL, 0);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_uint(&reply, "files", fetching->files);
-    api_pack_uint(&reply, "bytes", fetching->bytes);
-    api_call_reply(call, &reply);
-}
-
-static void on_turn(struct api_call *call)
-{
-    struct fetching *fetching = call->state;
-    assert(fetching->turning);
-    fetching->turning = false;
-    go_on(call);
-}
-
 /* Starts on the next target of a link. AGAIN, or 0 if there is none. */
 static int next_tree(struct fetching *fetching, struct replica_view *view)
 {
@@ -211,14 +186,12 @@ static int walk_some(struct fetching *fetching, struct replica_view *view)
     return next_tree(fetching, view);
 }
 
-/* Walks as far as the queue has room, a few pages a turn. */
-static void go_on(struct api_call *call)
+/* Operation: walks a few pages if the queue has room, and waits for the next turn or content. */
+static void walk_turn(struct api_call *call)
 {
     struct fetching *fetching = call->state;
-    struct replica_view *view = api_view(call, &fetching->view);
+    struct replica_view *view = api_call_view(call);
     int rv = REPLICA_E_AGAIN;
-    if (fetching->turning)
-        return;
     if (view == NULL) {
         api_call_fail(call, REPLICA_E_NOTFOUND, "fs.fetch: the view was closed meanwhile");
         return;
@@ -237,13 +210,9 @@ static void go_on(struct api_call *call)
     } else if (!fetching->walked && rv != REPLICA_E_AGAIN) {
         api_fs_fail_path(call, fetching->walk.at.path, rv, NULL, 0);
     } else if (!fetching->walked && node_fetch_queue_has_room(fetching->queue)) {
-        fetching->turning = true;
-        api_call_later(call, YIELD_MS, on_turn);
-    } else if (fetching->walked && node_fetch_queue_status(fetching->queue).in_flight == 0) {
-        if (fetching->unsynced)
-            api_call_wait_for_complete(call, &fetching->last, on_complete);
-        else
-            on_complete(call, 0);
+        api_task_sleep(call, YIELD_MS);
+    } else if (node_fetch_queue_status(fetching->queue).in_flight > 0) {
+        api_task_wait(call);
     }
 }
 
@@ -280,34 +249,41 @@ static void begin_fetching(struct api_call *call, struct fetching *fetching, str
                       fetching->path.text);
     else if (code != 0)
         api_fs_fail_look_up(call, fetching->path.path, &at, code);
-    else
-        go_on(call);
 }
 
 void api_fs_fetch(struct api_call *call)
 {
-    struct replica_view *view;
-    struct fetching *fetching;
-    struct node_fetch_queue_options options = {
-        .timeout_ms = call->timeout_ms, .is_timeout_strict = true, .done = on_fetched, .progress = report};
-    if (api_params_get_view(call, &view) != 0)
-        return;
-    fetching = api_call_new_state(call, sizeof *fetching, free_fetching);
-    if (fetching == NULL)
-        return;
-    fetching->call = call;
-    fetching->view = replica_view_info(view)->options.id;
-    fetching->limit_bytes = node_space_measure(api_node(call->api)).limit;
-    if (api_params_get_path(call, "path", true, &fetching->path) != 0 ||
-        api_params_get_bool(call, "recursive", &fetching->recursive) != 0 ||
-        api_params_get_bool(call, "follow", &fetching->follow) != 0)
-        return;
-    fetching->walk.context = fetching;
-    fetching->walk.enter = fetch_file;
-    options.volume = replica_view_info(view)->options.volume;
-    options.context = fetching;
-    if (node_fetch_queue_new(api_node(call->api), &options, &fetching->queue) != 0)
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
-    else
-        begin_fetching(call, fetching, view);
+    struct fetching *fetching = api_call_state(call, sizeof *fetching, free_fetching);
+    const struct node_fetch_queue_options options = {.volume = call->volume_id,
+                                                     .timeout_ms = call->timeout_ms,
+                                                     .is_timeout_strict = true,
+                                                     .done = on_fetched,
+                                                     .progress = report,
+                                                     .context = fetching};
+    API_TASK (call) {
+        fetching->call = call;
+        fetching->limit_bytes = node_space_measure(api_node(call->api)).limit;
+        if (API_PARAMS(call, API_PATH("path", &fetching->path, API_REQUIRED),
+                       API_BOOL("recursive", &fetching->recursive),
+                       API_BOOL("follow", &fetching->follow)) != 0)
+            return;
+        fetching->walk.context = fetching;
+        fetching->walk.enter = fetch_file;
+        if (node_fetch_queue_new(api_node(call->api), &options, &fetching->queue) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+        API_AWAIT(call, begin_fetching(call, fetching, api_call_view(call)));
+        while (!fetching->walked || node_fetch_queue_status(fetching->queue).in_flight > 0)
+            API_AWAIT(call, walk_turn(call));
+        if (fetching->unsynced)
+            API_AWAIT(call, api_call_wait_for_complete(call, &fetching->last));
+        if (call->code != 0 && call->code != REPLICA_E_ABSENT) {
+            api_fs_fail_path(call, fetching->path.path, call->code, NULL, 0);
+            return;
+        }
+        api_pack_uint(&call->result, "files", fetching->files);
+        api_pack_uint(&call->result, "bytes", fetching->bytes);
+        api_call_reply(call);
+    }
 }

@@ -43,13 +43,11 @@ struct item {
 struct putting {
     struct api_call *call;
     struct replica_contents *contents;
-    struct replica_id view;
     struct item *items;
     size_t n;
     char *arena; /* canonical paths */
     size_t arena_n;
     bool parents, replace;
-    uint32_t uid, gid;
     int64_t now_ns;
     size_t first, next; /* the slice */
     size_t at;          /* the item in hand */
@@ -57,7 +55,6 @@ struct putting {
     uint64_t bytes, total;
     uint64_t expected; /* of the slice, for node_uncommitted_expect */
     bool filled;       /* something of it lies in contents */
-    int code;
 };
 
 static void free_putting(void *state)
@@ -109,8 +106,7 @@ size_t api_fs_put_count_fds(const struct api_call *call)
 
 static int invalid(struct api_call *call, const char *path, const char *what)
 {
-    api_call_fail(call, REPLICA_E_INVALID, "fs.put: /%s: %s", path, what);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID, "fs.put: /%s: %s", path, what);
 }
 
 /* As the kernel knows it: the loop does not wait for the file system of an app. */
@@ -182,17 +178,16 @@ static int read_item(struct putting *putting, const struct replica_pack_reader *
     size_t n;
     int code;
     if (!replica_pack_find(map, "path", &value) ||
-        replica_pack_read_str(&value, FRAME_SIZE_MAX, &text, &n) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "fs.put: each of `entries` must be a map with a `path`");
-        return REPLICA_E_INVALID;
-    }
+        replica_pack_read_str(&value, FRAME_SIZE_MAX, &text, &n) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "fs.put: each of `entries` must be a map with a `path`");
     code = api_params_parse_path(call, text, n, &path);
     if (code != 0)
         return code;
     item->entry = (struct replica_entry){.kind = REPLICA_KIND_FILE,
                                          .mode = UINT32_MAX,
-                                         .uid = putting->uid,
-                                         .gid = putting->gid,
+                                         .uid = putting->call->uid,
+                                         .gid = putting->call->gid,
                                          .mtime_ns = putting->now_ns};
     code = api_entry_read(call, path.text, map, &item->entry, &item->xattrs);
     if (code != 0)
@@ -221,17 +216,13 @@ static int read_items(struct putting *putting)
     struct api_call *call = putting->call;
     struct replica_pack_reader reader;
     size_t n;
-    if (!get_entries(call, &reader, &n)) {
-        api_call_fail(call, REPLICA_E_INVALID, "fs.put: `entries` must be an array of at most %d entries",
-                      PUT_ENTRIES_MAX);
-        return REPLICA_E_INVALID;
-    }
+    if (!get_entries(call, &reader, &n))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "fs.put: `entries` must be an array of at most %d entries", PUT_ENTRIES_MAX);
     putting->items = calloc(n > 0 ? n : 1, sizeof putting->items[0]);
     putting->arena = malloc(call->message.size + n);
-    if (putting->items == NULL || putting->arena == NULL) {
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
-        return REPLICA_E_NOMEM;
-    }
+    if (putting->items == NULL || putting->arena == NULL)
+        return api_call_fail(call, REPLICA_E_NOMEM, NULL);
     for (; putting->n < n; putting->n++) {
         struct item *item = &putting->items[putting->n];
         struct replica_pack_reader map = reader;
@@ -308,7 +299,7 @@ static int take_bytes(struct putting *putting, struct item *item)
     return rv;
 }
 
-static void run_slice(struct api_call *call)
+static int run_slice(struct api_call *call)
 {
     struct putting *putting = call->state;
     uint64_t begun = putting->bytes;
@@ -316,19 +307,19 @@ static void run_slice(struct api_call *call)
     for (; i < putting->n && i - putting->first < SLICE_ENTRIES && putting->bytes - begun < SLICE_BYTES;
          i++) {
         struct item *item = &putting->items[i];
+        int rv;
         putting->at = i;
-        putting->code = api_call_is_gone(call)                  ? REPLICA_E_CANCELLED
-                        : item->entry.kind == REPLICA_KIND_FILE ? take_bytes(putting, item)
-                                                                : 0;
-        if (putting->code == REPLICA_E_NOSPACE && i > putting->first) {
-            putting->code = 0; /* What was read is named first; the next slice waits for space. */
-            break;
-        }
-        if (putting->code != 0)
-            return;
+        rv = api_call_is_gone(call)                  ? REPLICA_E_CANCELLED
+             : item->entry.kind == REPLICA_KIND_FILE ? take_bytes(putting, item)
+                                                     : 0;
+        if (rv == REPLICA_E_NOSPACE && i > putting->first)
+            break; /* What was read is named first; the next slice waits for space. */
+        if (rv != 0)
+            return rv;
         putting->bytes += item->entry.kind == REPLICA_KIND_FILE ? item->entry.size : 0;
     }
     putting->next = i;
+    return 0;
 }
 
 /* Names, in steps */
@@ -372,7 +363,8 @@ static int put_one(struct putting *putting, struct replica_view *view, const str
 {
     int rv = check_existing(putting, view, item, ret_linked);
     if (rv == 0 && putting->parents)
-        rv = replica_view_write_parents(view, item->path, putting->uid, putting->gid, putting->now_ns, log);
+        rv = replica_view_write_parents(view, item->path, putting->call->uid, putting->call->gid,
+                                        putting->now_ns, log);
     if (rv != 0)
         return rv;
     if (item->entry.kind == REPLICA_KIND_FILE && item->entry.blob.kind == REPLICA_BLOB_CONTENT &&
@@ -401,8 +393,6 @@ static int edit_put(void *state, struct replica_view *view, struct replica_kv_ba
     return 0;
 }
 
-static void begin_slice(struct api_call *call);
-
 static void fail_put(struct api_call *call, int code, const uint8_t *result, size_t n)
 {
     const struct putting *putting = call->state;
@@ -415,34 +405,6 @@ static void fail_put(struct api_call *call, int code, const uint8_t *result, siz
         api_call_fail(call, code, "/%.*s: its descriptor is not open for reading", (int)path.size, path.text);
     else
         api_fs_fail_path(call, path, code, result, n);
-}
-
-static void on_named(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct putting *putting = call->state;
-    struct replica_buffer reply;
-    uint64_t stored = 0;
-    (void)context;
-    if (code != 0 && (code != REPLICA_E_ABSENT || ++putting->rereads > REREADS_MAX)) {
-        fail_put(call, code == REPLICA_E_ABSENT ? REPLICA_E_BUSY : code, result, n);
-        return;
-    }
-    for (size_t i = putting->at; i < putting->next; i++) /* They are read again. */
-        putting->bytes -=
-            putting->items[i].entry.kind == REPLICA_KIND_FILE ? putting->items[i].entry.size : 0;
-    for (; putting->first < putting->at; putting->first++)
-        stored += putting->items[putting->first].takes;
-    node_uncommitted_add(api_node(call->api), &putting->view, false, stored);
-    api_call_reset_space(call);
-    if (putting->first < putting->n) {
-        begin_slice(call);
-        return;
-    }
-    node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_uint(&reply, "count", putting->n);
-    api_call_reply(call, &reply);
 }
 
 static void on_offered(void *context, int code, const uint8_t *result, size_t n, bool final)
@@ -486,11 +448,8 @@ static bool find_replaced(struct replica_view *view, const struct item *item,
 static void offer_slice(struct api_call *call)
 {
     const struct putting *putting = call->state;
-    struct replica_view *view = api_view(call, &putting->view);
-    const struct gossip_volume *volume =
-        view == NULL ? NULL
-                     : gossip_control_volume(gossip_peer_control(api_peer(call)),
-                                             &replica_view_info(view)->options.volume);
+    struct replica_view *view = api_call_view(call);
+    const struct gossip_volume *volume = view == NULL ? NULL : api_call_volume(call);
     struct replica_content_id *contents =
         volume == NULL ? NULL : calloc(putting->next - putting->first + 1, sizeof *contents);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_OFFER, .offered = contents};
@@ -524,71 +483,78 @@ static bool slice_has_contents(const struct putting *putting)
     return false;
 }
 
-static void on_space(struct api_call *call, int code)
-{
-    if (code == 0) {
-        begin_slice(call);
-        return;
-    }
-    node_full_note_put(api_node(call->api));
-    fail_put(call, code, NULL, 0);
-}
-
-static void on_slice(struct api_call *call)
-{
-    struct putting *putting = call->state;
-    if (putting->code == REPLICA_E_NOSPACE) {
-        node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
-        api_call_make_space(call, putting->items[putting->at].takes, node_votes(api_node(call->api)),
-                            on_space);
-        return;
-    }
-    if (putting->code != 0) {
-        fail_put(call, putting->code, NULL, 0);
-        return;
-    }
-    assert(putting->next > putting->first || putting->first == putting->n); /* else the put would never end */
-    if (slice_has_contents(putting)) {
-        putting->filled = true;
-        node_step_contents_filled(api_node(call->api));
-    }
-    putting->at = putting->first;
-    offer_slice(call);
-    /* The answer to the put says that its bytes are in the view: a node that is killed right after must still
-     * have them. Contents are only there once they are synced. */
-    call->edit_durable = putting->filled && putting->next == putting->n;
-    api_fs_run_edit(call, &putting->view, edit_put, on_named);
-}
-
-static void begin_slice(struct api_call *call)
+static void read_slice(struct api_call *call)
 {
     struct putting *putting = call->state;
     uint64_t bytes = 0;
-    for (size_t i = putting->first;
-         i < putting->n && i - putting->first < SLICE_ENTRIES && bytes < SLICE_BYTES; i++)
-        bytes += putting->items[i].takes;
-    node_uncommitted_expect(api_node(call->api), &putting->expected, bytes);
-    api_job(call, run_slice, on_slice);
+    API_TASK (call) {
+        do {
+            for (size_t i = putting->first;
+                 i < putting->n && i - putting->first < SLICE_ENTRIES && bytes < SLICE_BYTES; i++)
+                bytes += putting->items[i].takes;
+            node_uncommitted_expect(api_node(call->api), &putting->expected, bytes);
+            API_AWAIT(call, api_job(call, run_slice));
+            if (call->code != REPLICA_E_NOSPACE)
+                break;
+            node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
+            API_AWAIT(call, api_call_make_space(call, putting->items[putting->at].takes,
+                                                node_votes(api_node(call->api))));
+            if (call->code != 0)
+                node_full_note_put(api_node(call->api));
+        } while (call->code == 0);
+        if (call->code != 0)
+            fail_put(call, call->code, NULL, 0);
+    }
+}
+
+static void name_slice(struct api_call *call)
+{
+    struct putting *putting = call->state;
+    uint64_t stored = 0;
+    API_TASK (call) {
+        assert(putting->next > putting->first ||
+               putting->first == putting->n); /* else the put would never end */
+        if (slice_has_contents(putting)) {
+            putting->filled = true;
+            node_step_contents_filled(api_node(call->api));
+        }
+        putting->at = putting->first;
+        offer_slice(call);
+        /* The answer to the put says that its bytes are in the view: a node that is killed right after must still
+     * have them. Contents are only there once they are synced. */
+        call->edit_durable = putting->filled && putting->next == putting->n;
+        API_AWAIT(call, api_fs_run_edit(call, edit_put));
+        if (call->code != 0 && (call->code != REPLICA_E_ABSENT || ++putting->rereads > REREADS_MAX)) {
+            fail_put(call, call->code == REPLICA_E_ABSENT ? REPLICA_E_BUSY : call->code, call->answer,
+                     call->answer_n);
+            return;
+        }
+        for (size_t i = putting->at; i < putting->next; i++) /* They are read again. */
+            putting->bytes -=
+                putting->items[i].entry.kind == REPLICA_KIND_FILE ? putting->items[i].entry.size : 0;
+        for (; putting->first < putting->at; putting->first++)
+            stored += putting->items[putting->first].takes;
+        node_uncommitted_add(api_node(call->api), &call->view_id, false, stored);
+        api_call_reset_space(call);
+    }
 }
 
 void api_fs_put(struct api_call *call)
 {
-    struct replica_view *view;
-    struct putting *putting;
-    if (api_fs_get_writable_view(call, &view) != 0)
-        return;
-    putting = api_call_new_state(call, sizeof *putting, free_putting);
-    if (putting == NULL)
-        return;
-    putting->call = call;
-    putting->contents = api_contents(call);
-    putting->view = replica_view_info(view)->options.id;
-    putting->replace = true;
-    putting->uid = call->uid;
-    putting->gid = call->gid;
-    putting->now_ns = api_fs_now_ns();
-    if (api_params_get_bool(call, "parents", &putting->parents) != 0 ||
-        api_params_get_bool(call, "replace", &putting->replace) != 0 || read_items(putting) != 0)
-        return;
-    begin_slice(call);
+    struct putting *putting = api_call_state(call, sizeof *putting, free_putting);
+    API_TASK (call) {
+        *putting = (struct putting){
+            .call = call, .contents = api_contents(call), .replace = true, .now_ns = api_fs_now_ns()};
+        if (API_PARAMS(call, API_BOOL("parents", &putting->parents),
+                       API_BOOL("replace", &putting->replace)) != 0 ||
+            read_items(putting) != 0)
+            return;
+        do {
+            API_AWAIT(call, api_task_call(call, read_slice));
+            API_AWAIT(call, api_task_call(call, name_slice));
+        } while (putting->first < putting->n);
+        node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
+        api_pack_uint(&call->result, "count", putting->n);
+        api_call_reply(call);
+    }
 }

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define ATTEMPTS_MAX 8 /* fetches of one file that does not stay here */
@@ -15,16 +16,14 @@
 /* 0, or the call is answered. */
 static int look_up(struct api_call *call, struct api_path *ret_path, struct replica_version *ret_version)
 {
-    struct replica_view *view;
+    struct replica_view *view = api_call_view(call);
     struct api_at at;
     bool follow = false;
-    int code = api_params_get_view(call, &view);
-    if (code == 0)
-        code = api_params_get_path(call, "path", true, ret_path);
+    int code = API_PARAMS(call, API_PATH("path", ret_path, API_REQUIRED));
     if (code == 0)
         code = api_fs_get_at(call, &at);
     if (code == 0)
-        code = api_params_get_bool(call, "follow", &follow);
+        code = API_PARAMS(call, API_BOOL("follow", &follow));
     if (code != 0)
         return code;
     if (follow)
@@ -40,39 +39,29 @@ static int look_up(struct api_call *call, struct api_path *ret_path, struct repl
 void api_fs_read_stat(struct api_call *call)
 {
     struct replica_version version;
-    struct replica_buffer reply;
     struct api_path path;
     replica_version_init(&version);
     if (look_up(call, &path, &version) == 0) {
         node_files_refresh(node_get_files(api_node(call->api)), &version.entry);
         if (version.entry.kind == REPLICA_KIND_FILE && version.entry.blob.kind == REPLICA_BLOB_CONTENT)
             (void)replica_contents_glance(api_contents(call), &version.entry.blob.content);
-        api_call_reply_begin(call, &reply);
-        api_entry_pack(&reply, api_contents(call), "path", path.path, &version);
-        api_call_reply(call, &reply);
+        api_entry_pack(&call->result, api_contents(call), "path", path.path, &version);
+        api_call_reply(call);
     }
     replica_version_close(&version);
 }
 
 /* fs.list */
 
-struct listing {
-    struct node_files *files;
-    struct replica_contents *contents;
-    struct replica_buffer items;
-    size_t n;
-    bool full;
-};
-
 static int list_child(void *context, struct replica_path name, const struct replica_version *version)
 {
-    struct listing *listing = context;
+    struct api_call *call = context;
     struct replica_version shown = *version;
-    node_files_refresh(listing->files, &shown.entry);
-    api_entry_pack(&listing->items, listing->contents, "name", name, &shown);
-    listing->n++;
-    listing->full = listing->items.size > API_REPLY_MAX;
-    return listing->full ? WALK_STOP : 0;
+    node_files_refresh(node_get_files(api_node(call->api)), &shown.entry);
+    api_pack_map(&call->page, NULL);
+    api_entry_pack(&call->page, api_contents(call), "name", name, &shown);
+    api_pack_end(&call->page);
+    return api_pack_is_full(&call->page, UINT64_MAX) ? WALK_STOP : 0;
 }
 
 /* The parameter `path`; with `follow`, where its symbolic links lead. 0, or the call is answered. */
@@ -81,9 +70,7 @@ static int get_directory(struct api_call *call, struct replica_view *view, struc
     const struct api_at now = {.given = false};
     struct replica_version version;
     bool follow = false;
-    int code = api_params_get_path(call, "path", true, ret_path);
-    if (code == 0)
-        code = api_params_get_bool(call, "follow", &follow);
+    int code = API_PARAMS(call, API_PATH("path", ret_path, API_REQUIRED), API_BOOL("follow", &follow));
     if (code != 0 || !follow)
         return code;
     replica_version_init(&version);
@@ -94,41 +81,27 @@ static int get_directory(struct api_call *call, struct replica_view *view, struc
 
 void api_fs_read_list(struct api_call *call)
 {
-    struct listing listing = {.files = node_get_files(api_node(call->api)), .contents = api_contents(call)};
-    struct replica_view *view;
-    struct replica_buffer reply;
+    struct replica_view *view = api_call_view(call);
     struct api_path path;
     const char *after = "";
     uint64_t limit = API_ENTRIES_MAX;
     size_t after_n = 0, reads = 0;
     bool more = false;
     int code;
-    if (api_params_get_view(call, &view) != 0 || get_directory(call, view, &path) != 0 ||
-        api_params_get_text(call, "after", false, &after, &after_n) != 0 ||
-        api_params_get_uint(call, "limit", false, UINT32_MAX, &limit) != 0)
+    if (get_directory(call, view, &path) != 0 ||
+        API_PARAMS(call, API_TEXT("after", &after, &after_n), API_UINT("limit", &limit, UINT32_MAX)) != 0)
         return;
     if (after_n > REPLICA_NAME_MAX || limit == 0) {
         api_call_fail(call, REPLICA_E_INVALID, "fs.list: `after` must be a name, and `limit` must not be 0");
         return;
     }
-    replica_buffer_init(&listing.items);
     code = replica_view_list(view, path.path, (struct replica_path){after, after_n},
                              limit < API_ENTRIES_MAX ? (size_t)limit : API_ENTRIES_MAX, &reads, &more,
-                             list_child, &listing);
-    if (code < 0) {
-        replica_buffer_close(&listing.items);
+                             list_child, call);
+    if (code < 0)
         api_fs_fail_unfollowed(call, view, path.path, code);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_bool(&reply, "more", more || listing.full);
-    api_pack_key(&reply, "entries");
-    replica_pack_array(&reply, listing.n);
-    replica_buffer_append(&reply, listing.items.data, listing.items.size);
-    reply.failed = reply.failed || listing.items.failed;
-    replica_buffer_close(&listing.items);
-    api_call_reply(call, &reply);
+    else
+        api_call_reply_page(call, "entries", more || api_pack_is_full(&call->page, UINT64_MAX));
 }
 
 /* fs.read, fs.open and fs.verify: look up → open → read on a worker, or hand out a descriptor → fetch what
@@ -136,7 +109,6 @@ void api_fs_read_list(struct api_call *call)
  * meanwhile. */
 
 struct reading {
-    struct replica_id view;
     struct api_path path;
     struct api_at at;
     bool whole;       /* fs.open, fs.verify */
@@ -145,7 +117,6 @@ struct reading {
     bool
         is_copied; /* fs.open: the content is in a pack, or will be, so the descriptor is of a copy in memory */
     bool damaged;
-    struct replica_id volume;
     const char *copy_directory; /* NULL until a private copy was tried */
     uint64_t offset, size;
     size_t length;
@@ -159,7 +130,6 @@ struct reading {
     size_t data_n;
     int fd;            /* of an answer; -1: data */
     uint64_t checksum; /* of what is behind it; 0: not known */
-    int code;
 };
 
 static void free_reading(void *state)
@@ -189,39 +159,23 @@ static void fail_reading(struct api_call *call, int code)
 static void reply_reading(struct api_call *call)
 {
     struct reading *reading = call->state;
-    struct replica_buffer reply;
     int fd = reading->fd;
     assert(fd >= 0 || reading->data != NULL);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, (size_t)1 + reading->whole + (reading->checksum != 0));
     if (reading->whole)
-        api_pack_uint(&reply, "size", reading->size);
+        api_pack_uint(&call->result, "size", reading->size);
     if (reading->checksum != 0)
-        api_pack_uint(&reply, "checksum", reading->checksum);
+        api_pack_uint(&call->result, "checksum", reading->checksum);
     if (fd >= 0) {
-        api_pack_uint(&reply, "fd", 0);
+        api_pack_uint(&call->result, "fd", 0);
         reading->fd = -1;
-        api_call_reply_fd(call, &reply, fd);
+        api_call_reply_fd(call, fd);
         return;
     }
-    api_pack_key(&reply, "data");
-    replica_pack_bin(&reply, reading->data, reading->data_n);
+    api_pack_bin(&call->result, "data", reading->data, reading->data_n);
     free(reading->data);
     reading->data = NULL;
-    api_call_reply(call, &reply);
+    api_call_reply(call);
 }
-
-static void reply_verified(struct api_call *call)
-{
-    const struct reading *reading = call->state;
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_bool(&reply, "damaged", reading->damaged);
-    api_call_reply(call, &reply);
-}
-
-static void use_file(struct api_call *call);
 
 static void on_progress(struct node_file_fetching *fetching, uint64_t bytes, uint64_t total)
 {
@@ -233,7 +187,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
     struct api_call *call = fetching->context;
     const struct reading *reading = call->state;
     if (code == 0)
-        use_file(call);
+        api_task_resume(call, 0, NULL, 0);
     else if (fetching->reason_n > 0)
         api_fs_fail_path(call, reading->path.path, code, fetching->reason, fetching->reason_n);
     else
@@ -257,30 +211,31 @@ static void fetch_missing(struct api_call *call)
                                                     .progress = on_progress,
                                                     .done = on_fetched,
                                                     .context = call};
+    api_task_wait(call);
     node_file_fetch(&reading->fetching);
     if (!reading->verify)
         node_files_note_miss(reading->file, reading->offset);
 }
 
 /* The buffer is made here: many calls may wait for a worker. */
-static void run_reading(struct api_call *call)
+static int run_reading(struct api_call *call)
 {
     struct reading *reading = call->state;
     assert(reading->length <= API_DATA_MAX);
     free(reading->data);
     reading->data = malloc(reading->length > 0 ? reading->length : 1);
-    reading->code = reading->data == NULL
-                        ? REPLICA_E_NOMEM
-                        : node_file_read_verified(reading->file, reading->data, reading->length,
-                                                  reading->offset, &reading->data_n);
+    return reading->data == NULL ? REPLICA_E_NOMEM
+                                 : node_file_read_verified(reading->file, reading->data, reading->length,
+                                                           reading->offset, &reading->data_n);
 }
 
-static void run_copy_to_memory(struct api_call *call)
+static int run_copy_to_memory(struct api_call *call)
 {
     struct reading *reading = call->state;
-    reading->code = node_file_copy_to_memory(reading->file, (size_t)reading->size, &reading->fd);
-    if (reading->code == 0)
+    int rv = node_file_copy_to_memory(reading->file, (size_t)reading->size, &reading->fd);
+    if (rv == 0)
         reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
+    return rv;
 }
 
 static int on_verifying(void *context, uint64_t bytes)
@@ -290,26 +245,10 @@ static int on_verifying(void *context, uint64_t bytes)
     return api_call_is_gone(reading->call);
 }
 
-static void run_verify(struct api_call *call)
+static int run_verify(struct api_call *call)
 {
     struct reading *reading = call->state;
-    reading->code = replica_contents_verify(reading->contents, &reading->blob.content, on_verifying, reading);
-}
-
-static void on_read(struct api_call *call)
-{
-    struct reading *reading = call->state;
-    node_file_fetch_end(&reading->fetching);
-    if (reading->code == 0 && reading->verify)
-        reply_verified(call);
-    else if (reading->code == 0)
-        reply_reading(call);
-    else if (reading->code == REPLICA_E_AGAIN || reading->code == REPLICA_E_ABSENT ||
-             reading->code == REPLICA_E_CORRUPT) {
-        reading->damaged = reading->damaged || reading->code == REPLICA_E_CORRUPT;
-        fetch_missing(call);
-    } else
-        fail_reading(call, reading->code);
+    return replica_contents_verify(reading->contents, &reading->blob.content, on_verifying, reading);
 }
 
 /* What is larger than a message goes as a descriptor, and so does every content that has a file of its
@@ -329,9 +268,9 @@ static void open_descriptor(struct api_call *call)
     reading->is_copied = code == REPLICA_E_AGAIN && !reading->is_linkable &&
                          reading->blob.kind == REPLICA_BLOB_CONTENT && reading->size <= REPLICA_CHUNK_SIZE;
     if (reading->is_copied)
-        api_job(call, run_copy_to_memory, on_read);
+        api_job(call, run_copy_to_memory);
     else if (code == REPLICA_E_AGAIN)
-        fetch_missing(call);
+        call->code = code;
     else if (code != 0)
         fail_reading(call, code);
     else {
@@ -339,54 +278,50 @@ static void open_descriptor(struct api_call *call)
         reading->size = now.size;
         if (reading->blob.kind == REPLICA_BLOB_CONTENT)
             reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
-        reply_reading(call);
     }
 }
 
-static void run_copy(struct api_call *call)
+static int run_copy(struct api_call *call)
 {
     struct reading *reading = call->state;
-    reading->code = node_file_copy(reading->file, reading->size, reading->copy_directory, &reading->fd);
-    if (reading->code == 0)
+    int rv = node_file_copy(reading->file, reading->size, reading->copy_directory, &reading->fd);
+    if (rv == 0)
         reading->checksum = replica_contents_checksum(reading->contents, &reading->blob.content);
-}
-
-static void on_copied(struct api_call *call)
-{
-    const struct reading *reading = call->state;
-    if (reading->code == 0)
-        reply_reading(call);
-    else
-        open_descriptor(call);
+    return rv;
 }
 
 /* A file that was complete without a fetch was warmed or is in repeated use, and so is shared. */
-static void open_descriptor_or_copy(struct api_call *call)
+static bool wants_private_copy(struct api_call *call)
 {
-    struct reading *reading = call->state;
-    struct node *node = api_node(call->api);
-    if (reading->attempts == 0 || reading->is_linkable || reading->copy_directory != NULL ||
-        reading->blob.kind != REPLICA_BLOB_CONTENT ||
-        !node_file_copy_is_worthwhile(node, &reading->volume, &reading->blob.content)) {
-        open_descriptor(call);
-        return;
-    }
-    reading->copy_directory = node_get_config(node)->data;
-    api_job(call, run_copy, on_copied);
+    const struct reading *reading = call->state;
+    return !reading->verify && goes_as_descriptor(reading) && reading->attempts > 0 &&
+           !reading->is_linkable && reading->copy_directory == NULL &&
+           reading->blob.kind == REPLICA_BLOB_CONTENT &&
+           node_file_copy_is_worthwhile(api_node(call->api), &call->volume_id, &reading->blob.content);
 }
 
 static void use_file(struct api_call *call)
 {
-    const struct reading *reading = call->state;
-    assert(reading->file != NULL);
-    if (reading->verify && reading->blob.kind != REPLICA_BLOB_CONTENT)
-        reply_verified(call); /* in the entry, or written here and not a content yet */
-    else if (reading->verify)
-        api_job(call, run_verify, on_read);
-    else if (goes_as_descriptor(reading))
-        open_descriptor_or_copy(call);
-    else
-        api_job(call, run_reading, on_read);
+    struct reading *reading = call->state;
+    API_TASK (call) {
+        assert(reading->file != NULL);
+        if (wants_private_copy(call)) {
+            reading->copy_directory = node_get_config(api_node(call->api))->data;
+            API_AWAIT(call, api_job(call, run_copy));
+            if (call->code == 0)
+                return;
+        }
+        call->code = 0;
+        if (reading->verify && reading->blob.kind != REPLICA_BLOB_CONTENT)
+            return; /* in the entry, or written here and not a content yet */
+        if (reading->verify)
+            API_AWAIT(call, api_job(call, run_verify));
+        else if (goes_as_descriptor(reading))
+            API_AWAIT(call, open_descriptor(call));
+        else
+            API_AWAIT(call, api_job(call, run_reading));
+        node_file_fetch_end(&reading->fetching);
+    }
 }
 
 /* 0: the file is open, and what to read of it is known. */
@@ -400,7 +335,6 @@ static int open_file(struct api_call *call, struct replica_view *view, const str
     if (entry->kind == REPLICA_KIND_DIRECTORY)
         return REPLICA_E_ISDIR;
     reading->blob = entry->blob;
-    reading->volume = options->volume;
     code = node_files_open(node_get_files(api_node(call->api)), &origin, entry, &reading->file);
     if (code != 0)
         return code;
@@ -414,70 +348,52 @@ static int open_file(struct api_call *call, struct replica_view *view, const str
 static void begin_reading(struct api_call *call)
 {
     struct reading *reading = call->state;
-    struct replica_view *view = api_view(call, &reading->view);
+    struct replica_view *view = api_call_view(call);
     struct replica_version version;
     int code;
-    if (view == NULL) {
-        fail_reading(call, REPLICA_E_NOTFOUND);
+    *reading = (struct reading){.fd = -1,
+                                .call = call,
+                                .contents = api_contents(call),
+                                .whole = strcmp(call->method->name, "fs.read") != 0,
+                                .verify = strcmp(call->method->name, "fs.verify") == 0};
+    if (API_PARAMS(call, API_PATH("path", &reading->path, API_REQUIRED)) != 0 ||
+        api_fs_get_at(call, &reading->at) != 0 ||
+        (!reading->whole &&
+         API_PARAMS(call, API_UINT("offset", &reading->offset, INT64_MAX, API_REQUIRED),
+                    API_UINT("length", &reading->length, API_DATA_MAX, API_REQUIRED)) != 0) ||
+        (reading->whole && !reading->verify &&
+         API_PARAMS(call, API_BOOL("linkable", &reading->is_linkable)) != 0))
         return;
-    }
     replica_version_init(&version);
     if (api_fs_follow(call, view, &reading->path, &reading->at, &version) == 0 &&
         (reading->verify || api_audit_call_open(call, view, reading->path.path, reading->offset) == 0)) {
         code = open_file(call, view, &version.entry);
-        if (code == 0)
-            use_file(call);
-        else
+        if (code != 0)
             fail_reading(call, code);
     }
     replica_version_close(&version);
 }
 
-/* NULL: answered. */
-static struct reading *new_reading(struct api_call *call)
-{
-    struct replica_view *view;
-    struct reading *reading;
-    if (api_params_get_view(call, &view) != 0)
-        return NULL;
-    reading = api_call_new_state(call, sizeof *reading, free_reading);
-    if (reading == NULL)
-        return NULL;
-    reading->fd = -1;
-    reading->call = call;
-    reading->view = replica_view_info(view)->options.id;
-    reading->contents = api_contents(call);
-    return api_params_get_path(call, "path", true, &reading->path) == 0 &&
-                   api_fs_get_at(call, &reading->at) == 0
-               ? reading
-               : NULL;
-}
-
 void api_fs_read(struct api_call *call)
 {
-    struct reading *reading = new_reading(call);
-    uint64_t length = 0;
-    if (reading == NULL || api_params_get_uint(call, "offset", true, INT64_MAX, &reading->offset) != 0 ||
-        api_params_get_uint(call, "length", true, API_DATA_MAX, &length) != 0)
-        return;
-    reading->length = (size_t)length;
-    begin_reading(call);
-}
-
-void api_fs_read_open(struct api_call *call)
-{
-    struct reading *reading = new_reading(call);
-    if (reading == NULL || api_params_get_bool(call, "linkable", &reading->is_linkable) != 0)
-        return;
-    reading->whole = true;
-    begin_reading(call);
-}
-
-void api_fs_read_verify(struct api_call *call)
-{
-    struct reading *reading = new_reading(call);
-    if (reading == NULL)
-        return;
-    reading->whole = reading->verify = true;
-    begin_reading(call);
+    struct reading *reading = api_call_state(call, sizeof *reading, free_reading);
+    API_TASK (call) {
+        API_AWAIT(call, begin_reading(call));
+        for (;;) {
+            API_AWAIT(call, api_task_call(call, use_file));
+            if (call->code != REPLICA_E_AGAIN && call->code != REPLICA_E_ABSENT &&
+                call->code != REPLICA_E_CORRUPT)
+                break;
+            reading->damaged |= call->code == REPLICA_E_CORRUPT;
+            API_AWAIT(call, fetch_missing(call));
+        }
+        if (call->code != 0) {
+            fail_reading(call, call->code);
+        } else if (reading->verify) {
+            api_pack_bool(&call->result, "damaged", reading->damaged);
+            api_call_reply(call);
+        } else {
+            reply_reading(call);
+        }
+    }
 }

@@ -8,7 +8,6 @@
 
 struct restoring {
     struct api_call *call;
-    struct replica_id view;
     struct api_path path;
     struct api_at at; /* the commit that removed it */
     struct api_walk walk;
@@ -123,43 +122,36 @@ static int edit_restore(void *state, struct replica_view *view, struct replica_k
                                                                                            : rv;
 }
 
-static void on_restored(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_restored(struct api_call *call)
 {
     const struct restoring *restoring = call->state;
     const struct api_path *path = &restoring->path;
-    struct replica_buffer reply;
-    (void)context;
-    if (code == REPLICA_E_STALE)
-        api_call_fail(call, code,
+    if (call->code == REPLICA_E_STALE)
+        api_call_fail(call, call->code,
                       "/%s: this node no longer retains the whole directory; restore its files by name",
                       path->text);
-    else if (code == REPLICA_E_EXISTS)
-        api_call_fail(call, code, "/%s: another entry now exists at this path", path->text);
-    else if (code == REPLICA_E_NOTFOUND)
-        api_call_fail(call, code, "/%s: that commit did not remove a directory there", path->text);
-    else if (code != 0)
-        api_fs_fail_path(call, path->path, code, result, n);
-    if (code != 0)
+    else if (call->code == REPLICA_E_EXISTS)
+        api_call_fail(call, call->code, "/%s: another entry now exists at this path", path->text);
+    else if (call->code == REPLICA_E_NOTFOUND)
+        api_call_fail(call, call->code, "/%s: that commit did not remove a directory there", path->text);
+    else if (call->code != 0)
+        api_fs_fail_path(call, path->path, call->code, call->answer, call->answer_n);
+    if (call->code != 0)
         return;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_uint(&reply, "count", restoring->count);
-    api_pack_uint(&reply, "kept", restoring->kept);
-    api_call_reply(call, &reply);
+    api_pack_uint(&call->result, "count", restoring->count);
+    api_pack_uint(&call->result, "kept", restoring->kept);
+    api_call_reply(call);
 }
 
 void api_fs_restore(struct api_call *call)
 {
-    struct replica_view *view;
-    struct restoring *restoring;
-    if (api_fs_get_writable_view(call, &view) != 0)
-        return;
-    restoring = api_call_new_state(call, sizeof *restoring, free);
-    if (restoring == NULL)
-        return;
-    restoring->call = call;
-    restoring->view = replica_view_info(view)->options.id;
-    if (api_params_get_path(call, "path", true, &restoring->path) == 0 &&
-        api_fs_get_at(call, &restoring->at) == 0)
-        api_fs_run_edit(call, &restoring->view, edit_restore, on_restored);
+    struct restoring *restoring = api_call_state(call, sizeof *restoring, free);
+    API_TASK (call) {
+        restoring->call = call;
+        if (API_PARAMS(call, API_PATH("path", &restoring->path, API_REQUIRED)) != 0 ||
+            api_fs_get_at(call, &restoring->at) != 0)
+            return;
+        API_AWAIT(call, api_fs_run_edit(call, edit_restore));
+        reply_restored(call);
+    }
 }

@@ -16,6 +16,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define ATTEMPTS_MAX 8 /* while others write the same file, or commits freeze it */
 
@@ -42,7 +43,6 @@ struct writing {
     struct replica_blob blob;        /* of the file as it was looked up; without inline bytes */
     struct replica_entry entry;      /* of a new one */
     struct node_file_beginning beginning;
-    int code;
 };
 
 /* Also of a change that failed, or whose app has gone: some of it may be there. */
@@ -79,31 +79,6 @@ static void fail_writing(struct api_call *call, int code, const uint8_t *result,
         api_fs_fail_content(call, writing->path.path, &writing->blob.content, code, result, n);
     else
         api_fs_fail_path(call, writing->path.path, code, result, n);
-}
-
-static void attempt(struct api_call *call);
-
-/* The file is not what it was when it was looked up. */
-static void attempt_again(struct api_call *call)
-{
-    struct writing *writing = call->state;
-    tell_mounts(writing);
-    node_files_release(&writing->file);
-    if (++writing->attempts < ATTEMPTS_MAX)
-        attempt(call);
-    else
-        fail_writing(call, REPLICA_E_BUSY, NULL, 0);
-}
-
-static void on_written(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    (void)context;
-    if (code == 0)
-        api_call_reply_nil(call);
-    else if (code == REPLICA_E_STALE && n == 0)
-        attempt_again(call);
-    else
-        fail_writing(call, code, result, n);
 }
 
 /* Attributes */
@@ -149,40 +124,23 @@ static int edit_set(void *state, struct replica_view *view, struct replica_kv_ba
 
 /* Bytes */
 
-static void run_change(struct api_call *call)
+static int run_change(struct api_call *call)
 {
     struct writing *writing = call->state;
     assert(writing->file != NULL);
-    writing->code = 0;
+    int rv = 0;
     if (writing->truncates)
-        writing->code = node_file_truncate(writing->file, writing->new_size);
+        rv = node_file_truncate(writing->file, writing->new_size);
     else if (!writing->attributes)
-        writing->code = node_file_write(writing->file, writing->data, writing->n, writing->offset);
-    if (writing->code == 0 && writing->dates)
-        writing->code = node_file_set_mtime(writing->file, writing->mtime_ns);
-}
-
-static void on_changed(struct api_call *call);
-
-static void change(struct api_call *call)
-{
-    struct writing *writing = call->state;
-    writing->is_changing = true;
-    call->changed_view = writing->origin.view;
-    api_job(call, run_change, on_changed);
+        rv = node_file_write(writing->file, writing->data, writing->n, writing->offset);
+    if (rv == 0 && writing->dates)
+        rv = node_file_set_mtime(writing->file, writing->mtime_ns);
+    return rv;
 }
 
 static void on_begun(struct node_file_beginning *beginning, int code)
 {
-    struct api_call *call = beginning->context;
-    struct writing *writing = call->state;
-    if (code == REPLICA_E_STALE || code == REPLICA_E_NOTFOUND ||
-        (code == 0 && ++writing->attempts >= ATTEMPTS_MAX))
-        attempt_again(call);
-    else if (code != 0)
-        fail_writing(call, code, NULL, 0);
-    else
-        change(call);
+    api_task_resume(beginning->context, code, NULL, 0);
 }
 
 static void on_progress(struct node_file_beginning *beginning, uint64_t bytes, uint64_t total)
@@ -190,47 +148,55 @@ static void on_progress(struct node_file_beginning *beginning, uint64_t bytes, u
     api_call_progress_now(beginning->context, bytes, total);
 }
 
-static void change_again(struct api_call *call, int code)
-{
-    if (code == 0)
-        change(call);
-    else
-        api_fs_fail_path(call, ((struct writing *)call->state)->path.path, code, NULL, 0);
-}
-
-static void on_changed(struct api_call *call)
+static void begin_draft(struct api_call *call)
 {
     struct writing *writing = call->state;
-    if (writing->code == REPLICA_E_NOSPACE) {
-        api_call_make_space(call, writing->n, false, change_again);
-        return;
+    writing->is_changing = false;
+    api_task_wait(call);
+    writing->beginning =
+        (struct node_file_beginning){.file = writing->file,
+                                     .path = writing->path.path,
+                                     .tracker = node_mounts_share_tracker(writing->share),
+                                     .keep = writing->truncates ? writing->new_size : UINT64_MAX,
+                                     .offset = writing->truncates ? writing->new_size : writing->offset,
+                                     .n = writing->n,
+                                     .timeout_ms = call->timeout_ms,
+                                     .progress = on_progress,
+                                     .done = on_begun,
+                                     .context = call};
+    node_file_begin(&writing->beginning);
+}
+
+static void change_bytes(struct api_call *call)
+{
+    struct writing *writing = call->state;
+    API_TASK (call) {
+        do {
+            writing->is_changing = true;
+            call->changed_view = call->view_id;
+            API_AWAIT(call, api_job(call, run_change));
+            if (call->code == REPLICA_E_NOSPACE) {
+                API_AWAIT(call, api_call_make_space(call, writing->n, false));
+                if (call->code != 0)
+                    api_fs_fail_path(call, writing->path.path, call->code, NULL, 0);
+            } else if (call->code == REPLICA_E_AGAIN) {
+                API_AWAIT(call, begin_draft(call));
+                if (call->code == REPLICA_E_NOTFOUND ||
+                    (call->code == 0 && ++writing->attempts >= ATTEMPTS_MAX))
+                    call->code = REPLICA_E_STALE;
+            } else {
+                tell_mounts(writing);
+                break;
+            }
+        } while (call->code == 0);
+        if (call->code == 0 && writing->attributes)
+            API_AWAIT(call, api_fs_run_edit(call, edit_set));
     }
-    if (writing->code == REPLICA_E_AGAIN) {
-        writing->is_changing = false;
-        writing->beginning =
-            (struct node_file_beginning){.file = writing->file,
-                                         .path = writing->path.path,
-                                         .tracker = node_mounts_share_tracker(writing->share),
-                                         .keep = writing->truncates ? writing->new_size : UINT64_MAX,
-                                         .offset = writing->truncates ? writing->new_size : writing->offset,
-                                         .n = writing->n,
-                                         .timeout_ms = call->timeout_ms,
-                                         .progress = on_progress,
-                                         .done = on_begun,
-                                         .context = call};
-        node_file_begin(&writing->beginning);
-        return;
-    }
-    tell_mounts(writing);
-    if (writing->code == 0 && writing->attributes)
-        api_fs_run_edit(call, &writing->origin.view, edit_set, on_written);
-    else
-        on_written(call, NULL, writing->code, NULL, 0);
 }
 
 /* A new file has its bytes before anybody sees it. */
 
-static void run_create(struct api_call *call)
+static int run_create(struct api_call *call)
 {
     struct writing *writing = call->state;
     assert(writing->create && writing->file == NULL);
@@ -239,9 +205,10 @@ static void run_create(struct api_call *call)
                                             .uid = call->uid,
                                             .gid = call->gid,
                                             .mtime_ns = api_fs_now_ns()};
-    writing->code = node_files_create(writing->files, &writing->origin, &writing->entry, &writing->file);
-    if (writing->code == 0)
-        writing->code = node_file_write(writing->file, writing->data, writing->n, writing->offset);
+    int rv = node_files_create(writing->files, &writing->origin, &writing->entry, &writing->file);
+    if (rv == 0)
+        rv = node_file_write(writing->file, writing->data, writing->n, writing->offset);
+    return rv;
 }
 
 static int edit_create(void *state, struct replica_view *view, struct replica_kv_batch *log)
@@ -261,25 +228,20 @@ static int edit_create(void *state, struct replica_view *view, struct replica_kv
     return rv;
 }
 
-static void create_again(struct api_call *call, int code)
+static void create_file(struct api_call *call)
 {
     struct writing *writing = call->state;
-    node_files_release(&writing->file);
-    if (code == 0)
-        attempt(call);
-    else
-        fail_writing(call, code, NULL, 0);
-}
-
-static void on_created(struct api_call *call)
-{
-    struct writing *writing = call->state;
-    if (writing->code == 0)
-        api_fs_run_edit(call, &writing->origin.view, edit_create, on_written);
-    else if (writing->code == REPLICA_E_NOSPACE)
-        api_call_make_space(call, writing->n, false, create_again);
-    else
-        on_written(call, NULL, writing->code, NULL, 0);
+    API_TASK (call) {
+        do {
+            API_AWAIT(call, api_job(call, run_create));
+            if (call->code != REPLICA_E_NOSPACE)
+                break;
+            API_AWAIT(call, api_call_make_space(call, writing->n, false));
+            node_files_release(&writing->file);
+        } while (call->code == 0);
+        if (call->code == 0)
+            API_AWAIT(call, api_fs_run_edit(call, edit_create));
+    }
 }
 
 /* An attempt: look → change, or create */
@@ -297,6 +259,7 @@ static int open_file(struct writing *writing, const struct replica_entry *entry)
                : rv;
 }
 
+/* Operation. The outcome STALE without an answer means that the file has changed since its look-up. */
 static void attempt(struct api_call *call)
 {
     struct writing *writing = call->state;
@@ -313,64 +276,66 @@ static void attempt(struct api_call *call)
         code = open_file(writing, &version.entry);
     replica_version_close(&version);
     if (code == 0 && changes_bytes)
-        change(call);
+        api_task_call(call, change_bytes);
     else if (code == 0)
-        api_fs_run_edit(call, &writing->origin.view, edit_set, on_written);
+        api_fs_run_edit(call, edit_set);
     else if (code == REPLICA_E_NOTFOUND && view != NULL && writing->create)
-        api_job(call, run_create, on_created);
+        api_task_call(call, create_file);
     else
         fail_writing(call, code, NULL, 0);
 }
 
-/* NULL: answered. */
-static struct writing *new_writing(struct api_call *call)
+static int read_write(struct api_call *call, struct writing *writing)
 {
-    struct replica_view *view;
-    struct writing *writing;
-    if (api_fs_get_writable_view(call, &view) != 0)
-        return NULL;
-    writing = api_call_new_state(call, sizeof *writing, free_writing);
-    if (writing == NULL)
-        return NULL;
-    replica_buffer_init(&writing->xattrs);
-    writing->call = call;
-    writing->files = node_get_files(api_node(call->api));
-    writing->origin.view = replica_view_info(view)->options.id;
-    writing->origin.volume = replica_view_info(view)->options.volume;
-    return api_params_get_path(call, "path", true, &writing->path) == 0 ? writing : NULL;
+    if (API_PARAMS(call, API_UINT("offset", &writing->offset, INT64_MAX, API_REQUIRED),
+                   API_BIN("data", &writing->data, &writing->n, API_REQUIRED, .max = API_DATA_MAX,
+                           .must_be = "binary data of at most 1 MiB"),
+                   API_BOOL("create", &writing->create)) != 0)
+        return REPLICA_E_INVALID;
+    if (writing->offset <= REPLICA_CONTENT_SIZE_MAX - writing->n)
+        return 0;
+    fail_writing(call, REPLICA_E_TOOBIG, NULL, 0);
+    return REPLICA_E_TOOBIG;
+}
+
+static int read_set(struct api_call *call, struct writing *writing)
+{
+    struct replica_entry entry = {.kind = REPLICA_KIND_FILE};
+    if (api_entry_read(call, writing->path.text, &call->params, &entry, &writing->xattrs) != 0 ||
+        API_PARAMS(
+            call,
+            API_UINT("size", &writing->new_size, REPLICA_CONTENT_SIZE_MAX, .is_given = &writing->truncates),
+            API_INT("mtime_ns", &writing->mtime_ns, .is_given = &writing->dates)) != 0)
+        return REPLICA_E_INVALID;
+    if (entry.xattrs_size > 0 && replica_entry_check(&entry) == REPLICA_E_INVALID)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "/%s: the name of an extended attribute has 1 to 255 bytes, and no NUL",
+                             writing->path.text);
+    return 0;
 }
 
 void api_fs_write(struct api_call *call)
 {
-    struct writing *writing = new_writing(call);
-    if (writing == NULL || api_params_get_uint(call, "offset", true, INT64_MAX, &writing->offset) != 0 ||
-        api_params_get_data(call, "data", &writing->data, &writing->n) != 0 ||
-        api_params_get_bool(call, "create", &writing->create) != 0)
-        return;
-    if (writing->offset > REPLICA_CONTENT_SIZE_MAX - writing->n)
-        fail_writing(call, REPLICA_E_TOOBIG, NULL, 0);
-    else
-        attempt(call);
-}
-
-void api_fs_write_set(struct api_call *call)
-{
-    struct writing *writing = new_writing(call);
-    struct replica_entry entry = {.kind = REPLICA_KIND_FILE};
-    struct replica_pack_reader given;
-    if (writing == NULL ||
-        api_entry_read(call, writing->path.text, &call->params, &entry, &writing->xattrs) != 0 ||
-        api_params_get_uint(call, "size", false, REPLICA_CONTENT_SIZE_MAX, &writing->new_size) != 0)
-        return;
-    if (entry.xattrs_size > 0 && replica_entry_check(&entry) == REPLICA_E_INVALID) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "/%s: the name of an extended attribute has 1 to 255 bytes, and no NUL",
-                      writing->path.text);
-        return;
+    struct writing *writing = api_call_state(call, sizeof *writing, free_writing);
+    API_TASK (call) {
+        *writing = (struct writing){.call = call,
+                                    .files = node_get_files(api_node(call->api)),
+                                    .origin = {.view = call->view_id, .volume = call->volume_id},
+                                    .attributes = strcmp(call->method->name, "fs.set") == 0};
+        if (API_PARAMS(call, API_PATH("path", &writing->path, API_REQUIRED)) != 0 ||
+            (writing->attributes ? read_set(call, writing) : read_write(call, writing)) != 0)
+            return;
+        do {
+            API_AWAIT(call, attempt(call));
+            if (call->code != REPLICA_E_STALE || call->answer_n > 0)
+                break;
+            tell_mounts(writing);
+            node_files_release(&writing->file);
+            call->code = REPLICA_E_BUSY;
+        } while (++writing->attempts < ATTEMPTS_MAX);
+        if (call->code == 0)
+            api_call_reply_nil(call);
+        else
+            fail_writing(call, call->code, call->answer, call->answer_n);
     }
-    writing->attributes = true;
-    writing->truncates = api_params_find(call, "size", &given);
-    writing->dates = api_params_find(call, "mtime_ns", &given);
-    writing->mtime_ns = entry.mtime_ns;
-    attempt(call);
 }

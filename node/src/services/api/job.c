@@ -16,7 +16,7 @@ static struct api_call *call_of(struct node_job *job)
 static void job_run(struct node_job *job)
 {
     struct api_call *call = call_of(job);
-    call->run(call);
+    call->job_code = call->run(call);
 }
 
 static struct api_jobs *jobs_of(const struct api_call *call)
@@ -46,19 +46,17 @@ static void job_done(struct node_job *job)
     jobs->n--;
     start_jobs(call->api, jobs);
     call->job_running = false;
-    if (api_call_goes_on(call))
-        call->continuation(call);
+    api_task_resume(call, call->job_code, NULL, 0);
 }
 
-void api_job(struct api_call *call, void (*run)(struct api_call *call), void (*done)(struct api_call *call))
+void api_job(struct api_call *call, int (*run)(struct api_call *call))
 {
     struct api_jobs *jobs = jobs_of(call);
     assert(node_loop_is_here(node_get_loop(api_node(call->api)))); /* never from within another job */
-    assert(!call->later);                                          /* both have one continuation */
     assert(!call->job_running);
     call->job_running = true;
     call->run = run;
-    call->continuation = done;
+    api_task_wait(call);
     call->job = (struct node_job){.run = job_run, .done = job_done};
     call->next_job = NULL;
     if (jobs->first == NULL)

@@ -72,39 +72,36 @@ static bool is_direct_use(const struct use *use)
 
 /* All n uses are of the same credential. */
 static void pack_credential(struct api_call *call, const struct use *uses, size_t n,
-                            const struct names *names, struct replica_buffer *out)
+                            const struct names *names, struct api_pack *out)
 {
     struct node_lineage lineage = uses->member->peer.lineage;
     struct node_key_info *key = &lineage.keys[uses->depth];
     struct gossip_principal own;
-    size_t nodes_n = 0;
     lineage.n = uses->depth + 1;
     node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
     if (gossip_scope_confines(&own) && node_lineage_find(&lineage, &own.tenant) == NULL)
         key->volumes_n = 0; /* A hash would confirm a guess at the name of another tenant's volume. */
-    replica_pack_map(out, NODE_LINEAGE_PAIRS + 3);
-    node_lineage_pack(&lineage, uses->depth, out);
-    node_lineage_pack_volumes(key, find_name, names, out);
+    api_pack_map(out, NULL);
+    node_lineage_pack(&lineage, uses->depth, api_pack_values(out, NODE_LINEAGE_PAIRS));
+    node_lineage_pack_volumes(key, find_name, names, api_pack_values(out, 1));
     api_pack_bool(out, "revoked",
                   node_revoked_covers(node_revoker_set(node_get_revoker(api_node(call->api))), &lineage));
-    for (size_t i = 0; i < n; i++)
-        nodes_n += is_direct_use(&uses[i]);
-    api_pack_key(out, "nodes");
-    replica_pack_array(out, nodes_n);
+    api_pack_list(out, "nodes");
     for (size_t i = 0; i < n; i++)
         if (is_direct_use(&uses[i]))
-            api_pack_store_name(out, gossip_peer_member(api_peer(call)), &uses[i].member->store);
+            api_pack_store_name(out, NULL, gossip_peer_member(api_peer(call)), &uses[i].member->store);
+    api_pack_end(out);
+    api_pack_end(out);
 }
 
 /* Appends "keys" and "more". */
-static void pack_credentials(struct api_call *call, const struct node_roll *roll, struct replica_buffer *out)
+static void pack_credentials(struct api_call *call, const struct node_roll *roll, struct api_pack *out)
 {
     struct use *uses = calloc(roll->n * NODE_LINEAGE_MAX, sizeof *uses);
-    struct replica_buffer items = {.size = 0};
-    size_t n = 0, items_n = 0, end = 0;
+    size_t n = 0, end = 0;
     struct names names;
     if (uses == NULL) {
-        out->failed = true;
+        out->bytes.failed = true;
         return;
     }
     for (size_t i = 0; i < roll->n; i++)
@@ -112,62 +109,39 @@ static void pack_credentials(struct api_call *call, const struct node_roll *roll
             uses[n++] = (struct use){&roll->members[i], depth};
     names = hash_names(gossip_peer_control(api_peer(call)));
     qsort(uses, n, sizeof *uses, compare_uses);
-    for (size_t first = 0; first < n && items.size < API_REPLY_MAX; first = end, items_n++) {
+    for (size_t first = 0; first < n && !api_pack_is_full(&call->page, UINT64_MAX); first = end) {
         while (end < n && compare_uses(&uses[first], &uses[end]) == 0)
             end++;
-        pack_credential(call, &uses[first], end - first, &names, &items);
+        pack_credential(call, &uses[first], end - first, &names, &call->page);
     }
-    api_pack_key(out, "keys");
-    replica_pack_array(out, items_n);
-    replica_buffer_append(out, items.data, items.size);
+    api_pack_page(out, "keys", &call->page);
     api_pack_bool(out, "more", end < n);
-    out->failed = out->failed || items.failed;
-    replica_buffer_close(&items);
     free(names.items);
     free(uses);
 }
 
-static void pack_unknown_nodes(struct api_call *call, const struct node_roll *roll,
-                               struct replica_buffer *out)
+static void pack_unknown_nodes(struct api_call *call, const struct node_roll *roll, struct api_pack *out)
 {
-    size_t n = 0;
-    for (size_t i = 0; i < roll->n; i++)
-        n += roll->members[i].peer.lineage.n == 0;
-    api_pack_key(out, "unknown");
-    replica_pack_array(out, n);
+    api_pack_list(out, "unknown");
     for (size_t i = 0; i < roll->n; i++)
         if (roll->members[i].peer.lineage.n == 0)
-            api_pack_store_name(out, gossip_peer_member(api_peer(call)), &roll->members[i].store);
+            api_pack_store_name(out, NULL, gossip_peer_member(api_peer(call)), &roll->members[i].store);
+    api_pack_end(out);
 }
 
-static void pack_revocations(const struct node_revoked *revoked, struct replica_buffer *out)
+static void pack_revocations(const struct node_revoked *revoked, struct api_pack *out)
 {
-    api_pack_key(out, "revocations");
-    replica_pack_array(out, node_revoked_count(revoked));
+    api_pack_list(out, "revocations");
     for (size_t i = 0; i < node_revoked_count(revoked); i++) {
         const struct node_revocation *revocation = node_revoked_at(revoked, i);
-        replica_pack_map(out, 4);
+        api_pack_map(out, NULL);
         api_pack_id(out, "id", &revocation->id);
         api_pack_cstr(out, "name", revocation->name);
         api_pack_id(out, "cluster_key", &revocation->cluster_key);
         api_pack_uint(out, "time_ms", revocation->time_ms);
+        api_pack_end(out);
     }
-}
-
-static void list_when_complete(struct api_call *call)
-{
-    struct node_roll *roll = call->state;
-    struct replica_buffer reply;
-    if (node_roll_continue(roll)) {
-        api_call_later(call, NODE_ROLL_POLL_MS, list_when_complete);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
-    pack_credentials(call, roll, &reply);
-    pack_unknown_nodes(call, roll, &reply);
-    pack_revocations(node_revoker_set(node_get_revoker(roll->node)), &reply);
-    api_call_reply(call, &reply);
+    api_pack_end(out);
 }
 
 static void free_roll(void *state)
@@ -178,11 +152,17 @@ static void free_roll(void *state)
 
 void api_key_list(struct api_call *call)
 {
-    struct node_roll *roll = api_call_new_state(call, sizeof *roll, free_roll);
-    if (roll == NULL)
-        return;
-    if (node_roll_init(roll, api_node(call->api)) == 0)
-        list_when_complete(call);
-    else
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    struct node_roll *roll = api_call_state(call, sizeof *roll, free_roll);
+    API_TASK (call) {
+        if (node_roll_init(roll, api_node(call->api)) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+        while (node_roll_continue(roll))
+            API_AWAIT(call, api_task_sleep(call, NODE_ROLL_POLL_MS));
+        pack_credentials(call, roll, &call->result);
+        pack_unknown_nodes(call, roll, &call->result);
+        pack_revocations(node_revoker_set(node_get_revoker(roll->node)), &call->result);
+        api_call_reply(call);
+    }
 }

@@ -56,35 +56,22 @@ static size_t count_standing(const struct revoking *revoking, enum standing stan
 
 static void reply_standings(struct api_call *call, const struct revoking *revoking)
 {
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1 + STANDINGS);
-    api_pack_id(&reply, "id", &revoking->push.call.id);
+    api_pack_id(&call->result, "id", &revoking->push.call.id);
     for (enum standing standing = CONFIRMED; standing < STANDINGS; standing++) {
-        api_pack_key(&reply, STANDING_KEYS[standing]);
-        replica_pack_array(&reply, count_standing(revoking, standing));
+        api_pack_list(&call->result, STANDING_KEYS[standing]);
         for (size_t i = 0; i < revoking->roll.n; i++)
             if (standing_of(revoking, &revoking->roll.members[i]) == standing)
-                api_pack_store_name(&reply, gossip_peer_member(api_peer(call)),
+                api_pack_store_name(&call->result, NULL, gossip_peer_member(api_peer(call)),
                                     &revoking->roll.members[i].store);
+        api_pack_end(&call->result);
     }
-    api_call_reply(call, &reply);
+    api_call_reply(call);
 }
 
 static bool needs_push(void *context, const struct replica_id *store)
 {
     const struct revoking *revoking = context;
     return standing_of(revoking, node_roll_find(&revoking->roll, store)) == UNCONFIRMED;
-}
-
-static void await_confirmations(struct api_call *call)
-{
-    struct revoking *revoking = call->state;
-    (void)node_roll_continue(&revoking->roll);
-    if (count_standing(revoking, UNCONFIRMED) > 0 && gossip_rpc_is_running(&revoking->push.call))
-        api_call_later(call, NODE_ROLL_POLL_MS, await_confirmations);
-    else
-        reply_standings(call, revoking);
 }
 
 static void start_push(struct api_call *call, struct revoking *revoking)
@@ -95,7 +82,6 @@ static void start_push(struct api_call *call, struct revoking *revoking)
             return;
         }
     node_revoker_push(revoking->revoker, &revoking->push);
-    await_confirmations(call);
 }
 
 /* Checks */
@@ -194,27 +180,14 @@ static bool put_in_force(struct api_call *call, struct revoking *revoking)
     return rv == 0;
 }
 
-static void revoke_when_complete(struct api_call *call)
+static void begin_revoking(struct api_call *call)
 {
     struct revoking *revoking = call->state;
-    if (node_roll_continue(&revoking->roll)) {
-        api_call_later(call, NODE_ROLL_POLL_MS, revoke_when_complete);
-    } else if (check_credential(call, revoking) && obtain_signature(call, revoking) &&
-               check_quorums(call, revoking) && put_in_force(call, revoking)) {
-        start_push(call, revoking);
-    }
-}
-
-void api_key_revoke(struct api_call *call)
-{
-    struct revoking *revoking = api_call_new_state(call, sizeof *revoking, free_revoking);
     struct replica_pack_reader id;
-    if (revoking == NULL)
-        return;
     revoking->revoker = node_get_revoker(api_node(call->api));
     revoking->push = (struct node_revoker_push){.call = {.context = revoking, .silence_ms = CONFIRM_MS},
                                                 .is_needed = needs_push};
-    if (api_params_get_bool(call, "force", &revoking->is_forced) != 0)
+    if (API_PARAMS(call, API_BOOL("force", &revoking->is_forced)) != 0)
         return;
     if (!api_params_find(call, "id", &id) || replica_pack_read_id(&id, &revoking->push.call.id) != 0)
         api_call_fail(call, REPLICA_E_INVALID, "\"id\" must be the 16 bytes of a credential's id");
@@ -223,6 +196,23 @@ void api_key_revoke(struct api_call *call)
     else if (node_revoked_new(&revoking->proposed) != 0 ||
              node_roll_init(&revoking->roll, api_node(call->api)) != 0)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
-    else
-        revoke_when_complete(call);
+}
+
+void api_key_revoke(struct api_call *call)
+{
+    struct revoking *revoking = api_call_state(call, sizeof *revoking, free_revoking);
+    API_TASK (call) {
+        API_AWAIT(call, begin_revoking(call));
+        while (node_roll_continue(&revoking->roll))
+            API_AWAIT(call, api_task_sleep(call, NODE_ROLL_POLL_MS));
+        if (!check_credential(call, revoking) || !obtain_signature(call, revoking) ||
+            !check_quorums(call, revoking) || !put_in_force(call, revoking))
+            return;
+        API_AWAIT(call, start_push(call, revoking));
+        while (count_standing(revoking, UNCONFIRMED) > 0 && gossip_rpc_is_running(&revoking->push.call)) {
+            API_AWAIT(call, api_task_sleep(call, NODE_ROLL_POLL_MS));
+            (void)node_roll_continue(&revoking->roll);
+        }
+        reply_standings(call, revoking);
+    }
 }

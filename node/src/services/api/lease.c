@@ -36,18 +36,11 @@ static void reply_state(struct api_call *call, const struct gossip_lease_answer 
 {
     static const char *const STATES[] = {
         [GOSSIP_LEASE_FREE] = "free", [GOSSIP_LEASE_GRANTED] = "granted", [GOSSIP_LEASE_HELD] = "held"};
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 3);
-    api_pack_cstr(&reply, "state", STATES[answer->state]);
-    api_pack_key(&reply, "node");
-    if (replica_id_is_zero(&answer->store))
-        replica_pack_nil(&reply);
-    else
-        api_pack_store_name(&reply, gossip_peer_member(api_peer(call)), &answer->store);
-    api_pack_key(&reply, "note");
-    replica_pack_bin(&reply, answer->note.bytes, answer->note.size);
-    api_call_reply(call, &reply);
+    api_pack_cstr(&call->result, "state", STATES[answer->state]);
+    if (api_pack_has(&call->result, "node", !replica_id_is_zero(&answer->store)))
+        api_pack_store_name(&call->result, "node", gossip_peer_member(api_peer(call)), &answer->store);
+    api_pack_bin(&call->result, "note", answer->note.bytes, answer->note.size);
+    api_call_reply(call);
 }
 
 static void reply_locked(struct api_call *call)
@@ -94,11 +87,9 @@ static int read_note(struct api_call *call, struct gossip_lease_note *ret_note)
     const uint8_t *bytes;
     if (!api_params_find(call, "note", &reader))
         return 0;
-    if (replica_pack_read_bin(&reader, GOSSIP_LEASE_NOTE_MAX, &bytes, &ret_note->size) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "note must be binary data of at most %d bytes",
-                      GOSSIP_LEASE_NOTE_MAX);
-        return REPLICA_E_INVALID;
-    }
+    if (replica_pack_read_bin(&reader, GOSSIP_LEASE_NOTE_MAX, &bytes, &ret_note->size) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID, "note must be binary data of at most %d bytes",
+                             GOSSIP_LEASE_NOTE_MAX);
     if (ret_note->size > 0)
         memcpy(ret_note->bytes, bytes, ret_note->size);
     return 0;
@@ -113,21 +104,19 @@ static struct replica_id lease_key(const void *name, size_t n)
 
 static void ask_arbiter(struct api_call *call, enum gossip_lease_action action)
 {
-    const struct gossip_volume *volume;
     struct gossip_lease_request request = {.action = action};
     struct asking *asking;
     bool locks = false;
     const char *name, *owner = "";
     size_t name_n, owner_n = 0;
     uint64_t ttl_ms = TTL_MS_DEFAULT;
-    if (api_params_get_volume(call, "name", &volume) != 0 ||
-        api_params_get_text(call, "lease", true, &name, &name_n) != 0 ||
-        api_params_get_text(call, "owner", action != GOSSIP_LEASE_QUERY, &owner, &owner_n) != 0 ||
-        api_params_get_uint(call, "ttl_ms", false, GOSSIP_LEASE_TTL_MS_MAX, &ttl_ms) != 0 ||
-        (action == GOSSIP_LEASE_ACQUIRE && api_params_get_bool(call, "lock", &locks) != 0) ||
+    if (API_PARAMS(call, API_TEXT("lease", &name, &name_n, API_REQUIRED),
+                   API_TEXT("owner", &owner, &owner_n, .is_required = action != GOSSIP_LEASE_QUERY),
+                   API_UINT("ttl_ms", &ttl_ms, GOSSIP_LEASE_TTL_MS_MAX)) != 0 ||
+        (action == GOSSIP_LEASE_ACQUIRE && API_PARAMS(call, API_BOOL("lock", &locks)) != 0) ||
         read_note(call, &request.note) != 0)
         return;
-    request.volume = volume->id;
+    request.volume = call->volume_id;
     request.key = lease_key(name, name_n);
     request.owner = lease_key(owner, owner_n);
     request.ttl_ms = (uint32_t)ttl_ms;
@@ -135,7 +124,7 @@ static void ask_arbiter(struct api_call *call, enum gossip_lease_action action)
         reply_locked(call);
         return;
     }
-    asking = api_call_new_state(call, sizeof *asking, free_asking);
+    asking = api_call_state(call, sizeof *asking, free_asking);
     if (asking == NULL)
         return;
     *asking = (struct asking){.lease = {.request = request, .done = on_lease_answer, .context = call},

@@ -18,7 +18,7 @@ static bool has_explicit_message(struct api_call *call)
 /* It may quote a path, so it is cut to its valid beginning rather than refused. */
 static int read_default(struct api_call *call, const char **ret_text, size_t *ret_n)
 {
-    const int code = api_params_get_text(call, "default_message", false, ret_text, ret_n);
+    const int code = API_PARAMS(call, API_TEXT("default_message", ret_text, ret_n));
     if (*ret_n > REPLICA_MESSAGE_MAX)
         *ret_n = REPLICA_MESSAGE_MAX;
     while (code == 0 && !json_is_text(*ret_text, *ret_n))
@@ -30,44 +30,32 @@ int api_message_read(struct api_call *call, struct replica_message *ret_message)
 {
     const char *text = "";
     size_t n = 0;
-    int code = api_params_get_text(call, "message", false, &text, &n);
+    int code = API_PARAMS(call, API_TEXT("message", &text, &n));
     if (code == 0 && n == 0)
         code = read_default(call, &text, &n);
     if (code != 0)
         return code;
-    if (n > REPLICA_MESSAGE_MAX || !json_is_text(text, n)) {
-        api_call_fail(
+    if (n > REPLICA_MESSAGE_MAX || !json_is_text(text, n))
+        return api_call_fail(
             call, REPLICA_E_INVALID,
             "a commit message must be UTF-8 text of at most %d bytes, without a NUL; nothing was committed",
             REPLICA_MESSAGE_MAX);
-        return REPLICA_E_INVALID;
-    }
     memcpy(ret_message->text, text, n);
     ret_message->text[n] = '\0';
     return 0;
 }
 
-void api_message_require(struct api_call *call, const struct replica_id *volume,
-                         const struct replica_message *message, void (*then)(struct api_call *call))
+void api_message_require(struct api_call *call)
 {
-    const struct gossip_volume *found = gossip_control_volume(gossip_peer_control(api_peer(call)), volume);
-    if (message->text[0] == '\0' || !has_explicit_message(call))
-        then(call);
-    else if (found == NULL)
-        api_call_fail(call, REPLICA_E_DELETED, "the view's volume no longer exists");
-    else
-        api_feature_require(call, found, GOSSIP_FEATURE_VERSIONS, then);
+    if (has_explicit_message(call))
+        api_feature_require(call, GOSSIP_FEATURE_VERSIONS);
 }
 
-void api_message_pack_user(struct replica_buffer *out, const struct replica_user *user)
+void api_message_pack_user(struct api_pack *out, const struct replica_user *user)
 {
     char number[sizeof "4294967295"] = "";
-    api_pack_key(out, "uid");
-    if (user->is_known) {
-        replica_pack_uint(out, user->uid);
+    api_pack_uint_or_nil(out, "uid", user->is_known, user->uid);
+    if (user->is_known)
         snprintf(number, sizeof number, "%u", (unsigned)user->uid);
-    } else {
-        replica_pack_nil(out);
-    }
     api_pack_cstr(out, "user", user->name[0] != '\0' ? user->name : number);
 }

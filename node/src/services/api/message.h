@@ -7,11 +7,10 @@
 /* Reads the optional parameter. Returns 0, or answers the call. */
 int api_message_read(struct api_call *call, struct replica_message *ret_message);
 
-/* Calls `then` once the volume's voters keep the message, and at once if it is empty. An older coordinator would drop it. */
-void api_message_require(struct api_call *call, const struct replica_id *volume,
-                         const struct replica_message *message, void (*then)(struct api_call *call));
+/* Operation: makes sure that the volume's voters keep an explicit message. An older coordinator would drop it. */
+void api_message_require(struct api_call *call);
 
 /* Appends the two pairs "user" and "uid". */
-void api_message_pack_user(struct replica_buffer *out, const struct replica_user *user);
+void api_message_pack_user(struct api_pack *out, const struct replica_user *user);
 
 #endif

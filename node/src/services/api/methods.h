@@ -29,6 +29,7 @@ void api_dashboard_link(struct api_call *call);
 
 /* gc.c */
 void api_gc(struct api_call *call);
+struct gossip_released api_gc_released(const struct api_call *call); /* the outcome of GOSSIP_PEER_RELEASE */
 
 /* lease.c */
 void api_lease_acquire(struct api_call *call);
@@ -60,8 +61,7 @@ void api_volume_undelete(struct api_call *call);
 void api_volume_recover(struct api_call *call);
 
 /* volume_settings.c */
-#define API_VOLUME_SETTINGS_KEYS 6 /* that api_volume_settings_pack adds to a map */
-void api_volume_settings_pack(struct replica_buffer *out, const struct gossip_volume *volume);
+void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *volume);
 /* Reads the settings of a new volume into its CREATE request. Returns 0, or answers the call. */
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request);
 void api_volume_set(struct api_call *call);
@@ -96,9 +96,7 @@ void api_volume_evict(struct api_call *call);
 void api_volume_check(struct api_call *call);
 
 /* tag_edit.c */
-void api_tag_edit_create(struct api_call *call);
-void api_tag_edit_collect(struct api_call *call);
-void api_tag_edit_delete(struct api_call *call);
+void api_tag_edit(struct api_call *call); /* tag.create, tag.delete and tag.collect */
 
 /* tag_list.c */
 void api_tag_list(struct api_call *call);
@@ -115,8 +113,8 @@ void api_view_open(struct api_call *call);
 void api_view_close(struct api_call *call);
 void api_view_list(struct api_call *call);
 void api_view_reload(struct api_call *call);
-/* Replies with the peer's answer to the reload of call->view_id. */
-void api_view_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
+/* A task that replies with the outcome of the reload of the call's view. */
+void api_view_reloaded(struct api_call *call);
 void api_watch(struct api_call *call);
 /* Tells the mount of call->view_id, if there is one, what the peer has answered to a reload. */
 void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n);
@@ -125,7 +123,7 @@ void api_view_hold(struct api_call *call);
 /* view_commit.c */
 void api_view_commit(struct api_call *call);
 /* Answers the call with the peer's answer to a commit of call->view_id, in the format of view.commit. */
-void api_view_commit_reply(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
+void api_view_commit_reply(struct api_call *call, int code, const uint8_t *result, size_t n);
 /* Until the call is answered, reports as progress how much of the view's drafts has been hashed. */
 void api_view_commit_tell_settling(struct api_call *call);
 void api_view_copy(struct api_call *call);
@@ -145,9 +143,7 @@ void api_view_limits(struct api_call *call);
 /* fs_read.c */
 void api_fs_read_stat(struct api_call *call);
 void api_fs_read_list(struct api_call *call);
-void api_fs_read(struct api_call *call);
-void api_fs_read_open(struct api_call *call);
-void api_fs_read_verify(struct api_call *call);
+void api_fs_read(struct api_call *call); /* also fs.open and fs.verify */
 
 /* fs_fetch.c */
 void api_fs_fetch(struct api_call *call);
@@ -164,8 +160,7 @@ void api_fs_diff(struct api_call *call);
 void api_fs_restore(struct api_call *call);
 
 /* fs_write.c */
-void api_fs_write(struct api_call *call);
-void api_fs_write_set(struct api_call *call);
+void api_fs_write(struct api_call *call); /* also fs.set */
 
 /* fs_put.c */
 void api_fs_put(struct api_call *call);
@@ -179,24 +174,16 @@ void api_volume_purge(struct api_call *call);
 void api_volume_purge_status(struct api_call *call);
 
 /* volume_refresh.c */
-/* Brings this node's copy of a volume up to what a majority holds (QUORUM; LOCAL: leaves it), then calls
- * done; code tells whether that worked. The call's state is taken by this: the functions below need it until
- * done has put its own in the place. */
-void api_volume_refresh(struct api_call *call, const struct gossip_volume *volume,
-                        enum gossip_reload_mode mode, void (*done)(struct api_call *call, int code));
-/* The same for the volume that the call names. What this node knows may be old: unless the caller asks for
- * just that (`local`), a majority says what is newest, or he is told that none did. */
-void api_volume_refresh_newest(struct api_call *call, void (*done)(struct api_call *call, int code));
-/* The same for a call that may name a version; it is answered if that does not exist. A commit or a time gets the view of
- * replica/pin_path.h. */
-void api_volume_refresh_version(struct api_call *call, void (*done)(struct api_call *call, int code));
-const struct replica_view_version *api_volume_refresh_version_of(const struct api_call *call);
-/* The second step of a refresh that has ended with `code`, which is passed on to done: asks the voters how far back they have the history (replica/horizon.h).
- * If none answers within half a second, this node's last knowledge stays. */
-void api_volume_refresh_then_horizon(struct api_call *call, int code,
-                                     void (*done)(struct api_call *call, int code));
-void api_volume_refresh_fail(struct api_call *call, int code); /* answers with why it did not work */
-const struct replica_id *api_volume_refresh_of(const struct api_call *call); /* which volume */
+/* Operation: brings this node's copy of the call's volume up to what a majority holds. LOCAL leaves it as it is. */
+void api_volume_refresh(struct api_call *call, enum gossip_reload_mode mode);
+/* Answers the call with the error of that operation. */
+void api_volume_refresh_fail(struct api_call *call);
+/* Operation: the same in the mode that the parameter `local` selects. Afterwards the replica and call->version exist, or the call
+ * is answered. A commit or a time gets the view of replica/pin_path.h. */
+void api_volume_refresh_newest(struct api_call *call);
+/* Operation: asks the voters how far back they have the history (replica/horizon.h). If none answers within half a second, this
+ * node's last knowledge stays. */
+void api_volume_refresh_horizon(struct api_call *call);
 
 /* methods.c */
 void api_random_id(struct replica_id *ret_id);

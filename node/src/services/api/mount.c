@@ -33,7 +33,7 @@ static void let_go(void *state)
 /* NULL: answered. */
 static struct mounting *new_mounting(struct api_call *call)
 {
-    struct mounting *mounting = api_call_new_state(call, sizeof *mounting, let_go);
+    struct mounting *mounting = api_call_state(call, sizeof *mounting, let_go);
     if (mounting == NULL)
         return NULL;
     mounting->call = call;
@@ -70,9 +70,8 @@ static int get_path(struct api_call *call, char ret_path[NODE_MOUNT_PATH_MAX + 1
     struct api_path path;
     const char *text = "";
     size_t n = 0;
-    int code = api_params_get_text(call, "path", true, &text, &n);
-    if (code == 0)
-        code = api_params_get_path(call, "path", true, &path);
+    int code =
+        API_PARAMS(call, API_TEXT("path", &text, &n, API_REQUIRED), API_PATH("path", &path, API_REQUIRED));
     if (code != 0)
         return code;
     if (text[0] == '/' && path.path.size > 0 && path.path.size < NODE_MOUNT_PATH_MAX) {
@@ -80,10 +79,9 @@ static int get_path(struct api_call *call, char ret_path[NODE_MOUNT_PATH_MAX + 1
         memcpy(ret_path + 1, path.text, path.path.size + 1);
         return 0;
     }
-    api_call_fail(call, REPLICA_E_INVALID,
-                  "%s: `path` must be absolute, not the root, and have at most %d bytes: \"%.*s\"",
-                  call->method->name, NODE_MOUNT_PATH_MAX, n > 100 ? 100 : (int)n, text);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID,
+                         "%s: `path` must be absolute, not the root, and have at most %d bytes: \"%.*s\"",
+                         call->method->name, NODE_MOUNT_PATH_MAX, n > 100 ? 100 : (int)n, text);
 }
 
 /* Mounting at a path of the node's choice is for those who could do it themselves. */
@@ -91,58 +89,52 @@ static int check_path_right(struct api_call *call)
 {
     if (api_is_own(call))
         return 0;
-    api_call_fail(
+    return api_call_fail(
         call, REPLICA_E_DENIED,
         "%s: only the node's own user, its group and root may mount; others can mount by themselves and "
         "pass the descriptor (`remora run`)",
         call->method->name);
-    return REPLICA_E_DENIED;
 }
 
 static void reply_mounted(void *context, int code, const char *message)
 {
     struct mounting *mounting = context;
     struct api_call *call = mounting->call;
-    struct replica_buffer reply;
     if (!is_awaited(mounting))
         return;
     if (code != 0) {
         api_call_fail(call, code, "%s", message);
         return;
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 3);
-    api_pack_id(&reply, "view", &mounting->view);
-    api_pack_cstr(&reply, "path", mounting->path);
-    api_pack_cstr(&reply, "warning", message);
-    api_call_reply(call, &reply);
+    api_pack_id(&call->result, "view", &mounting->view);
+    api_pack_cstr(&call->result, "path", mounting->path);
+    api_pack_cstr(&call->result, "warning", message);
+    api_call_reply(call);
 }
 
-static int get_owner(struct api_call *call, const char *key, uint32_t *ret_owner)
+static int get_owners(struct api_call *call, struct node_mount_options *options)
 {
-    uint64_t owner = NODE_MOUNT_OWNER_ANY;
-    int code = api_params_get_uint(call, key, false, NODE_MOUNT_OWNER_ANY - 1, &owner);
-    *ret_owner = (uint32_t)owner;
-    return code;
+    options->uid = options->gid = NODE_MOUNT_OWNER_ANY;
+    return API_PARAMS(call, API_UINT("uid", &options->uid, NODE_MOUNT_OWNER_ANY - 1),
+                      API_UINT("gid", &options->gid, NODE_MOUNT_OWNER_ANY - 1));
 }
 
 static int get_commit(struct api_call *call, bool *ret_manual)
 {
     char commit[8] = "auto";
-    int code = api_params_get_name(call, "commit", false, commit, sizeof commit);
+    int code = API_PARAMS(call, API_NAME("commit", commit, sizeof commit));
     *ret_manual = strcmp(commit, "manual") == 0;
     if (code != 0 || *ret_manual || strcmp(commit, "auto") == 0)
         return code;
-    api_call_fail(call, REPLICA_E_INVALID, "%s: `commit` must be \"auto\" or \"manual\", not \"%s\"",
-                  call->method->name, commit);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID, "%s: `commit` must be \"auto\" or \"manual\", not \"%s\"",
+                         call->method->name, commit);
 }
 
 /* Reads options->follow, for options->version. 0, or the call is answered. */
 static int get_follow(struct api_call *call, struct node_mount_options *options)
 {
     char name[16] = "off", message[MOUNT_WORDS_MESSAGE_MAX];
-    const int code = api_params_get_name(call, "follow", false, name, sizeof name);
+    const int code = API_PARAMS(call, API_NAME("follow", name, sizeof name));
     if (code != 0 || strcmp(name, "off") == 0)
         return code;
     options->follow = strcmp(name, "warm") == 0 ? NODE_MOUNT_FOLLOW_WARM : NODE_MOUNT_FOLLOW_ON;
@@ -151,25 +143,23 @@ static int get_follow(struct api_call *call, struct node_mount_options *options)
                  "mount.create: `follow` must be \"off\", \"on\" or \"warm\", not \"%s\"", name);
     else if (mount_words_check_follow(&options->version, message) == 0)
         return 0;
-    api_call_fail(call, REPLICA_E_INVALID, "%s", message);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
 }
 
 /* What the caller has mounted himself, if anything. 0, or the call is answered. */
 static int take_fd(struct api_call *call, bool required, int *ret_fd)
 {
     uint64_t index = API_FDS_MAX;
-    int code = api_params_get_uint(call, "fd", false, API_FDS_MAX - 1, &index);
+    int code = API_PARAMS(call, API_UINT("fd", &index, API_FDS_MAX - 1));
     if (code != 0)
         return code;
     if (index < call->fds_n) {
         *ret_fd = call->fds[index];
         call->fds[index] = -1;
     } else if (required || index < API_FDS_MAX) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "%s: `fd` must be the number of a descriptor that comes with the call",
-                      call->method->name);
-        return REPLICA_E_INVALID;
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "%s: `fd` must be the number of a descriptor that comes with the call",
+                             call->method->name);
     }
     return 0;
 }
@@ -192,9 +182,9 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     const struct replica_view_options *of;
     struct replica_view *view;
     if (api_params_get_view(call, &view) != 0 || get_path(call, mounting->path) != 0 ||
-        api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
-        api_params_get_bool(call, "verify", &options.verifies) != 0 ||
-        get_owner(call, "uid", &options.uid) != 0 || get_owner(call, "gid", &options.gid) != 0)
+        API_PARAMS(call, API_BOOL("read_only", &options.read_only), API_BOOL("verify", &options.verifies)) !=
+            0 ||
+        get_owners(call, &options) != 0)
         return;
     of = &replica_view_info(view)->options;
     volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &of->volume);
@@ -221,16 +211,15 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
                                          .volume = volume->id,
                                          .version = *version,
                                          .no_links = volume->version == 1};
-    struct replica_pack_reader given;
-    if (get_path(call, mounting->path) != 0 || api_params_get_path(call, "sub", false, &mounting->sub) != 0 ||
-        api_params_get_bool(call, "read_only", &options.read_only) != 0 ||
-        api_params_get_bool(call, "verify", &options.verifies) != 0 ||
-        get_commit(call, &options.manual) != 0 || get_owner(call, "uid", &options.uid) != 0 ||
-        get_owner(call, "gid", &options.gid) != 0 || get_follow(call, &options) != 0)
+    if (get_path(call, mounting->path) != 0 ||
+        API_PARAMS(call, API_PATH("sub", &mounting->sub), API_BOOL("read_only", &options.read_only),
+                   API_BOOL("verify", &options.verifies)) != 0 ||
+        get_commit(call, &options.manual) != 0 || get_owners(call, &options) != 0 ||
+        get_follow(call, &options) != 0)
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
-        (!api_params_find(call, "fd", &given) && check_path_right(call) != 0) ||
+        (!api_params_has(call, "fd") && check_path_right(call) != 0) ||
         take_fd(call, false, &options.fd) != 0)
         return;
     options.sub = mounting->sub.path;
@@ -241,9 +230,8 @@ void api_mount_create(struct api_call *call)
 {
     const struct gossip_volume *volume = NULL;
     struct replica_view_version version;
-    struct replica_pack_reader given;
     struct mounting *mounting;
-    bool has_view = api_params_find(call, "view", &given);
+    bool has_view = api_params_has(call, "view");
     if (!has_view && api_params_get_version(call, "volume", &volume, &version) != 0)
         return;
     mounting = new_mounting(call);
@@ -270,10 +258,9 @@ static void reply_unmounted(void *context, int code, const char *message)
 void api_mount_remove(struct api_call *call)
 {
     struct node_mounts *mounts = node_get_mounts(api_node(call->api));
-    struct replica_pack_reader given;
     struct replica_view *view;
     struct mounting *mounting;
-    bool has_view = api_params_find(call, "view", &given);
+    bool has_view = api_params_has(call, "view");
     if (has_view && api_params_get_view(call, &view) != 0)
         return;
     mounting = new_mounting(call);
@@ -302,17 +289,16 @@ static bool has_tag_moved(const struct replica_view_options *options, const stru
     return rv == REPLICA_E_NOTFOUND || (rv == 0 && !replica_id_equal(&shown, &named));
 }
 
-static void pack_mount(struct replica_buffer *out, const struct node_mount_info *mount,
+static void pack_mount(struct api_pack *out, const struct node_mount_info *mount,
                        const struct gossip_volume *volume, const struct replica_view *mounted,
                        const struct replica_volume *replica)
 {
     const struct replica_view_info *view = replica_view_info(mounted);
     const struct replica_path sub = replica_view_sub_shown(&view->options);
-    replica_pack_map(out, 16);
+    api_pack_map(out, NULL);
     api_pack_cstr(out, "path", mount->path);
     api_pack_cstr(out, "volume", volume == NULL ? "" : volume->name);
-    api_pack_key(out, "sub");
-    replica_pack_str(out, sub.text, sub.size);
+    api_pack_str(out, "sub", sub.text, sub.size);
     api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
     api_pack_bool(out, "verify", mount->verifies);
@@ -326,32 +312,23 @@ static void pack_mount(struct replica_buffer *out, const struct node_mount_info 
     api_pack_cstr(out, "follow_state", mount->follow_state);
     api_pack_cstr(out, "follow_problem", mount->follow_problem);
     api_pack_bool(out, "tag_moved", has_tag_moved(&view->options, replica));
+    api_pack_end(out);
 }
 
 void api_mount_list(struct api_call *call)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
-    struct replica_buffer reply, items;
     struct node_mount_info info;
-    size_t n = 0;
-    replica_buffer_init(&items);
     for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++) {
         const struct gossip_volume *volume = gossip_control_volume(control, &info.volume);
         const struct replica_view *view = api_view(call, &info.view);
         const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &info.volume);
         if (view == NULL || !api_may(call, volume == NULL ? "" : volume->name, NODE_RIGHT_READ))
             continue;
-        pack_mount(&items, &info, volume, view, replica);
-        n++;
+        pack_mount(&call->page, &info, volume, view, replica);
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 3);
-    api_pack_bool(&reply, "can_follow", true);
-    api_pack_bool(&reply, "can_verify", true);
-    api_pack_key(&reply, "mounts");
-    replica_pack_array(&reply, n);
-    replica_buffer_append(&reply, items.data, items.size);
-    reply.failed = reply.failed || items.failed;
-    replica_buffer_close(&items);
-    api_call_reply(call, &reply);
+    api_pack_bool(&call->result, "can_follow", true);
+    api_pack_bool(&call->result, "can_verify", true);
+    api_pack_page(&call->result, "mounts", &call->page);
+    api_call_reply(call);
 }

@@ -4,9 +4,9 @@
 
 #include "daemon/revocation/exclusion.h"
 #include "gossip/scope.h"
+#include "services/api/fs.h"
 #include "services/api/rescue.h"
 
-#include <assert.h>
 #include <string.h>
 
 bool api_params_find(const struct api_call *call, const char *key, struct replica_pack_reader *ret_reader)
@@ -14,122 +14,30 @@ bool api_params_find(const struct api_call *call, const char *key, struct replic
     return replica_pack_find(&call->params, key, ret_reader);
 }
 
-static int missing(struct api_call *call, const char *key, const char *what)
+bool api_params_has(const struct api_call *call, const char *key)
 {
-    api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` is missing; it is %s", call->method->name, key, what);
-    return REPLICA_E_INVALID;
-}
-
-static int wrong(struct api_call *call, const char *key, const char *what)
-{
-    api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` must be %s", call->method->name, key, what);
-    return REPLICA_E_INVALID;
-}
-
-int api_params_get_text(struct api_call *call, const char *key, bool required, const char **ret_text,
-                        size_t *ret_n)
-{
-    struct replica_pack_reader reader;
-    const char *text;
-    size_t n;
-    if (!api_params_find(call, key, &reader))
-        return required ? missing(call, key, "a string") : 0;
-    if (replica_pack_read_str(&reader, FRAME_SIZE_MAX, &text, &n) != 0)
-        return wrong(call, key, "a string");
-    *ret_text = text;
-    *ret_n = n;
-    return 0;
-}
-
-int api_params_get_name(struct api_call *call, const char *key, bool required, char *ret_text, size_t size)
-{
-    const char *text = NULL;
-    size_t n = 0;
-    int code = api_params_get_text(call, key, required, &text, &n);
-    if (code != 0 || text == NULL)
-        return code;
-    if (n >= size || memchr(text, '\0', n) != NULL) {
-        api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` is longer than %zu bytes, or has a NUL in it",
-                      call->method->name, key, size - 1);
-        return REPLICA_E_INVALID;
-    }
-    memcpy(ret_text, text, n);
-    ret_text[n] = '\0';
-    return 0;
-}
-
-int api_params_get_uint(struct api_call *call, const char *key, bool required, uint64_t max,
-                        uint64_t *ret_value)
-{
-    struct replica_pack_reader reader;
-    uint64_t value;
-    if (!api_params_find(call, key, &reader))
-        return required ? missing(call, key, "a number") : 0;
-    if (replica_pack_read_uint(&reader, max, &value) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "%s: `%s` must be a whole number from 0 to %llu",
-                      call->method->name, key, (unsigned long long)max);
-        return REPLICA_E_INVALID;
-    }
-    *ret_value = value;
-    return 0;
-}
-
-int api_params_get_bool(struct api_call *call, const char *key, bool *ret_value)
-{
-    struct replica_pack_reader reader;
-    bool value;
-    if (!api_params_find(call, key, &reader))
-        return 0;
-    if (replica_pack_read_bool(&reader, &value) != 0)
-        return wrong(call, key, "true or false");
-    *ret_value = value;
-    return 0;
-}
-
-int api_params_get_data(struct api_call *call, const char *key, const uint8_t **ret_data, size_t *ret_n)
-{
-    struct replica_pack_reader reader;
-    const uint8_t *data;
-    size_t n;
-    if (!api_params_find(call, key, &reader))
-        return missing(call, key, "binary data");
-    if (replica_pack_read_bin(&reader, API_DATA_MAX, &data, &n) != 0)
-        return wrong(call, key, "binary data of at most 1 MiB");
-    *ret_data = data;
-    *ret_n = n;
-    return 0;
+    struct replica_pack_reader value;
+    return api_params_find(call, key, &value);
 }
 
 int api_params_parse_path(struct api_call *call, const char *text, size_t n, struct api_path *ret_path)
 {
     size_t size;
     int code = replica_path_canonicalize(text, n, ret_path->text, &size);
-    if (code == REPLICA_E_TOOBIG) {
-        api_call_fail(call, code,
-                      "%.*s%s: a path has at most %d bytes, and each of its components at most %d",
-                      n > 80 ? 80 : (int)n, text, n > 80 ? "…" : "", REPLICA_PATH_MAX, REPLICA_NAME_MAX);
-        return code;
-    }
-    if (code != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "%.*s: a path must not contain \"..\" or a NUL",
-                      n > 200 ? 200 : (int)n, text);
-        return REPLICA_E_INVALID;
-    }
+    if (code == REPLICA_E_TOOBIG)
+        return api_call_fail(
+            call, code, "%.*s%s: a path has at most %d bytes, and each of its components at most %d",
+            n > 80 ? 80 : (int)n, text, n > 80 ? "…" : "", REPLICA_PATH_MAX, REPLICA_NAME_MAX);
+    if (code != 0)
+        return api_call_fail(call, REPLICA_E_INVALID, "%.*s: a path must not contain \"..\" or a NUL",
+                             n > 200 ? 200 : (int)n, text);
     ret_path->path = (struct replica_path){ret_path->text, size};
     if (!replica_tag_has_reserved_name(ret_path->path))
         return 0;
     code = call->method->effect == API_READS ? REPLICA_E_NOTFOUND : REPLICA_E_INVALID;
-    api_call_fail(call, code, "%.200s: the name " REPLICA_TAG_HOME " is reserved, and no file can have it",
-                  ret_path->text);
-    return code;
-}
-
-int api_params_get_path(struct api_call *call, const char *key, bool required, struct api_path *ret_path)
-{
-    const char *text = "";
-    size_t n = 0;
-    int code = api_params_get_text(call, key, required, &text, &n);
-    return code != 0 ? code : api_params_parse_path(call, text, n, ret_path);
+    return api_call_fail(call, code,
+                         "%.200s: the name " REPLICA_TAG_HOME " is reserved, and no file can have it",
+                         ret_path->text);
 }
 
 struct replica_view *api_view(const struct api_call *call, const struct replica_id *id)
@@ -141,12 +49,11 @@ int api_need(struct api_call *call, const char *volume, enum node_right right)
 {
     if (api_may(call, volume, right))
         return 0;
-    api_call_fail(
+    return api_call_fail(
         call, REPLICA_E_DENIED,
         "user %u may not %s volume \"%s\" through this node; its operator can allow it (`remora node "
         "--allow`)",
         (unsigned)call->uid, right == NODE_RIGHT_READ ? "read" : "change", volume);
-    return REPLICA_E_DENIED;
 }
 
 int api_need_map(struct api_call *call, const struct replica_id *volume)
@@ -174,10 +81,9 @@ static int refuse_write_to_version(struct api_call *call, const char *volume,
     char word[VERSION_WORD_MAX + 1];
     if (version->kind == REPLICA_VIEW_LATEST || strncmp(call->method->name, "view.", strlen("view.")) == 0)
         return 0;
-    api_call_fail(call, REPLICA_E_READONLY,
-                  "%s is a version, and versions are read-only; write to %s instead",
-                  version_word_format(volume, version, word), volume);
-    return REPLICA_E_READONLY;
+    return api_call_fail(call, REPLICA_E_READONLY,
+                         "%s is a version, and versions are read-only; write to %s instead",
+                         version_word_format(volume, version, word), volume);
 }
 
 /* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
@@ -201,26 +107,31 @@ static int need_of_view(struct api_call *call, struct replica_view *view, enum n
 static int get_view(struct api_call *call, const char *key, enum node_right right,
                     struct replica_view **ret_view)
 {
-    struct replica_pack_reader reader;
     struct replica_view *view;
     struct replica_id id;
-    if (!api_params_find(call, key, &reader))
-        return missing(call, key, "the id that view.open returned");
-    if (replica_pack_read_id(&reader, &id) != 0)
-        return wrong(call, key, "the id that view.open returned, 16 bytes of binary data");
+    if (!api_params_has(call, key))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "%s: `%s` is missing; it is the id that view.open returned", call->method->name,
+                             key);
+    if (API_PARAMS(call, API_ID(key, &id,
+                                .must_be = "the id that view.open returned, 16 bytes of binary data")) != 0)
+        return REPLICA_E_INVALID;
     view = api_view(call, &id);
-    if (view == NULL || !api_view_owner_allows(call, view)) {
-        api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "%s: there is no such view; it was closed, or belongs to another connection",
-                      call->method->name);
-        return REPLICA_E_NOTFOUND;
-    }
+    if (view == NULL || !api_view_owner_allows(call, view))
+        return api_call_fail(call, REPLICA_E_NOTFOUND,
+                             "%s: there is no such view; it was closed, or belongs to another connection",
+                             call->method->name);
     return need_of_view(call, view, right, ret_view);
 }
 
 int api_params_get_view(struct api_call *call, struct replica_view **ret_view)
 {
-    return get_view(call, "view", call->method->needs, ret_view);
+    const int code = get_view(call, "view", call->method->needs, ret_view);
+    if (code == 0) {
+        call->view_id = replica_view_info(*ret_view)->options.id;
+        call->volume_id = replica_view_info(*ret_view)->options.volume;
+    }
+    return code;
 }
 
 int api_params_get_source(struct api_call *call, struct replica_view **ret_view)
@@ -232,8 +143,7 @@ int api_params_get_source(struct api_call *call, struct replica_view **ret_view)
 static void run_again(struct api_call *call)
 {
     api_call_step(call);
-    if (api_audit_call_admit(call) == 0)
-        call->method->run(call);
+    api_call_run(call);
 }
 
 static void poll_join(struct api_call *call)
@@ -274,10 +184,9 @@ static void look_up(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MA
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL,
                                           .control = {.kind = GOSSIP_CONTROL_LOOKUP}};
-    assert(call->state == NULL); /* the method runs again from its beginning */
     call->looked_up = true;
-    memcpy(call->lookup_name, name, sizeof call->lookup_name);
-    request.control.name = call->lookup_name;
+    memcpy(call->volume_name, name, sizeof call->volume_name);
+    request.control.name = call->volume_name;
     api_request(call, &request, looked_up, NULL);
 }
 
@@ -361,6 +270,8 @@ static int find_volume(struct api_call *call, const char name[GOSSIP_VOLUME_NAME
             fail_no_volume(call, name);
         return REPLICA_E_NOTFOUND;
     }
+    call->volume_id = volume->id;
+    memcpy(call->volume_name, volume->name, sizeof call->volume_name);
     *ret_volume = volume;
     return 0;
 }
@@ -370,15 +281,13 @@ int api_params_get_volume(struct api_call *call, const char *key, const struct g
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
     const char *text = "";
     size_t n = 0;
-    int code = api_params_get_text(call, key, true, &text, &n);
-    if (code == 0 && memchr(text, '@', n) != NULL && version_word_is_valid(text, n)) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "%.*s is a version, but %s works on a whole volume; omit the \"@\" part", (int)n, text,
-                      call->method->name);
-        return REPLICA_E_INVALID;
-    }
+    int code = API_PARAMS(call, API_TEXT(key, &text, &n, API_REQUIRED));
+    if (code == 0 && memchr(text, '@', n) != NULL && version_word_is_valid(text, n))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "%.*s is a version, but %s works on a whole volume; omit the \"@\" part", (int)n,
+                             text, call->method->name);
     if (code == 0)
-        code = api_params_get_name(call, key, true, name, sizeof name);
+        code = API_PARAMS(call, API_NAME(key, name, sizeof name, API_REQUIRED));
     return code != 0 ? code : find_volume(call, name, ret_volume);
 }
 
@@ -389,17 +298,15 @@ int api_params_get_version(struct api_call *call, const char *key, const struct 
     struct version_word word;
     const char *text = "";
     size_t n = 0;
-    const int code = api_params_get_text(call, key, true, &text, &n);
+    const int code = API_PARAMS(call, API_TEXT(key, &text, &n, API_REQUIRED));
     if (code != 0)
         return code;
     if (memchr(text, '@', n) == NULL) {
         *ret_version = (struct replica_view_version){.kind = REPLICA_VIEW_LATEST};
         return api_params_get_volume(call, key, ret_volume);
     }
-    if (version_word_parse(text, n, &word, message) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "%s", message);
-        return REPLICA_E_INVALID;
-    }
+    if (version_word_parse(text, n, &word, message) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
     *ret_version = word.version;
     return find_volume(call, word.volume, ret_volume);
 }
@@ -435,4 +342,22 @@ int api_params_find_member(struct api_call *call, const char *text, size_t n, st
     else
         return 0;
     return REPLICA_E_INVALID;
+}
+
+int api_params_get_subject(struct api_call *call)
+{
+    const struct gossip_volume *volume;
+    struct replica_view *view;
+    switch (call->method->subject) {
+    case API_ON_VOLUME:
+        return api_params_get_volume(call, "name", &volume);
+    case API_ON_VERSION:
+        return api_params_get_version(call, "name", &volume, &call->version);
+    case API_ON_VIEW:
+        return api_params_get_view(call, &view);
+    case API_ON_WRITABLE:
+        return api_fs_get_writable_view(call, &view);
+    default:
+        return 0;
+    }
 }

@@ -54,19 +54,19 @@ static void begin_keeping(struct node_api *api, struct api_pin_keeper *keeper, u
 {
     const struct gossip_control *control = gossip_peer_control(node_get_peer(api->node));
     const struct gossip_volume *volume = gossip_control_volume(control, &keeper->volume);
-    struct replica_buffer params;
+    struct api_pack params = {0};
     assert(!keeper->looks);
     if (volume == NULL)
         return;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 2);
+    api_pack_map(&params, NULL);
     api_pack_cstr(&params, "name", volume->name);
     api_pack_bool(&params, "local", true);
+    api_pack_end(&params);
     keeper->looks = true;
     keeper->began_ms = now_ms;
     keeper->searched_ms = 0;
     keeper->kept_seq = ANY_SEQ;
-    (void)api_call_make(api, "volume.warm", &keeper->volume, &params);
+    (void)api_call_make(api, "volume.warm", &keeper->volume, &params.bytes);
 }
 
 static bool is_looking(const struct node_api *api, const struct api_pin_keeper *keeper)

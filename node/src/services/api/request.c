@@ -1,5 +1,5 @@
 /* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
- * goes on in `done`, unless it was answered or its client has gone meanwhile. */
+ * goes on, unless it was answered or its client has gone meanwhile. */
 #include "fs/mount/writers.h"
 #include "gossip/bucket.h"
 #include "platform/process/user.h"
@@ -123,4 +123,30 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
         node_mounts_note_writer(mounts, &request->view, call->uid);
     timed.timeout_ms = call->timeout_ms;
     item->token = node_request(api_node(call->api), &timed, on_answer, item);
+}
+
+static void resume_task(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+{
+    (void)context;
+    api_task_resume(call, code, result, n);
+}
+
+void api_request_await(struct api_call *call, const struct gossip_peer_request *request)
+{
+    api_task_wait(call);
+    api_request(call, request, resume_task, NULL);
+}
+
+static void resume_or_fail(struct api_call *call, void *about, int code, const uint8_t *result, size_t n)
+{
+    if (code == 0)
+        api_task_resume(call, 0, result, n);
+    else
+        api_call_fail_answer(call, about, code, result, n);
+}
+
+void api_request_need(struct api_call *call, const struct gossip_peer_request *request, const char *about)
+{
+    api_task_wait(call);
+    api_request(call, request, resume_or_fail, (void *)about);
 }

@@ -90,68 +90,55 @@ struct rescue_opening {
     struct replica_view_options options;
 };
 
-static void on_rescue_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_rescue_open(struct api_call *call)
 {
-    const struct rescue_opening *opening = call->state;
-    struct replica_buffer reply;
-    (void)context;
-    if (code != 0) {
-        api_view_owner_drop(call, &opening->options.id);
-        api_call_fail_answer(call, NULL, code, result, n);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 4);
-    api_pack_id(&reply, "view", &opening->options.id);
-    api_pack_id(&reply, "volume_id", &opening->options.volume);
-    api_pack_uint(&reply, "version", 2);
-    api_pack_uint(&reply, "snapshot", opening->options.snapshot);
-    api_call_reply(call, &reply);
-}
-
-void api_rescue_open(struct api_call *call, const struct replica_view_options *rescue)
-{
-    struct rescue_opening *opening = api_call_new_state(call, sizeof *opening, free);
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_LOCAL, .volume = rescue->volume};
+    struct rescue_opening *opening = api_call_state(call, sizeof *opening, free);
+    const struct replica_view_options *rescue = api_rescue_find(call);
     char label[REPLICA_VIEW_LABEL_MAX + 1] = "";
     bool read_only = false;
-    if (opening == NULL || api_params_get_path(call, "sub", false, &opening->sub) != 0 ||
-        api_params_get_name(call, "label", false, label, sizeof label) != 0 ||
-        api_params_get_bool(call, "read_only", &read_only) != 0 || api_need_map(call, &rescue->volume) != 0)
-        return;
-    if (!read_only || label[0] != '\0') {
-        api_call_fail(call, REPLICA_E_READONLY,
-                      "%s is a rescued copy, which can only be read, in a view without a label; `remora get` "
-                      "copies files out of it",
-                      rescue->label);
-        return;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_PATH("sub", &opening->sub), API_NAME("label", label, sizeof label),
+                       API_BOOL("read_only", &read_only)) != 0 ||
+            api_need_map(call, &rescue->volume) != 0)
+            return;
+        if (!read_only || label[0] != '\0') {
+            api_call_fail(
+                call, REPLICA_E_READONLY,
+                "%s is a rescued copy, which can only be read, in a view without a label; `remora get` "
+                "copies files out of it",
+                rescue->label);
+            return;
+        }
+        opening->options = (struct replica_view_options){.volume = rescue->volume,
+                                                         .sub = opening->sub.path,
+                                                         .flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_FIXED,
+                                                         .snapshot = rescue->snapshot,
+                                                         .vector = rescue->vector};
+        API_AWAIT(call,
+                  api_view_owner_open(call, opening->options, GOSSIP_RELOAD_LOCAL, &opening->options.id));
+        if (call->code != 0) {
+            api_view_owner_drop(call, &opening->options.id);
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+            return;
+        }
+        api_pack_id(&call->result, "view", &opening->options.id);
+        api_pack_id(&call->result, "volume_id", &opening->options.volume);
+        api_pack_uint(&call->result, "version", 2);
+        api_pack_uint(&call->result, "snapshot", opening->options.snapshot);
+        api_call_reply(call);
     }
-    opening->options = (struct replica_view_options){.volume = rescue->volume,
-                                                     .sub = opening->sub.path,
-                                                     .flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_PRIVATE |
-                                                              REPLICA_VIEW_FIXED,
-                                                     .uid = call->uid,
-                                                     .snapshot = rescue->snapshot,
-                                                     .vector = rescue->vector};
-    api_random_id(&opening->options.id);
-    api_view_owner_set(call, &opening->options.id);
-    request.view_options = opening->options;
-    api_request(call, &request, on_rescue_opened, NULL);
 }
 
 /* Reports */
 
-void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct replica_buffer *out)
+void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct api_pack *out)
 {
     const struct replica_view_options *rescue;
-    size_t n = 0, cursor = 0;
-    while ((rescue = next_rescue(call, &cursor)) != NULL)
-        n += replica_id_equal(&rescue->volume, volume);
-    replica_pack_array(out, n);
-    for (cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+    api_pack_list(out, "rescued");
+    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
         if (replica_id_equal(&rescue->volume, volume))
-            replica_pack_cstr(out, rescue->label);
+            api_pack_cstr(out, NULL, rescue->label);
+    api_pack_end(out);
 }
 
 /* The views of a lost volume stay readable, but their changes have nowhere to go. */

@@ -21,12 +21,11 @@ const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
 /* Refuses to close a rescued copy that gives a stranded view its name. 0, or the call is answered. */
 int api_rescue_check_close(struct api_call *call, const struct replica_view_options *view);
 
-/* view.open of a rescued copy: answers the call. */
-void api_rescue_open(struct api_call *call, const struct replica_view_options *rescue);
+/* A task: view.open of the rescued copy that the call names. */
+void api_rescue_open(struct api_call *call);
 
-/* Appends the names of the volume's rescued copies, as an array. */
-void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume,
-                           struct replica_buffer *out);
+/* Appends the names of the volume's rescued copies, under the key "rescued". */
+void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct api_pack *out);
 
 /* Adds the findings about rescued copies, and about volumes whose history differs from that of their
  * voters. */

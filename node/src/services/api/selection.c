@@ -125,17 +125,14 @@ int api_selection_get_paths(struct api_call *call, const struct replica_view_ver
     size_t n = 0;
     int code = 0;
     if (api_params_find(call, "paths", &reader) &&
-        replica_pack_read_array(&reader, API_SELECTION_PATHS, &n) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "%s: `paths` must be an array of at most %d paths; for more, specify their directory",
-                      call->method->name, API_SELECTION_PATHS);
-        return REPLICA_E_INVALID;
-    }
+        replica_pack_read_array(&reader, API_SELECTION_PATHS, &n) != 0)
+        return api_call_fail(
+            call, REPLICA_E_INVALID,
+            "%s: `paths` must be an array of at most %d paths; for more, specify their directory",
+            call->method->name, API_SELECTION_PATHS);
     paths = calloc(n > 0 ? n : 1, sizeof *paths); /* the root at first */
-    if (paths == NULL) {
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
-        return REPLICA_E_NOMEM;
-    }
+    if (paths == NULL)
+        return api_call_fail(call, REPLICA_E_NOMEM, NULL);
     for (size_t i = 0; i < n && code == 0; i++) {
         const char *text;
         size_t size;

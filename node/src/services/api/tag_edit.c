@@ -18,6 +18,7 @@
 #include "services/api/methods.h"
 #include "services/api/tree.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,14 +39,13 @@ struct tag_view {
 struct tagging {
     struct api_tree tree; /* It holds and commits the current list. */
     struct api_call *call;
-    struct replica_id volume;
-    char volume_name[GOSSIP_VOLUME_NAME_MAX + 1], name[REPLICA_TAG_NAME_MAX + 1];
-    struct replica_view_version version;
+    char name[REPLICA_TAG_NAME_MAX + 1];
     char source_name[REPLICA_TAG_NAME_MAX + 1]; /* the X of a VOL@X with the tagged tree; empty: unknown */
     struct tag_view base, source;               /* The source is open only for a version. */
     struct replica_tag_edit_options options;
     struct replica_tag_edit *edit;
-    int code;          /* of the worker */
+    enum replica_tag_action action;
+    bool has_failed;   /* the current edit */
     uint64_t began_ms; /* wall clock */
     uint64_t epoch;    /* of the voters, at the beginning */
     unsigned attempts;
@@ -77,14 +77,12 @@ static void free_tagging(void *state)
     free(tagging);
 }
 
-static void start_edit(struct api_call *call, enum replica_tag_action action);
-
 /* Answers */
 
 static void fail_tagging(struct api_call *call, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* After INDETERMINATE the pointer may still be committed, and without a majority no removal can be. */
+/* Notes the call's first failure, and ends the current edit. */
 static void fail_tagging(struct api_call *call, int code, const char *format, ...)
 {
     struct tagging *tagging = call->state;
@@ -95,52 +93,34 @@ static void fail_tagging(struct api_call *call, int code, const char *format, ..
         vsnprintf(tagging->failure_text, sizeof tagging->failure_text, format, arguments);
         va_end(arguments);
     }
-    if (!tagging->has_parts || code == REPLICA_E_INDETERMINATE || code == REPLICA_E_UNAVAILABLE ||
-        code == REPLICA_E_CANCELLED) {
-        api_call_fail(call, tagging->failure, "%s", tagging->failure_text);
-        return;
-    }
-    end_edit(tagging);
-    tagging->has_parts = false;
-    tagging->commit = (struct replica_id){{0}};
-    tagging->version = (struct replica_view_version){.kind = REPLICA_VIEW_LATEST};
-    start_edit(call, REPLICA_TAG_PART);
+    tagging->has_failed = true;
 }
 
-static void fail_with_answer(struct api_call *call, int code, const uint8_t *result, size_t n)
+static void fail_with_answer(struct api_call *call)
 {
-    struct replica_pack_reader reader;
-    struct replica_path reason;
-    size_t items;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 1, &items);
-    if (replica_pack_read_str(&reader, FAILURE_MAX, &reason.text, &reason.size) == 0 && reason.size > 0)
-        fail_tagging(call, code, "%.*s", (int)reason.size, reason.text);
-    else
-        fail_tagging(call, code, "%s", replica_error_text(code));
+    char reason[FAILURE_MAX];
+    node_request_reason(call->code, call->answer, call->answer_n, reason, sizeof reason);
+    fail_tagging(call, call->code, "%s", reason);
 }
 
 static void reply_tagged(struct api_call *call)
 {
     const struct tagging *tagging = call->state;
     const struct replica_tag_totals totals = replica_tag_edit_totals(tagging->edit);
-    struct replica_buffer reply;
     char commit[2 * REPLICA_ID_SIZE + 1];
     replica_id_format(&tagging->commit, commit);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_cstr(&reply, "tag", tagging->name);
-    api_pack_cstr(&reply, "source", tagging->source_name);
-    api_pack_cstr(&reply, "log_entry", commit);
-    api_pack_uint(&reply, "files", totals.files);
-    api_pack_uint(&reply, "size", totals.bytes);
-    api_call_reply(call, &reply);
+    api_pack_cstr(&call->result, "tag", tagging->name);
+    api_pack_cstr(&call->result, "source", tagging->source_name);
+    api_pack_cstr(&call->result, "log_entry", commit);
+    api_pack_uint(&call->result, "files", totals.files);
+    api_pack_uint(&call->result, "size", totals.bytes);
+    api_call_reply(call);
 }
 
 static void reply_without_cleanup(struct api_call *call, int code)
 {
     const struct tagging *tagging = call->state;
-    node_log(NODE_LOG_WARNING, "tag_cleanup_failed", "volume=%s tag=%s error=%s", tagging->volume_name,
+    node_log(NODE_LOG_WARNING, "tag_cleanup_failed", "volume=%s tag=%s error=%s", call->volume_name,
              tagging->name, replica_error_symbol(code));
     reply_tagged(call);
 }
@@ -148,7 +128,7 @@ static void reply_without_cleanup(struct api_call *call, int code)
 static void fail_edit(struct api_call *call, int code)
 {
     const struct tagging *tagging = call->state;
-    const char *volume = tagging->volume_name, *name = tagging->name;
+    const char *volume = call->volume_name, *name = tagging->name;
     if (code == REPLICA_E_EXISTS)
         fail_tagging(call, code, "the tag %s@%s already exists; use the force option to move it", volume,
                      name);
@@ -168,123 +148,103 @@ static void fail_edit(struct api_call *call, int code)
 
 /* Committing */
 
-static void build_list(struct api_call *call);
-static void commit_list(struct api_call *call);
-
 /* Applies what a majority has committed, but leaves the view at the snapshot that keeps the source's data. */
-static void catch_up(struct api_call *call, api_done_fn done)
+static void catch_up(struct api_call *call)
 {
     const struct tagging *tagging = call->state;
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
                                                 .view = tagging->base.id,
-                                                .volume = tagging->volume,
+                                                .volume = call->volume_id,
                                                 .mode = GOSSIP_RELOAD_QUORUM,
                                                 .stays = true};
-    api_request(call, &request, done, NULL);
+    api_request_await(call, &request);
 }
 
 static int find_current(const struct api_call *call, struct replica_id *ret_tree)
 {
     const struct tagging *tagging = call->state;
-    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &tagging->volume);
+    const struct replica_volume *volume = api_call_replica(call);
     if (volume == NULL)
         return REPLICA_E_DELETED;
     return replica_tag_find(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,
                             tagging->name, ret_tree);
 }
 
-static void on_refused(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+/* After a refusal and a catch-up: waits before the next attempt, unless the tag exists by now. */
+static void back_off(struct api_call *call)
 {
     struct tagging *tagging = call->state;
     struct replica_id tree, random;
-    (void)context;
-    if (code != 0) {
-        fail_with_answer(call, code, result, n);
-        return;
-    }
-    code = find_current(call, &tree);
-    if (code != REPLICA_E_NOTFOUND) {
-        fail_edit(call, code == 0 ? REPLICA_E_EXISTS : code);
-    } else if (tagging->attempts == ATTEMPTS_MAX) {
+    const int found = find_current(call, &tree);
+    api_random_id(&random);
+    if (call->code != 0)
+        fail_with_answer(call);
+    else if (found != REPLICA_E_NOTFOUND)
+        fail_edit(call, found == 0 ? REPLICA_E_EXISTS : found);
+    else if (tagging->attempts == ATTEMPTS_MAX)
         fail_tagging(
             call, REPLICA_E_BUSY,
             "another command is creating the tag %s@%s, or its node stopped while it did; try again, or "
             "override it with the force option",
-            tagging->volume_name, tagging->name);
-    } else {
-        api_random_id(&random);
-        api_call_later(call,
-                       1 + (uint32_t)(replica_u64_decode(random.bytes) % (DELAY_MS << tagging->attempts++)),
-                       commit_list);
-    }
+            call->volume_name, tagging->name);
+    else
+        api_task_sleep(call,
+                       1 + (uint32_t)(replica_u64_decode(random.bytes) % (DELAY_MS << tagging->attempts++)));
 }
 
-/* New voters do not know the proposals that the old ones kept, so a rival may have been committed as well. */
-static void on_voters_changed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void confirm_pointer(struct api_call *call)
 {
-    const struct tagging *tagging = call->state;
+    struct tagging *tagging = call->state;
+    const struct gossip_volume *volume = api_call_volume(call);
+    struct replica_pack_reader answer = api_call_enter_answer(call);
     struct replica_id tree;
-    (void)context;
-    (void)result;
-    (void)n;
-    if (code == 0 && find_current(call, &tree) == 0 && !replica_id_equal(&tree, &tagging->options.tree))
-        fail_edit(call, REPLICA_E_EXISTS);
-    else
-        build_list(call);
-}
-
-static void on_pointer_committed(struct api_call *call, const uint8_t *result, size_t n)
-{
-    struct tagging *tagging = call->state;
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &tagging->volume);
-    struct replica_pack_reader reader;
-    size_t items;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_skip(&reader); /* the token */
-    replica_pack_read_id(&reader, &tagging->commit);
-    if (tagging->options.action == REPLICA_TAG_CREATE && volume != NULL &&
-        volume->configuration.epoch != tagging->epoch)
-        catch_up(call, on_voters_changed);
-    else
-        build_list(call);
-}
-
-static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct tagging *tagging = call->state;
-    const bool has_pointer = tagging->tree.ops.tag.action != REPLICA_TAG_PART;
-    (void)context;
-    if (code == 0 && !has_pointer && tagging->options.action != REPLICA_TAG_PART)
-        tagging->has_parts = true;
-    if (code == 0 && has_pointer)
-        on_pointer_committed(call, result, n);
-    else if (code == 0)
-        build_list(call);
-    else if (!replica_id_is_zero(&tagging->commit))
-        reply_without_cleanup(call, code);
-    else if (code == REPLICA_E_EXISTS)
-        catch_up(call, on_refused);
-    else if (code == REPLICA_E_INDETERMINATE &&
-             !has_pointer) /* Without the pointer, the part has no effect. */
-        fail_with_answer(call, REPLICA_E_UNAVAILABLE, NULL, 0);
-    else
-        fail_with_answer(call, code, result, n);
+    API_TASK (call) {
+        replica_pack_skip(&answer); /* the token */
+        replica_pack_read_id(&answer, &tagging->commit);
+        if (tagging->action != REPLICA_TAG_CREATE || volume == NULL ||
+            volume->configuration.epoch == tagging->epoch)
+            return;
+        /* New voters do not know the proposals that the old ones kept, so a rival may have been committed as well. */
+        API_AWAIT(call, catch_up(call));
+        if (call->code == 0 && find_current(call, &tree) == 0 &&
+            !replica_id_equal(&tree, &tagging->options.tree))
+            fail_edit(call, REPLICA_E_EXISTS);
+    }
 }
 
 static void commit_list(struct api_call *call)
 {
     struct tagging *tagging = call->state;
     struct replica_message *message = &tagging->tree.message;
-    message->text[0] = '\0';
-    if (tagging->tree.ops.tag.action != REPLICA_TAG_PART && tagging->source_name[0] != '\0')
-        snprintf(message->text, sizeof message->text, "from @%s", tagging->source_name);
-    if (replica_id_is_zero(&tagging->commit) &&
-        node_wall_ms() > tagging->began_ms + REPLICA_TAG_ABANDONED_MS / 2)
-        fail_edit(call, REPLICA_E_EXPIRED);
-    else
-        api_tree_commit(call, on_committed);
+    const bool has_pointer = tagging->tree.ops.tag.action != REPLICA_TAG_PART;
+    const bool is_cleanup = !replica_id_is_zero(&tagging->commit);
+    API_TASK (call) {
+        message->text[0] = '\0';
+        if (has_pointer && tagging->source_name[0] != '\0')
+            snprintf(message->text, sizeof message->text, "from @%s", tagging->source_name);
+        for (;;) {
+            if (!is_cleanup && node_wall_ms() > tagging->began_ms + REPLICA_TAG_ABANDONED_MS / 2)
+                fail_edit(call, REPLICA_E_EXPIRED);
+            if (tagging->has_failed)
+                return;
+            API_AWAIT(call, api_task_call(call, api_tree_commit));
+            if (call->code != REPLICA_E_EXISTS || is_cleanup)
+                break;
+            API_AWAIT(call, catch_up(call));
+            API_AWAIT(call, back_off(call));
+        }
+        if (call->code == 0 && has_pointer)
+            API_AWAIT(call, api_task_call(call, confirm_pointer));
+        else if (call->code == 0)
+            tagging->has_parts |= tagging->action != REPLICA_TAG_PART;
+        else if (is_cleanup)
+            reply_without_cleanup(call, call->code);
+        else if (call->code == REPLICA_E_INDETERMINATE &&
+                 !has_pointer) /* Without the pointer, the part has no effect. */
+            fail_tagging(call, REPLICA_E_UNAVAILABLE, "%s", replica_error_text(REPLICA_E_UNAVAILABLE));
+        else
+            fail_with_answer(call);
+    }
 }
 
 /* Building */
@@ -303,51 +263,26 @@ static int begin_tagging(struct tagging *tagging)
     return replica_tag_edit_new(&tagging->options, &tagging->edit);
 }
 
-static void run_build(struct api_call *call)
+static int run_build(struct api_call *call)
 {
     struct tagging *tagging = call->state;
     replica_op_list_close(&tagging->tree.ops);
-    tagging->code = tagging->edit == NULL ? begin_tagging(tagging) : 0;
-    if (tagging->code != 0)
-        return;
+    int rv = tagging->edit == NULL ? begin_tagging(tagging) : 0;
+    if (rv != 0)
+        return rv;
     do
-        tagging->code = replica_tag_edit_step(tagging->edit, NAMES_PER_STEP, &tagging->tree.ops);
-    while (tagging->code == REPLICA_E_AGAIN && !api_call_is_gone(call));
-}
-
-static void on_built(struct api_call *call)
-{
-    const struct tagging *tagging = call->state;
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &tagging->volume);
-    const int code = volume == NULL ? REPLICA_E_DELETED : tagging->code;
-    api_call_progress_steps(call, replica_id_is_zero(&tagging->commit) ? tagging->tree.ops.op_count : 1);
-    if (code != 0 && !replica_id_is_zero(&tagging->commit))
-        reply_without_cleanup(call, code);
-    else if (code != 0)
-        fail_edit(call, code);
-    else if (tagging->tree.ops.op_count == 0 && tagging->failure != 0)
-        fail_edit(call, tagging->failure);
-    else if (tagging->tree.ops.op_count == 0)
-        reply_tagged(call);
-    else
-        api_feature_require(call, volume, GOSSIP_FEATURE_VERSIONS, commit_list);
-}
-
-static void build_list(struct api_call *call)
-{
-    api_job(call, run_build, on_built);
+        rv = replica_tag_edit_step(tagging->edit, NAMES_PER_STEP, &tagging->tree.ops);
+    while (rv == REPLICA_E_AGAIN && !api_call_is_gone(call));
+    return rv;
 }
 
 /* Opening the views */
-
-static void open_view(struct api_call *call, struct tag_view *view);
 
 /* One node's wrong clock must not make a tree that is being written look abandoned, so the newest stamp bounds it. */
 static uint64_t find_cluster_time(const struct api_call *call)
 {
     const struct tagging *tagging = call->state;
-    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &tagging->volume);
+    const struct replica_volume *volume = api_call_replica(call);
     const uint64_t stamped_ms =
         volume == NULL ? 0 : replica_hlc_to_ms(replica_volume_state(volume)->hlc_high);
     return stamped_ms < tagging->began_ms ? stamped_ms : tagging->began_ms;
@@ -368,7 +303,7 @@ static int note_newest(void *context, uint64_t apply_seq, bool committed, const 
 static void name_source(struct api_call *call, const struct replica_view_options *view)
 {
     struct tagging *tagging = call->state;
-    struct replica_volume *volume = gossip_peer_volume(api_peer(call), &tagging->volume);
+    struct replica_volume *volume = api_call_replica(call);
     struct replica_stamp newest = {.hlc = 0};
     if (view->version.kind == REPLICA_VIEW_COMMIT)
         replica_id_format(&view->version.stamp.commit, tagging->source_name);
@@ -381,47 +316,21 @@ static void name_source(struct api_call *call, const struct replica_view_options
     tagging->options.source_name = tagging->source_name;
 }
 
-static void on_view_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+/* After the view's opening. Returns false if the edit has failed. */
+static bool take_picture(struct api_call *call, struct tag_view *view)
 {
     struct tagging *tagging = call->state;
-    struct tag_view *view = context;
     const struct replica_view *opened = api_view(call, &view->id);
-    if (code != 0) {
-        fail_with_answer(call, code, result, n);
-        return;
-    }
-    code = opened == NULL ? REPLICA_E_CANCELLED : replica_view_picture_new(opened, &view->picture);
-    if (code == 0 && tagging->options.source_name == NULL && /* The source is opened first. */
-        (tagging->options.action == REPLICA_TAG_CREATE || tagging->options.action == REPLICA_TAG_MOVE))
+    int rv;
+    if (call->code != 0)
+        fail_with_answer(call);
+    else if ((rv = opened == NULL ? REPLICA_E_CANCELLED : replica_view_picture_new(opened, &view->picture)) !=
+             0)
+        fail_edit(call, rv);
+    else if (tagging->options.source_name == NULL && /* The source is opened first. */
+             (tagging->options.action == REPLICA_TAG_CREATE || tagging->options.action == REPLICA_TAG_MOVE))
         name_source(call, &replica_view_info(opened)->options);
-    if (code != 0) {
-        fail_edit(call, code);
-    } else if (view == &tagging->source) {
-        open_view(call, &tagging->base);
-    } else {
-        tagging->tree.target = view->id;
-        tagging->options.now_ms = find_cluster_time(call);
-        build_list(call);
-    }
-}
-
-static void open_view(struct api_call *call, struct tag_view *view)
-{
-    const struct tagging *tagging = call->state;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_OPEN,
-        .volume = tagging->volume,
-        .mode = GOSSIP_RELOAD_QUORUM,
-        .view_options = {
-            .volume = tagging->volume, .sub = {"", 0}, .flags = REPLICA_VIEW_PRIVATE, .uid = call->uid}};
-    if (view == &tagging->source) {
-        request.view_options.version = tagging->version;
-        request.view_options.flags |= REPLICA_VIEW_READ_ONLY;
-    }
-    api_random_id(&view->id);
-    api_view_owner_set(call, &view->id);
-    request.view_options.id = view->id;
-    api_request(call, &request, on_view_opened, view);
+    return !tagging->has_failed;
 }
 
 /* Whether this node may still add to a tree: in another call, or by a commit whose caller has gone. */
@@ -430,7 +339,7 @@ static bool is_tagging_elsewhere(const struct api_call *call, const struct repli
     struct replica_views *views = gossip_peer_views(api_peer(call));
     for (const struct api_call *other = call->api->calls; other != NULL; other = other->next)
         if (other != call && other->free_state == free_tagging && !other->answered &&
-            replica_id_equal(&((const struct tagging *)other->state)->volume, volume))
+            replica_id_equal(&other->volume_id, volume))
             return true;
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
@@ -442,73 +351,108 @@ static bool is_tagging_elsewhere(const struct api_call *call, const struct repli
 }
 
 /* The node is checked before the quorum reload, so that the snapshot has every pointer that its earlier calls committed. */
-static void start_edit(struct api_call *call, enum replica_tag_action action)
+static void open_views(struct api_call *call)
 {
     struct tagging *tagging = call->state;
+    const struct replica_view_options base = {.volume = call->volume_id};
+    const struct replica_view_options source = {
+        .volume = call->volume_id, .version = call->version, .flags = REPLICA_VIEW_READ_ONLY};
+    const enum replica_tag_action action = tagging->action;
     struct gossip_member_record self;
-    tagging->began_ms = node_wall_ms();
-    tagging->options =
-        (struct replica_tag_edit_options){.action = action,
-                                          .name = action == REPLICA_TAG_PART ? "" : tagging->name,
-                                          .list_size = REPLICA_TAG_LIST_SIZE};
-    if (!is_tagging_elsewhere(call, &tagging->volume)) {
-        gossip_member_self(gossip_peer_member(api_peer(call)), &self);
-        tagging->options.idle = self.store;
-        tagging->options.idle_ms = tagging->began_ms;
+    API_TASK (call) {
+        tagging->began_ms = node_wall_ms();
+        tagging->options =
+            (struct replica_tag_edit_options){.action = action,
+                                              .name = action == REPLICA_TAG_PART ? "" : tagging->name,
+                                              .list_size = REPLICA_TAG_LIST_SIZE};
+        if (!is_tagging_elsewhere(call, &call->volume_id)) {
+            gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+            tagging->options.idle = self.store;
+            tagging->options.idle_ms = tagging->began_ms;
+        }
+        api_random_id(&tagging->options.tree);
+        if (action != REPLICA_TAG_PART && call->version.kind != REPLICA_VIEW_LATEST) {
+            API_AWAIT(call, api_view_owner_open(call, source, GOSSIP_RELOAD_QUORUM, &tagging->source.id));
+            if (!take_picture(call, &tagging->source))
+                return;
+        }
+        API_AWAIT(call, api_view_owner_open(call, base, GOSSIP_RELOAD_QUORUM, &tagging->base.id));
+        if (!take_picture(call, &tagging->base))
+            return;
+        tagging->tree.target = tagging->base.id;
+        tagging->options.now_ms = find_cluster_time(call);
     }
-    api_random_id(&tagging->options.tree);
-    open_view(call, tagging->version.kind != REPLICA_VIEW_LATEST ? &tagging->source : &tagging->base);
 }
 
-static void start_tagging(struct api_call *call, const struct gossip_volume *volume,
-                          const struct replica_view_version *version, enum replica_tag_action action)
+/* The call */
+
+static void edit_tag(struct api_call *call)
 {
-    const bool has_name = action != REPLICA_TAG_PART;
+    struct tagging *tagging = call->state;
+    const bool is_cleanup = !replica_id_is_zero(&tagging->commit);
+    const int code = api_call_volume(call) == NULL ? REPLICA_E_DELETED : call->code;
+    API_TASK (call) {
+        assert(tagging->edit == NULL);
+        API_AWAIT(call, api_task_call(call, open_views));
+        while (!tagging->has_failed) {
+            API_AWAIT(call, api_job(call, run_build));
+            api_call_progress_steps(call, is_cleanup ? 1 : tagging->tree.ops.op_count);
+            if (code != 0 && is_cleanup)
+                reply_without_cleanup(call, code);
+            else if (code != 0)
+                fail_edit(call, code);
+            if (code != 0 || tagging->tree.ops.op_count == 0)
+                return;
+            API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_VERSIONS));
+            API_AWAIT(call, api_task_call(call, commit_list));
+        }
+    }
+}
+
+static int read_tagging(struct api_call *call, struct tagging *tagging)
+{
+    const bool creates = strcmp(call->method->name, "tag.create") == 0;
+    const bool has_name = strcmp(call->method->name, "tag.collect") != 0;
     char message[VERSION_WORD_MESSAGE_MAX];
-    struct tagging *tagging;
     const char *name = "";
-    size_t n = 0;
-    if ((has_name && api_params_get_text(call, "tag", true, &name, &n) != 0) ||
-        api_need_map(call, &volume->id) != 0)
-        return;
-    if (has_name && version_word_check_tag(name, n, message) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "%s", message);
-        return;
-    }
-    tagging = api_call_new_state(call, sizeof *tagging, free_tagging);
-    if (tagging == NULL)
-        return;
-    tagging->call = call;
-    tagging->volume = volume->id;
-    tagging->version = *version;
-    tagging->epoch = volume->configuration.epoch;
-    memcpy(tagging->volume_name, volume->name, sizeof tagging->volume_name);
-    memcpy(tagging->name, name, n);
-    start_edit(call, action);
-}
-
-void api_tag_edit_create(struct api_call *call)
-{
-    struct replica_view_version version;
-    const struct gossip_volume *volume;
     bool force = false;
-    if (api_params_get_version(call, "name", &volume, &version) == 0 &&
-        api_params_get_bool(call, "force", &force) == 0)
-        start_tagging(call, volume, &version, force ? REPLICA_TAG_MOVE : REPLICA_TAG_CREATE);
+    size_t n = 0;
+    if ((creates && API_PARAMS(call, API_BOOL("force", &force)) != 0) ||
+        (has_name && API_PARAMS(call, API_TEXT("tag", &name, &n, API_REQUIRED)) != 0) ||
+        api_need_map(call, &call->volume_id) != 0)
+        return REPLICA_E_INVALID;
+    if (has_name && version_word_check_tag(name, n, message) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+    memcpy(tagging->name, name, n);
+    tagging->action = force      ? REPLICA_TAG_MOVE
+                      : creates  ? REPLICA_TAG_CREATE
+                      : has_name ? REPLICA_TAG_DELETE
+                                 : REPLICA_TAG_PART;
+    tagging->epoch = api_call_volume(call)->configuration.epoch;
+    return 0;
 }
 
-void api_tag_edit_delete(struct api_call *call)
+void api_tag_edit(struct api_call *call)
 {
-    const struct replica_view_version latest = {.kind = REPLICA_VIEW_LATEST};
-    const struct gossip_volume *volume;
-    if (api_params_get_volume(call, "name", &volume) == 0)
-        start_tagging(call, volume, &latest, REPLICA_TAG_DELETE);
-}
-
-void api_tag_edit_collect(struct api_call *call)
-{
-    const struct replica_view_version latest = {.kind = REPLICA_VIEW_LATEST};
-    const struct gossip_volume *volume;
-    if (api_params_get_volume(call, "name", &volume) == 0)
-        start_tagging(call, volume, &latest, REPLICA_TAG_PART);
+    struct tagging *tagging = api_call_state(call, sizeof *tagging, free_tagging);
+    API_TASK (call) {
+        tagging->call = call;
+        if (read_tagging(call, tagging) != 0)
+            return;
+        API_AWAIT(call, api_task_call(call, edit_tag));
+        if (!tagging->has_failed) {
+            reply_tagged(call);
+            return;
+        }
+        /* After INDETERMINATE the pointer may still be committed, and without a majority no removal can be. */
+        if (tagging->has_parts && tagging->failure != REPLICA_E_INDETERMINATE &&
+            tagging->failure != REPLICA_E_UNAVAILABLE && tagging->failure != REPLICA_E_CANCELLED) {
+            end_edit(tagging);
+            tagging->has_failed = false;
+            tagging->commit = (struct replica_id){{0}};
+            tagging->action = REPLICA_TAG_PART;
+            API_AWAIT(call, api_task_call(call, edit_tag));
+        }
+        api_call_fail(call, tagging->failure, "%s", tagging->failure_text);
+    }
 }

@@ -35,7 +35,7 @@ void api_tree_close(struct api_tree *tree)
     count_bytes(tree);
 }
 
-static void run_read(struct api_call *call)
+static int run_read(struct api_call *call)
 {
     struct api_tree *tree = call->state;
     struct replica_view *readers[2] = {NULL, NULL};
@@ -44,23 +44,23 @@ static void run_read(struct api_call *call)
         rv = replica_view_reader_new(tree->pictures[SOURCE], &readers[SOURCE]);
     if (rv == 0)
         rv = tree->read(call, readers[SOURCE], readers[TARGET]);
-    tree->code = rv != 0 ? rv : replica_op_list_finish(&tree->ops);
+    if (rv == 0)
+        rv = replica_op_list_finish(&tree->ops);
     replica_view_reader_destroy(&readers[SOURCE]);
     replica_view_reader_destroy(&readers[TARGET]);
+    return rv;
 }
 
-static void on_read(struct api_call *call)
+static void end_read(struct api_call *call)
 {
     struct api_tree *tree = call->state;
     destroy_pictures(tree);
     tree->api = call->api;
     count_bytes(tree);
-    if (tree->code == 0 && tree->counted_bytes > 0 && call->api->op_list_bytes > OP_LIST_BYTES_MAX)
+    if (call->code == 0 && tree->counted_bytes > 0 && call->api->op_list_bytes > OP_LIST_BYTES_MAX)
         api_call_fail(
             call, REPLICA_E_BUSY,
             "too many large copies are in progress on this node, so nothing was committed; try again later");
-    else
-        tree->read_done(call, tree->code);
 }
 
 /* Returns 0, or answers the call. */
@@ -76,8 +76,7 @@ static int take_picture(struct api_call *call, const struct replica_id *id,
     return rv;
 }
 
-void api_tree_read(struct api_call *call, api_tree_read_fn read,
-                   void (*done)(struct api_call *call, int code))
+void api_tree_read(struct api_call *call, api_tree_read_fn read)
 {
     struct api_tree *tree = call->state;
     assert(tree->pictures[TARGET] == NULL);
@@ -86,8 +85,8 @@ void api_tree_read(struct api_call *call, api_tree_read_fn read,
          take_picture(call, &tree->source, &tree->pictures[SOURCE]) != 0))
         return;
     tree->read = read;
-    tree->read_done = done;
-    api_job(call, run_read, on_read);
+    api_job(call, run_read);
+    api_task_call(call, end_read);
 }
 
 int api_tree_find(struct replica_view *view, struct replica_path path)
@@ -150,28 +149,20 @@ void api_tree_fail(struct api_call *call, struct replica_path root, int code)
                       describe(code));
 }
 
-static void commit(struct api_call *call);
-
 /* Voters evict cached data in the background, so a commit that found no space is tried again. */
-static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_tree_commit(struct api_call *call)
 {
     struct api_tree *tree = call->state;
-    if (code != REPLICA_E_NOSPACE || !api_call_wait_for_space(call, &tree->space_wait, code, commit))
-        tree->commit_done(call, context, code, result, n);
-}
-
-static void commit(struct api_call *call)
-{
-    const struct api_tree *tree = call->state;
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = tree->target, .ops = &tree->ops, .message = tree->message};
-    api_request(call, &request, on_committed, NULL);
-}
-
-void api_tree_commit(struct api_call *call, api_done_fn done)
-{
-    struct api_tree *tree = call->state;
-    call->view_id = tree->target;
-    tree->commit_done = done;
-    commit(call);
+    API_TASK (call) {
+        call->view_id = tree->target;
+        for (;;) {
+            API_AWAIT(call, api_request_await(call, &request));
+            if (call->code != REPLICA_E_NOSPACE ||
+                !api_call_space_is_coming(call, &tree->space_wait, call->code))
+                return;
+            API_AWAIT(call, api_task_sleep(call, NODE_SPACE_AGAIN_MS));
+        }
+    }
 }

@@ -21,19 +21,15 @@ struct api_tree {
     /* private */
     struct replica_view_picture *pictures[2];
     api_tree_read_fn read;
-    void (*read_done)(struct api_call *call, int code);
-    int code;
     struct node_api *api; /* whose op_list_bytes include counted_bytes */
     size_t counted_bytes;
     struct node_space_wait space_wait;
-    api_done_fn commit_done;
 };
 void api_tree_close(struct api_tree *tree);
 
-/* Runs `read` on a worker and finishes the op list. Then calls done on the loop with the result. If one of the views
+/* Operation: runs `read` on a worker and finishes the op list. If one of the views
  * has been closed, or the op lists of all calls take too much memory, the call is answered instead. */
-void api_tree_read(struct api_call *call, api_tree_read_fn read,
-                   void (*done)(struct api_call *call, int code));
+void api_tree_read(struct api_call *call, api_tree_read_fn read);
 
 /* Checks that a view has the path, from within the reading function. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
 int api_tree_find(struct replica_view *view, struct replica_path path);
@@ -45,9 +41,8 @@ int api_tree_add_copy(struct api_call *call, struct replica_tree_copy_options op
 /* Answers the call with an error of api_tree_read. root is the path of the target, for the message. */
 void api_tree_fail(struct api_call *call, struct replica_path root, int code);
 
-/* Commits the op list atomically through the target view, which has no uncommitted changes and does not show the
- * result before a reload. The source view must stay open until done is called with the peer's answer.
- * api_view_commit_reply is such a function. */
-void api_tree_commit(struct api_call *call, api_done_fn done);
+/* A task that commits the op list atomically through the target view, which has no uncommitted changes and does not show the
+ * result before a reload. The source view must stay open meanwhile. The outcome is the peer's answer. */
+void api_tree_commit(struct api_call *call);
 
 #endif

@@ -16,41 +16,34 @@
 
 /* view.close */
 
-static void on_closed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    (void)context;
-    if (code == 0)
-        api_view_owner_drop(call, &call->view_id);
-    if (code == REPLICA_E_BUSY)
-        api_call_fail(call, code, "a commit of the view is in flight; close it when that is done");
-    else if (code != 0)
-        api_call_fail_answer(call, NULL, code, result, n);
-    else
-        api_call_reply_nil(call);
-}
-
 void api_view_close(struct api_call *call)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
-    struct replica_view *view;
-    const char *path;
-    if (api_params_get_view(call, &view) != 0)
-        return;
-    request.view = call->view_id = replica_view_info(view)->options.id;
-    path = node_mounts_path(node_get_mounts(api_node(call->api)), &request.view);
-    if (path != NULL) {
-        api_call_fail(call, REPLICA_E_BUSY, "the view is mounted at %s; unmount that first", path);
-        return;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE, .view = call->view_id};
+    const struct replica_view *view = api_call_view(call);
+    const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &request.view);
+    API_TASK (call) {
+        if (path != NULL) {
+            api_call_fail(call, REPLICA_E_BUSY, "the view is mounted at %s; unmount that first", path);
+            return;
+        }
+        if (api_rescue_check_close(call, &replica_view_info(view)->options) != 0)
+            return;
+        if (replica_view_info(view)->options.flags & REPLICA_VIEW_OWNS) { /* as if its connection had ended */
+            api_view_owner_drop(call, &request.view);
+            background_sweep(call->api);
+            api_call_reply_nil(call);
+            return;
+        }
+        API_AWAIT(call, api_request_await(call, &request));
+        if (call->code == 0)
+            api_view_owner_drop(call, &call->view_id);
+        if (call->code == REPLICA_E_BUSY)
+            api_call_fail(call, call->code, "a commit of the view is in flight; close it when that is done");
+        else if (call->code != 0)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else
+            api_call_reply_nil(call);
     }
-    if (api_rescue_check_close(call, &replica_view_info(view)->options) != 0)
-        return;
-    if (replica_view_info(view)->options.flags & REPLICA_VIEW_OWNS) { /* as if its connection had ended */
-        api_view_owner_drop(call, &request.view);
-        background_sweep(call->api);
-        api_call_reply_nil(call);
-        return;
-    }
-    api_request(call, &request, on_closed, NULL);
 }
 
 /* view.list */
@@ -91,7 +84,7 @@ static int add_settled(void *context, const struct replica_entry *entry)
     return 0;
 }
 
-static void pack_drafts(struct api_call *call, struct replica_buffer *out, struct replica_view *view)
+static void pack_drafts(struct api_call *call, struct api_pack *out, struct replica_view *view)
 {
     struct drafts drafts = {.contents = api_contents(call)};
     const struct replica_view_info *info = replica_view_info(view);
@@ -104,19 +97,16 @@ static void pack_drafts(struct api_call *call, struct replica_buffer *out, struc
 }
 
 /* rescue: the rescued copy under whose name the view is listed, or NULL. */
-static void pack_view(struct replica_buffer *out, const struct gossip_control *control,
-                      const struct replica_view_info *info, const struct replica_view_options *rescue,
-                      size_t more_keys)
+static void pack_view(struct api_pack *out, const struct gossip_control *control,
+                      const struct replica_view_info *info, const struct replica_view_options *rescue)
 {
     const struct gossip_volume *volume = gossip_control_volume(control, &info->options.volume);
     const struct replica_path sub = replica_view_sub_shown(&info->options);
-    replica_pack_map(out, 12 + more_keys);
     api_pack_id(out, "view", &info->options.id);
     api_pack_cstr(out, "volume", rescue != NULL ? rescue->label : volume != NULL ? volume->name : "");
     api_pack_bool(out, "rescued", rescue != NULL);
     api_pack_cstr(out, "label", info->options.label);
-    api_pack_key(out, "sub");
-    replica_pack_str(out, sub.text, sub.size);
+    api_pack_str(out, "sub", sub.text, sub.size);
     api_pack_cstr(out, "at", info->options.version.text);
     api_pack_uint(out, "dirty", info->dirty);
     api_pack_uint(out, "snapshot", info->options.snapshot);
@@ -132,22 +122,15 @@ void api_view_list(struct api_call *call)
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
     struct replica_views *views = gossip_peer_views(api_peer(call));
     const struct gossip_volume *volume = NULL;
-    struct replica_pack_reader given;
-    struct replica_buffer reply, items;
     struct replica_id after = {{0}}; /* no view has that id */
     struct replica_view_version version = {.kind = REPLICA_VIEW_LATEST};
     bool sizes = false;
-    size_t n = 0, at;
-    if ((rescue == NULL && api_params_find(call, "volume", &given) &&
+    size_t at;
+    if ((rescue == NULL && api_params_has(call, "volume") &&
          api_params_get_version(call, "volume", &volume, &version) != 0) ||
-        api_params_get_bool(call, "sizes", &sizes) != 0)
+        API_PARAMS(call, API_BOOL("sizes", &sizes), API_ID("after", &after, .must_be = "a view id")) != 0)
         return;
-    if (api_params_find(call, "after", &given) && replica_pack_read_id(&given, &after) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.list: `after` must be a view id");
-        return;
-    }
-    replica_buffer_init(&items);
-    for (at = 0; at < replica_view_table_count(views) && items.size < API_REPLY_MAX; at++) {
+    for (at = 0; at < replica_view_table_count(views) && !api_pack_is_full(&call->page, UINT64_MAX); at++) {
         struct replica_view *view = replica_view_table_at(views, at);
         const struct replica_view_info *info = replica_view_info(view);
         const bool is_rescue = (info->options.flags & REPLICA_VIEW_RESCUE) != 0;
@@ -159,19 +142,13 @@ void api_view_list(struct api_call *call)
         under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);
         if (rescue != NULL ? rescue != under : is_rescue)
             continue; /* a rescued copy is listed only under its own name */
-        pack_view(&items, control, info, under, sizes ? 3 : 0);
+        api_pack_map(&call->page, NULL);
+        pack_view(&call->page, control, info, under);
         if (sizes)
-            pack_drafts(call, &items, view);
-        n++;
+            pack_drafts(call, &call->page, view);
+        api_pack_end(&call->page);
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_key(&reply, "views");
-    replica_pack_array(&reply, n);
-    replica_buffer_append(&reply, items.data, items.size);
-    api_pack_bool(&reply, "more", at < replica_view_table_count(views));
-    replica_buffer_close(&items);
-    api_call_reply(call, &reply);
+    api_call_reply_page(call, "views", at < replica_view_table_count(views));
 }
 
 /* view.reload */
@@ -187,9 +164,7 @@ void api_view_tell_mounts(struct api_call *call, const uint8_t *result, size_t n
 static int read_mode(struct api_call *call, struct gossip_peer_request *request)
 {
     char mode[16] = "quorum", token[GOSSIP_TOKEN_TEXT_MAX] = "";
-    int code = api_params_get_name(call, "mode", false, mode, sizeof mode);
-    if (code == 0)
-        code = api_params_get_name(call, "token", false, token, sizeof token);
+    int code = API_PARAMS(call, API_NAME("mode", mode, sizeof mode), API_NAME("token", token, sizeof token));
     if (code != 0)
         return code;
     if (strcmp(mode, "quorum") == 0) {
@@ -199,32 +174,31 @@ static int read_mode(struct api_call *call, struct gossip_peer_request *request)
     } else if (strcmp(mode, "at-least") == 0) {
         request->mode = GOSSIP_RELOAD_AT_LEAST;
     } else {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "view.reload: `mode` must be \"quorum\", \"local\" or \"at-least\", not \"%s\"", mode);
-        return REPLICA_E_INVALID;
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "view.reload: `mode` must be \"quorum\", \"local\" or \"at-least\", not \"%s\"",
+                             mode);
     }
-    if (request->mode == GOSSIP_RELOAD_AT_LEAST && gossip_token_parse(token, &request->at_least) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "view.reload: `token` must be what view.commit returned, not \"%s\"", token);
-        return REPLICA_E_INVALID;
-    }
+    if (request->mode == GOSSIP_RELOAD_AT_LEAST && gossip_token_parse(token, &request->at_least) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "view.reload: `token` must be what view.commit returned, not \"%s\"", token);
     return 0;
 }
 
 void api_view_reload(struct api_call *call)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD};
-    struct replica_view *view;
-    if (api_params_get_view(call, &view) != 0 || read_mode(call, &request) != 0)
-        return;
-    request.view = call->view_id = replica_view_info(view)->options.id;
-    request.volume = replica_view_info(view)->options.volume;
-    if (request.mode == GOSSIP_RELOAD_AT_LEAST &&
-        !replica_id_equal(&request.at_least.volume, &request.volume)) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.reload: `token` belongs to another volume");
-        return;
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_RELOAD, .view = call->view_id, .volume = call->volume_id};
+    API_TASK (call) {
+        if (read_mode(call, &request) != 0)
+            return;
+        if (request.mode == GOSSIP_RELOAD_AT_LEAST &&
+            !replica_id_equal(&request.at_least.volume, &request.volume)) {
+            api_call_fail(call, REPLICA_E_INVALID, "view.reload: `token` belongs to another volume");
+            return;
+        }
+        API_AWAIT(call, api_request_need(call, &request, NULL));
+        API_AWAIT(call, api_task_call(call, api_view_reloaded));
     }
-    api_request(call, &request, api_view_reloaded, NULL);
 }
 
 /* view.hold */
@@ -243,27 +217,20 @@ static int edit_release(void *state, struct replica_view *view, struct replica_k
     return 0;
 }
 
-static void on_held(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    (void)context;
-    if (code != 0)
-        api_call_fail_answer(call, NULL, code, result, n);
-    else
-        api_call_reply_nil(call);
-}
-
 void api_view_hold(struct api_call *call)
 {
-    struct replica_view *view;
-    struct replica_pack_reader given;
     bool hold = false;
-    if (api_params_get_view(call, &view) != 0)
-        return;
-    if (!api_params_find(call, "hold", &given)) {
-        api_call_fail(call, REPLICA_E_INVALID, "view.hold: `hold` is missing; it must be true or false");
-        return;
+    API_TASK (call) {
+        if (!api_params_has(call, "hold")) {
+            api_call_fail(call, REPLICA_E_INVALID, "view.hold: `hold` is missing; it must be true or false");
+            return;
+        }
+        if (API_PARAMS(call, API_BOOL("hold", &hold)) != 0)
+            return;
+        API_AWAIT(call, api_fs_run_edit(call, hold ? edit_hold : edit_release));
+        if (call->code != 0)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else
+            api_call_reply_nil(call);
     }
-    if (api_params_get_bool(call, "hold", &hold) != 0)
-        return;
-    api_fs_run_edit(call, &replica_view_info(view)->options.id, hold ? edit_hold : edit_release, on_held);
 }

@@ -10,7 +10,6 @@
 
 struct copying {
     struct api_tree tree;
-    struct replica_id volume;    /* of the target */
     struct replica_buffer paths; /* canonical, packed: from, to, from, to … */
     bool merges;
     struct replica_entry parent;
@@ -53,17 +52,10 @@ static int read_copies(struct api_call *call, struct replica_view *source, struc
     return rv;
 }
 
-static void commit(struct api_call *call)
-{
-    api_tree_commit(call, api_view_commit_reply);
-}
-
-static void on_read(struct api_call *call, int code)
+static void fail_copy(struct api_call *call, int code)
 {
     const struct copying *copying = call->state;
-    if (code == 0)
-        api_message_require(call, &copying->volume, &copying->tree.message, commit);
-    else if (code == REPLICA_E_NOTFOUND)
+    if (code == REPLICA_E_NOTFOUND)
         api_fs_fail_path(call, copying->from, code, NULL, 0);
     else if (code == REPLICA_E_EXISTS)
         api_call_fail(
@@ -75,9 +67,9 @@ static void on_read(struct api_call *call, int code)
 
 static int refuse_paths(struct api_call *call)
 {
-    api_call_fail(call, REPLICA_E_INVALID,
-                  "view.copy: `paths` must be an array of at most %d pairs [from, to]", API_ENTRIES_MAX);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID,
+                         "view.copy: `paths` must be an array of at most %d pairs [from, to]",
+                         API_ENTRIES_MAX);
 }
 
 /* Returns 0, or answers the call. */
@@ -123,38 +115,43 @@ static int check_encryption(struct api_call *call, const struct replica_id *from
     if (source == NULL || target == NULL || !gossip_scope_requires_encryption(source) ||
         gossip_scope_requires_encryption(target))
         return 0;
-    api_call_fail(call, REPLICA_E_REFUSED,
-                  "volume %s requires encrypted storage and volume %s does not; run `remora volume set %s "
-                  "--require-encryption` first",
-                  source->name, target->name, target->name);
-    return REPLICA_E_REFUSED;
+    return api_call_fail(
+        call, REPLICA_E_REFUSED,
+        "volume %s requires encrypted storage and volume %s does not; run `remora volume set %s "
+        "--require-encryption` first",
+        source->name, target->name, target->name);
 }
 
 void api_view_copy(struct api_call *call)
 {
+    struct copying *copying = api_call_state(call, sizeof *copying, free_copying);
     const struct replica_view_options *from, *to;
     struct replica_view *source, *target;
-    struct copying *copying;
-    if (api_params_get_source(call, &source) != 0 || api_fs_get_writable_view(call, &target) != 0)
-        return;
-    copying = api_call_new_state(call, sizeof *copying, free_copying);
-    if (copying == NULL || get_paths(call, copying) != 0 ||
-        api_params_get_bool(call, "merge", &copying->merges) != 0 ||
-        api_message_read(call, &copying->tree.message) != 0)
-        return;
-    from = &replica_view_info(source)->options;
-    to = &replica_view_info(target)->options;
-    if (check_encryption(call, &from->volume, &to->volume) != 0)
-        return;
-    copying->tree.source = from->id;
-    copying->tree.target = to->id;
-    copying->volume = to->volume;
-    if (!replica_id_equal(&from->volume, &to->volume))
-        copying->tree.ops.origin = from->volume;
-    copying->parent = (struct replica_entry){.kind = REPLICA_KIND_DIRECTORY,
-                                             .mode = PARENT_MODE,
-                                             .uid = call->uid,
-                                             .gid = call->gid,
-                                             .mtime_ns = api_fs_now_ns()};
-    api_tree_read(call, read_copies, on_read);
+    API_TASK (call) {
+        if (api_params_get_source(call, &source) != 0 || api_fs_get_writable_view(call, &target) != 0 ||
+            get_paths(call, copying) != 0 || API_PARAMS(call, API_BOOL("merge", &copying->merges)) != 0 ||
+            api_message_read(call, &copying->tree.message) != 0)
+            return;
+        from = &replica_view_info(source)->options;
+        to = &replica_view_info(target)->options;
+        if (check_encryption(call, &from->volume, &to->volume) != 0)
+            return;
+        copying->tree.source = from->id;
+        copying->tree.target = to->id;
+        if (!replica_id_equal(&from->volume, &to->volume))
+            copying->tree.ops.origin = from->volume;
+        copying->parent = (struct replica_entry){.kind = REPLICA_KIND_DIRECTORY,
+                                                 .mode = PARENT_MODE,
+                                                 .uid = call->uid,
+                                                 .gid = call->gid,
+                                                 .mtime_ns = api_fs_now_ns()};
+        API_AWAIT(call, api_tree_read(call, read_copies));
+        if (call->code != 0) {
+            fail_copy(call, call->code);
+            return;
+        }
+        API_AWAIT(call, api_message_require(call));
+        API_AWAIT(call, api_task_call(call, api_tree_commit));
+        api_view_commit_reply(call, call->code, call->answer, call->answer_n);
+    }
 }

@@ -22,7 +22,6 @@ struct rank {
     uint64_t size, rank;
     bool reloads;
     struct replica_message message;
-    struct replica_id volume;
     struct replica_buffer result; /* The peer's answer, once the commit has succeeded. */
     struct replica_id commit;
 };
@@ -34,17 +33,17 @@ static void free_rank(void *state)
     free(rank);
 }
 
-static void on_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_reloaded(struct api_call *call)
 {
-    const struct rank *rank = context;
+    const struct rank *rank = call->state;
     char reason[512], commit[33];
-    if (code == 0) {
-        api_view_tell_mounts(call, result, n);
-        api_view_commit_reply(call, NULL, 0, rank->result.data, rank->result.size);
+    if (call->code == 0) {
+        api_view_tell_mounts(call, call->answer, call->answer_n);
+        api_view_commit_reply(call, 0, rank->result.data, rank->result.size);
         return;
     }
     /* The reload's own code would say that nothing has happened. */
-    node_request_reason(code, result, n, reason, sizeof reason);
+    node_request_reason(call->code, call->answer, call->answer_n, reason, sizeof reason);
     replica_id_format(&rank->commit, commit);
     api_call_fail(
         call, REPLICA_E_STALE,
@@ -69,29 +68,23 @@ static int read_result(const uint8_t *result, size_t n, struct gossip_token *ret
 }
 
 /* Usually this node has applied the commit by now, and then no voter is asked. */
-static void on_committed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reload_committed(struct api_call *call)
 {
-    struct rank *rank = context;
-    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &rank->volume);
+    struct rank *rank = call->state;
+    const struct replica_volume *volume = api_call_replica(call);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
                                           .view = call->view_id,
-                                          .volume = rank->volume,
+                                          .volume = call->volume_id,
                                           .mode = GOSSIP_RELOAD_AT_LEAST};
-    if (code != 0 || !rank->reloads) {
-        api_view_commit_reply(call, NULL, code, result, n);
+    call->code = read_result(call->answer, call->answer_n, &request.at_least, &rank->commit);
+    if (call->code == 0)
+        call->code = replica_buffer_append(&rank->result, call->answer, call->answer_n);
+    if (call->code != 0)
         return;
-    }
-    code = read_result(result, n, &request.at_least, &rank->commit);
-    if (code == 0)
-        code = replica_buffer_append(&rank->result, result, n);
-    if (code != 0) {
-        on_reloaded(call, rank, code, NULL, 0);
-        return;
-    }
     if (volume != NULL &&
         replica_vector_covers_dot(&replica_volume_state(volume)->applied, &request.at_least.dot))
         request.mode = GOSSIP_RELOAD_LOCAL;
-    api_request(call, &request, on_reloaded, rank);
+    api_request_await(call, &request);
 }
 
 static void arrive(struct api_call *call)
@@ -109,7 +102,7 @@ static void arrive(struct api_call *call)
     if (call->timeout_ms == 0)
         call->timeout_ms = TIMEOUT_MS;
     api_view_commit_tell_settling(call);
-    api_request(call, &request, on_committed, rank);
+    api_request_await(call, &request);
 }
 
 static bool is_group_name(const char *name)
@@ -149,27 +142,25 @@ static int check_rank(struct api_call *call, const struct rank *rank, const stru
 
 void api_view_group_commit(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    struct replica_view *view;
-    struct rank *rank;
-    if (api_params_get_view(call, &view) != 0 ||
-        (rank = api_call_new_state(call, sizeof *rank, free_rank)) == NULL)
-        return;
-    replica_buffer_init(&rank->result);
-    rank->reloads = true;
-    rank->volume = replica_view_info(view)->options.volume;
-    call->view_id = replica_view_info(view)->options.id;
-    if (api_params_get_name(call, "group", true, rank->group, sizeof rank->group) != 0 ||
-        api_params_get_uint(call, "size", true, UINT64_MAX, &rank->size) != 0 ||
-        api_params_get_uint(call, "rank", true, UINT64_MAX, &rank->rank) != 0 ||
-        api_params_get_bool(call, "reload", &rank->reloads) != 0 ||
-        api_message_read(call, &rank->message) != 0 || check_rank(call, rank, replica_view_info(view)) != 0)
-        return;
-    volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &rank->volume);
-    if (volume == NULL)
-        api_call_fail(call, REPLICA_E_DELETED, "the view's volume no longer exists");
-    else
-        api_feature_require(call, volume, GOSSIP_FEATURE_VERSIONS, arrive);
+    struct rank *rank = api_call_state(call, sizeof *rank, free_rank);
+    API_TASK (call) {
+        rank->reloads = true;
+        if (API_PARAMS(call, API_NAME("group", rank->group, sizeof rank->group, API_REQUIRED),
+                       API_UINT("size", &rank->size, UINT64_MAX, API_REQUIRED),
+                       API_UINT("rank", &rank->rank, UINT64_MAX, API_REQUIRED),
+                       API_BOOL("reload", &rank->reloads)) != 0 ||
+            api_message_read(call, &rank->message) != 0 ||
+            check_rank(call, rank, replica_view_info(api_call_view(call))) != 0)
+            return;
+        API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_VERSIONS));
+        API_AWAIT(call, arrive(call));
+        if (call->code != 0 || !rank->reloads) {
+            api_view_commit_reply(call, call->code, call->answer, call->answer_n);
+            return;
+        }
+        API_AWAIT(call, reload_committed(call));
+        reply_reloaded(call);
+    }
 }
 
 /* Ranks that leave */
@@ -195,17 +186,14 @@ static void withdraw_rank(struct api_call *call, const char *why)
 void api_view_group_leave(struct api_call *call)
 {
     char group[GOSSIP_GROUP_COMMIT_NAME_MAX + 1];
-    struct replica_view *view;
     uint64_t number;
-    if (api_params_get_view(call, &view) != 0 ||
-        api_params_get_name(call, "group", true, group, sizeof group) != 0 ||
-        api_params_get_uint(call, "rank", true, UINT64_MAX, &number) != 0)
+    if (API_PARAMS(call, API_NAME("group", group, sizeof group, API_REQUIRED),
+                   API_UINT("rank", &number, UINT64_MAX, API_REQUIRED)) != 0)
         return;
     for (struct api_call *other = call->api->calls; other != NULL; other = other->next) {
         const struct rank *rank = waiting_rank(other);
         if (rank != NULL && other->session == call->session && rank->rank == number &&
-            strcmp(rank->group, group) == 0 &&
-            replica_id_equal(&other->view_id, &replica_view_info(view)->options.id)) {
+            strcmp(rank->group, group) == 0 && replica_id_equal(&other->view_id, &call->view_id)) {
             withdraw_rank(other, "the call was cancelled");
             api_call_reply_nil(call);
             return;
@@ -217,7 +205,7 @@ void api_view_group_leave(struct api_call *call)
 void api_view_group_stop(struct node_api *api)
 {
     for (struct api_call *call = api->calls, *next; call != NULL; call = next) {
-        const struct replica_view *view = waiting_rank(call) == NULL ? NULL : api_view(call, &call->view_id);
+        const struct replica_view *view = waiting_rank(call) == NULL ? NULL : api_call_view(call);
         next = call->next;
         if (view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_NONE)
             withdraw_rank(call, "the node is stopping");
@@ -230,14 +218,12 @@ int api_view_group_check_unmount(struct api_call *call, const char *path)
         const struct rank *rank = waiting_rank(other);
         const char *mounted =
             rank == NULL ? NULL : node_mounts_path(node_get_mounts(api_node(call->api)), &other->view_id);
-        if (mounted != NULL && strcmp(mounted, path) == 0) {
-            api_call_fail(
+        if (mounted != NULL && strcmp(mounted, path) == 0)
+            return api_call_fail(
                 call, REPLICA_E_BUSY,
                 "%s: rank %llu waits there for the commit of group %s; unmount when that has ended, or "
                 "stop the rank",
                 path, (unsigned long long)rank->rank, rank->group);
-            return REPLICA_E_BUSY;
-        }
     }
     return 0;
 }

@@ -57,45 +57,26 @@ static bool find_space(const struct api_call *call, const struct gossip_configur
     return true;
 }
 
-/* nil: there is no such limit. */
-static void pack_limit(struct replica_buffer *out, const char *key, bool exists, uint64_t value)
-{
-    api_pack_key(out, key);
-    if (exists)
-        replica_pack_uint(out, value);
-    else
-        replica_pack_nil(out);
-}
-
 void api_view_limits(struct api_call *call)
 {
-    const struct gossip_control *control = gossip_peer_control(api_peer(call));
-    const struct gossip_volume *volume;
-    const struct replica_volume *replica;
-    struct replica_buffer reply;
-    struct replica_view *view;
+    const struct gossip_volume *volume = api_call_volume(call);
+    const struct replica_volume *replica = api_call_replica(call);
     uint64_t inodes = 0, bytes = 0;
     bool knows_space;
-    if (api_params_get_view(call, &view) != 0)
-        return;
-    volume = gossip_control_volume(control, &replica_view_info(view)->options.volume);
     if (volume == NULL || volume->deleted) {
         api_call_fail(call, REPLICA_E_DELETED,
                       "the volume of this view was deleted: nothing can be committed to it");
         return;
     }
-    replica = gossip_peer_volume(api_peer(call), &volume->id);
     if (replica != NULL && volume->version == 1)
         inodes = replica_bookkeeping_inodes_without(replica);
     knows_space = volume->bucket.address[0] == '\0' && find_space(call, &volume->configuration, &bytes);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 6);
-    api_pack_uint(&reply, "changes_size", REPLICA_OPS_SIZE_MAX);
-    api_pack_uint(&reply, "change_size", measure_change());
-    pack_limit(&reply, "inodes", volume->version == 1,
-               inodes < GOSSIP_VERSION1_INODES_MAX ? GOSSIP_VERSION1_INODES_MAX - inodes : 0);
-    pack_limit(&reply, "names", volume->version != 1, GOSSIP_VERSION2_CHILDREN_MAX);
-    api_pack_uint(&reply, "file_size", REPLICA_CONTENT_SIZE_MAX);
-    pack_limit(&reply, "bytes", knows_space, bytes);
-    api_call_reply(call, &reply);
+    api_pack_uint(&call->result, "changes_size", REPLICA_OPS_SIZE_MAX);
+    api_pack_uint(&call->result, "change_size", measure_change());
+    api_pack_uint_or_nil(&call->result, "inodes", volume->version == 1,
+                         inodes < GOSSIP_VERSION1_INODES_MAX ? GOSSIP_VERSION1_INODES_MAX - inodes : 0);
+    api_pack_uint_or_nil(&call->result, "names", volume->version != 1, GOSSIP_VERSION2_CHILDREN_MAX);
+    api_pack_uint(&call->result, "file_size", REPLICA_CONTENT_SIZE_MAX);
+    api_pack_uint_or_nil(&call->result, "bytes", knows_space, bytes);
+    api_call_reply(call);
 }

@@ -12,7 +12,6 @@
 
 struct opening {
     struct api_path sub;
-    struct replica_id view, volume;
     uint32_t version;
     struct replica_view_version at;
     bool private, attached, local;
@@ -22,58 +21,20 @@ struct opening {
 static void reply_opened(struct api_call *call)
 {
     const struct opening *opening = call->state;
-    struct replica_view *view = api_view(call, &opening->view);
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &opening->volume);
-    struct replica_buffer reply;
-    assert(!replica_id_is_zero(&opening->view));
+    struct replica_view *view = api_call_view(call);
+    const struct gossip_volume *volume = api_call_volume(call);
+    assert(!replica_id_is_zero(&call->view_id));
     if (view == NULL) {
         api_call_fail(call, REPLICA_E_NOTFOUND, "the view was closed meanwhile");
         return;
     }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_id(&reply, "view", &opening->view);
-    api_pack_id(&reply, "volume_id", &opening->volume);
-    api_pack_uint(&reply, "version", opening->version);
-    api_pack_bool(&reply, "require_encryption", volume != NULL && gossip_scope_requires_encryption(volume));
-    api_pack_uint(&reply, "snapshot", replica_view_info(view)->options.snapshot);
-    api_call_reply(call, &reply);
-}
-
-static void on_reloaded_for_open(struct api_call *call, void *context, int code, const uint8_t *result,
-                                 size_t n)
-{
-    (void)context;
-    if (code != 0)
-        api_call_fail_answer(call, NULL, code, result, n);
-    else
-        reply_opened(call);
-}
-
-/* One that was there already keeps its snapshot; who opens it without `local` expects to see what is new. */
-static void on_opened(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct opening *opening = call->state;
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_QUORUM};
-    struct replica_pack_reader reader;
-    size_t items;
-    (void)context;
-    if (code != 0) {
-        api_view_owner_drop(call, &opening->view);
-        api_call_fail_answer(call, NULL, code, result, n);
-        return;
-    }
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 16, &items);
-    replica_pack_read_id(&reader, &opening->view);
-    if (!opening->attached || opening->local) {
-        reply_opened(call);
-        return;
-    }
-    request.view = opening->view;
-    request.volume = opening->volume;
-    api_request(call, &request, on_reloaded_for_open, NULL);
+    api_pack_id(&call->result, "view", &call->view_id);
+    api_pack_id(&call->result, "volume_id", &call->volume_id);
+    api_pack_uint(&call->result, "version", opening->version);
+    api_pack_bool(&call->result, "require_encryption",
+                  volume != NULL && gossip_scope_requires_encryption(volume));
+    api_pack_uint(&call->result, "snapshot", replica_view_info(view)->options.snapshot);
+    api_call_reply(call);
 }
 
 /* An attached view is what it was opened as. 0, or the call is answered. */
@@ -82,11 +43,10 @@ static int check_attached(struct api_call *call, const struct replica_view *view
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
     const char *other = NULL;
-    if (!api_view_owner_allows(call, view)) {
-        api_call_fail(call, REPLICA_E_DENIED, "the view \"%s\" belongs to user %u; choose another label",
-                      opening->label, (unsigned)options->uid);
-        return REPLICA_E_DENIED;
-    }
+    if (!api_view_owner_allows(call, view))
+        return api_call_fail(call, REPLICA_E_DENIED,
+                             "the view \"%s\" belongs to user %u; choose another label", opening->label,
+                             (unsigned)options->uid);
     if (strcmp(options->version.text, opening->at.text) != 0)
         other = "for another version";
     else if (!replica_view_sub_matches(view, opening->sub.path))
@@ -97,49 +57,41 @@ static int check_attached(struct api_call *call, const struct replica_view *view
         other = "without `auto`";
     if (other == NULL)
         return 0;
-    api_call_fail(call, REPLICA_E_REFUSED, "the view \"%s\" exists %s; close it, or choose another label",
-                  opening->label, other);
-    return REPLICA_E_REFUSED;
+    return api_call_fail(call, REPLICA_E_REFUSED,
+                         "the view \"%s\" exists %s; close it, or choose another label", opening->label,
+                         other);
 }
 
 /* Who may write a volume may not have it deleted, unless it was made to end with a program. 0, or the call is
  * answered. */
 static int check_owning(struct api_call *call, const struct opening *opening)
 {
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &opening->volume);
-    if (!opening->private) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "view.open: a view with a `label` outlives its connection, so it cannot own a volume");
-        return REPLICA_E_INVALID;
-    }
+    const struct gossip_volume *volume = api_call_volume(call);
+    if (!opening->private)
+        return api_call_fail(
+            call, REPLICA_E_INVALID,
+            "view.open: a view with a `label` outlives its connection, so it cannot own a volume");
     if (api_is_own(call) ||
         (volume != NULL && strncmp(volume->name, API_EPHEMERAL, strlen(API_EPHEMERAL)) == 0))
         return 0;
-    api_call_fail(call, REPLICA_E_DENIED,
-                  "view.open: except for the node's own users, `owns_volume` is limited to volumes named "
-                  "\"" API_EPHEMERAL "...\"");
-    return REPLICA_E_DENIED;
+    return api_call_fail(
+        call, REPLICA_E_DENIED,
+        "view.open: except for the node's own users, `owns_volume` is limited to volumes named "
+        "\"" API_EPHEMERAL "...\"");
 }
 
 static int read_opening(struct api_call *call, struct opening *opening, uint32_t *ret_flags)
 {
     bool read_only = false, automatic = false, owns = false;
-    int code = api_params_get_path(call, "sub", false, &opening->sub);
-    if (code == 0)
-        code = api_params_get_name(call, "label", false, opening->label, sizeof opening->label);
+    int code = API_PARAMS(call, API_PATH("sub", &opening->sub),
+                          API_NAME("label", opening->label, sizeof opening->label));
     if (code == 0 && replica_tag_is_reserved((struct replica_path){opening->label, strlen(opening->label)})) {
         code = REPLICA_E_INVALID;
         api_call_fail(call, code, "view.open: this label is reserved; choose another one");
     }
     if (code == 0)
-        code = api_params_get_bool(call, "read_only", &read_only);
-    if (code == 0)
-        code = api_params_get_bool(call, "auto", &automatic);
-    if (code == 0)
-        code = api_params_get_bool(call, "local", &opening->local);
-    if (code == 0)
-        code = api_params_get_bool(call, "owns_volume", &owns);
+        code = API_PARAMS(call, API_BOOL("read_only", &read_only), API_BOOL("auto", &automatic),
+                          API_BOOL("local", &opening->local), API_BOOL("owns_volume", &owns));
     read_only = read_only || opening->at.kind != REPLICA_VIEW_LATEST;
     opening->private = opening->label[0] == '\0';
     if (code == 0 && owns)
@@ -163,25 +115,17 @@ static bool has_too_many(const struct api_call *call)
     return n >= REPLICA_VIEWS_MAX / 2;
 }
 
-void api_view_open(struct api_call *call)
+/* Operation: checks the request, and has the peer open the view. */
+static void request_view(struct api_call *call)
 {
-    const struct replica_view_options *rescue = api_rescue_find(call);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN};
-    const struct gossip_volume *volume;
+    const struct gossip_volume *volume = api_call_volume(call);
     struct replica_view *view = NULL;
-    struct opening *opening;
-    if (rescue != NULL) {
-        api_rescue_open(call, rescue);
-        return;
-    }
-    if (api_params_get_version(call, "volume", &volume, &request.view_options.version) != 0)
-        return;
-    opening = api_call_new_state(call, sizeof *opening, free);
+    struct opening *opening = api_call_state(call, sizeof *opening, free);
     if (opening == NULL)
         return;
-    opening->volume = volume->id;
     opening->version = volume->version;
-    opening->at = request.view_options.version;
+    opening->at = request.view_options.version = call->version;
     if (read_opening(call, opening, &request.view_options.flags) != 0)
         return;
     if (!opening->private)
@@ -200,16 +144,45 @@ void api_view_open(struct api_call *call)
                       REPLICA_VIEWS_MAX / 2);
         return;
     }
-    api_random_id(&opening->view);
+    api_random_id(&call->view_id);
     if (opening->private)
         api_view_owner_set(
-            call, &opening->view); /* before it exists, so that it is never taken for one without owner */
+            call, &call->view_id); /* before it exists, so that it is never taken for one without owner */
     request.volume = volume->id;
     request.mode = opening->local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
-    request.view_options.id = opening->view;
+    request.view_options.id = call->view_id;
     request.view_options.volume = volume->id;
     request.view_options.sub = opening->sub.path;
     request.view_options.uid = call->uid;
     memcpy(request.view_options.label, opening->label, sizeof opening->label);
-    api_request(call, &request, on_opened, NULL);
+    api_request_await(call, &request);
+}
+
+void api_view_open(struct api_call *call)
+{
+    const struct opening *opening = call->state;
+    struct gossip_peer_request reload = {
+        .kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_QUORUM, .volume = call->volume_id};
+    struct replica_pack_reader answer = api_call_enter_answer(call);
+    const struct gossip_volume *volume;
+    API_TASK (call) {
+        if (api_rescue_find(call) != NULL) {
+            API_AWAIT(call, api_task_call(call, api_rescue_open));
+            return;
+        }
+        if (api_params_get_version(call, "volume", &volume, &call->version) != 0)
+            return;
+        API_AWAIT(call, request_view(call));
+        if (call->code != 0) {
+            api_view_owner_drop(call, &call->view_id);
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+            return;
+        }
+        replica_pack_read_id(&answer, &reload.view);
+        call->view_id = reload.view;
+        /* An existing view keeps its snapshot, but a caller without `local` expects to see what is new. */
+        if (opening->attached && !opening->local)
+            API_AWAIT(call, api_request_need(call, &reload, NULL));
+        reply_opened(call);
+    }
 }

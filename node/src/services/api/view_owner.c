@@ -3,6 +3,7 @@
 #include "fs/mount/mount.h"
 #include "replica/pin_path.h"
 #include "services/api/api_internal.h"
+#include "services/api/methods.h"
 
 #include <assert.h>
 #include <string.h>
@@ -25,6 +26,22 @@ void api_view_owner_set(struct api_call *call, const struct replica_id *view)
     if (session != NULL && replica_grow(&session->views, session->views_n, &session->views_capacity,
                                         sizeof *session->views) == 0)
         session->views[session->views_n++] = *view;
+}
+
+void api_view_owner_open(struct api_call *call, struct replica_view_options options,
+                         enum gossip_reload_mode mode, struct replica_id *ret_view)
+{
+    api_random_id(ret_view);
+    api_view_owner_set(call, ret_view);
+    options.id = *ret_view;
+    options.flags |= REPLICA_VIEW_PRIVATE;
+    options.uid = call->uid;
+    if (options.sub.text == NULL)
+        options.sub.text = "";
+    api_request_await(call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_OPEN,
+                                                          .volume = options.volume,
+                                                          .mode = mode,
+                                                          .view_options = options});
 }
 
 void api_view_owner_drop(struct api_call *call, const struct replica_id *view)

@@ -12,8 +12,6 @@
 
 struct reloaded {
     struct api_span span; /* Its path is the view's sub-path. */
-    struct replica_buffer paths;
-    size_t n;
     bool more;
 };
 
@@ -21,37 +19,17 @@ static void free_reloaded(void *state)
 {
     struct reloaded *reloaded = state;
     api_span_close(&reloaded->span);
-    replica_buffer_close(&reloaded->paths);
     free(reloaded);
-}
-
-static void reply_reloaded(struct api_call *call)
-{
-    const struct reloaded *reloaded = call->state;
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_uint(&reply, "before", reloaded->span.before.apply_seq);
-    api_pack_uint(&reply, "after", reloaded->span.after.apply_seq);
-    api_pack_key(&reply, "changed");
-    replica_pack_array(&reply, reloaded->n);
-    replica_buffer_append(&reply, reloaded->paths.data, reloaded->paths.size);
-    api_pack_bool(&reply, "more", reloaded->more);
-    api_pack_key(&reply, "sub");
-    replica_pack_str(&reply, reloaded->span.path.text, reloaded->span.path.path.size);
-    reply.failed = reply.failed || reloaded->paths.failed;
-    api_call_reply(call, &reply);
 }
 
 static int add_path(void *context, const struct replica_tree_change *change)
 {
-    struct reloaded *reloaded = context;
+    struct api_pack *paths = context;
     if (change->path.size == 0)
         return 0;
-    if (reloaded->n == CHANGED_MAX || reloaded->paths.size >= API_REPLY_MAX)
+    if (api_pack_is_full(paths, CHANGED_MAX))
         return REPLICA_E_TOOBIG;
-    replica_pack_str(&reloaded->paths, change->path.text, change->path.size);
-    reloaded->n++;
+    api_pack_str(paths, NULL, change->path.text, change->path.size);
     return 0;
 }
 
@@ -62,10 +40,11 @@ static bool is_never_full(void *context)
 }
 
 /* The reload has happened, so an error only makes the list incomplete. */
-static void run_compare(struct api_call *call)
+static int run_compare(struct api_call *call)
 {
     struct reloaded *reloaded = call->state;
-    reloaded->more = api_span_compare(call, &reloaded->span, add_path, is_never_full, reloaded) != 0;
+    reloaded->more = api_span_compare(call, &reloaded->span, add_path, is_never_full, &call->page) != 0;
+    return 0;
 }
 
 static bool open_tag_span(const struct api_call *call, const struct replica_view_options *view,
@@ -81,32 +60,30 @@ static bool open_tag_span(const struct api_call *call, const struct replica_view
            api_span_open(call, &view->volume, span) == 0;
 }
 
-void api_view_reloaded(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_view_reloaded(struct api_call *call)
 {
-    const struct replica_view *view = api_view(call, &call->view_id);
+    struct reloaded *reloaded = api_call_state(call, sizeof *reloaded, free_reloaded);
+    const struct replica_view *view = api_call_view(call);
     const struct replica_view_options *options = view == NULL ? NULL : &replica_view_info(view)->options;
     const struct replica_path sub =
         options == NULL ? (struct replica_path){"", 0} : replica_view_sub_shown(options);
-    struct replica_pack_reader reader;
-    struct reloaded *reloaded;
-    size_t items;
-    (void)context;
-    if (!api_call_enter_answer(call, code, result, n, 16, &reader, &items))
-        return;
-    api_view_tell_mounts(call, result, n);
-    reloaded = api_call_new_state(call, sizeof *reloaded, free_reloaded);
-    if (reloaded == NULL)
-        return;
-    api_fs_path_set(&reloaded->span.path, sub.text, sub.size);
-    replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.before.apply_seq);
-    replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.after.apply_seq);
-    replica_pack_skip(&reader); /* the mode */
-    replica_pack_read_array(&reader, SIZE_MAX, &reloaded->n);
-    for (size_t i = 0; i < reloaded->n; i++)
-        api_pack_copy(&reloaded->paths, &reader);
-    replica_pack_read_bool(&reader, &reloaded->more);
-    if (reloaded->more && options != NULL && open_tag_span(call, options, &reloaded->span))
-        api_job(call, run_compare, reply_reloaded);
-    else
-        reply_reloaded(call);
+    struct replica_pack_reader reader = api_call_enter_answer(call);
+    size_t n;
+    API_TASK (call) {
+        api_view_tell_mounts(call, call->answer, call->answer_n);
+        api_fs_path_set(&reloaded->span.path, sub.text, sub.size);
+        replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.before.apply_seq);
+        replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.after.apply_seq);
+        replica_pack_skip(&reader); /* the mode */
+        replica_pack_read_array(&reader, SIZE_MAX, &n);
+        for (size_t i = 0; i < n; i++)
+            api_pack_copy(&call->page, NULL, &reader);
+        replica_pack_read_bool(&reader, &reloaded->more);
+        if (reloaded->more && options != NULL && open_tag_span(call, options, &reloaded->span))
+            API_AWAIT(call, api_job(call, run_compare));
+        api_pack_uint(&call->result, "before", reloaded->span.before.apply_seq);
+        api_pack_uint(&call->result, "after", reloaded->span.after.apply_seq);
+        api_pack_str(&call->result, "sub", reloaded->span.path.text, reloaded->span.path.path.size);
+        api_call_reply_page(call, "changed", reloaded->more);
+    }
 }

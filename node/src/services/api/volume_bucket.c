@@ -14,7 +14,7 @@ int api_volume_bucket_read_address(struct api_call *call, const char *key, bool 
 {
     const char *text = NULL;
     size_t n = 0;
-    if (api_params_get_text(call, key, required, &text, &n) != 0)
+    if (API_PARAMS(call, API_TEXT(key, &text, &n, .is_required = required)) != 0)
         return REPLICA_E_INVALID;
     if (text == NULL || gossip_bucket_address_parse(text, n, ret_address) == 0)
         return 0;
@@ -28,10 +28,9 @@ int api_volume_bucket_need_operator(struct api_call *call)
 {
     if (api_is_own(call))
         return 0;
-    api_call_fail(call, REPLICA_E_DENIED,
-                  "user %u may not choose a bucket; only the node's own user, its group and root may",
-                  (unsigned)call->uid);
-    return REPLICA_E_DENIED;
+    return api_call_fail(call, REPLICA_E_DENIED,
+                         "user %u may not choose a bucket; only the node's own user, its group and root may",
+                         (unsigned)call->uid);
 }
 
 /* parent has n bytes. */
@@ -45,9 +44,8 @@ static int make_prefix(struct api_call *call, const char *parent, size_t n, cons
     if (snprintf(ret_address, GOSSIP_BUCKET_ADDRESS_MAX + 1, "%.*s/%s-%.*s", (int)n, parent, name,
                  SUFFIX_DIGITS, suffix) <= GOSSIP_BUCKET_ADDRESS_MAX)
         return 0;
-    api_call_fail(call, REPLICA_E_INVALID, "a prefix below %.*s would be too long; choose one with --bucket",
-                  (int)n, parent);
-    return REPLICA_E_INVALID;
+    return api_call_fail(call, REPLICA_E_INVALID,
+                         "a prefix below %.*s would be too long; choose one with --bucket", (int)n, parent);
 }
 
 static int make_sibling(struct api_call *call, const struct gossip_volume *source, const char *name,
@@ -56,10 +54,10 @@ static int make_sibling(struct api_call *call, const struct gossip_volume *sourc
     const char *address = source->bucket.address, *slash = strrchr(address, '/');
     if (slash[-1] != '/')
         return make_prefix(call, address, (size_t)(slash - address), name, ret_address);
-    api_call_fail(call, REPLICA_E_INVALID,
-                  "volume %s occupies all of %s, so its clone needs another bucket; choose one with --bucket",
-                  source->name, address);
-    return REPLICA_E_INVALID;
+    return api_call_fail(
+        call, REPLICA_E_INVALID,
+        "volume %s occupies all of %s, so its clone needs another bucket; choose one with --bucket",
+        source->name, address);
 }
 
 static int choose_address(struct api_call *call, const char *name, const struct gossip_volume *source,
@@ -86,21 +84,19 @@ int api_volume_bucket_choose(struct api_call *call, const char *name, const stru
                              struct api_bucket_choice *ret_choice)
 {
     if (choose_address(call, name, source, ret_choice) != 0 ||
-        api_params_get_bool(call, "encrypt", &ret_choice->encrypts) != 0)
+        API_PARAMS(call, API_BOOL("encrypt", &ret_choice->encrypts)) != 0)
         return REPLICA_E_INVALID;
-    if (ret_choice->encrypts && ret_choice->address[0] == '\0') {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "--encrypt encrypts a volume's bucket, and volume %s would have none; add --bucket URL",
-                      name);
-        return REPLICA_E_INVALID;
-    }
+    if (ret_choice->encrypts && ret_choice->address[0] == '\0')
+        return api_call_fail(
+            call, REPLICA_E_INVALID,
+            "--encrypt encrypts a volume's bucket, and volume %s would have none; add --bucket URL", name);
     ret_choice->encrypts |= source != NULL && gossip_bucket_encryption_is_on(&source->bucket.encryption);
     ret_choice->requires_encryption = source != NULL && gossip_scope_requires_encryption(source);
     return 0;
 }
 
 void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
-                             struct api_bucket_choice *choice, api_done_fn done)
+                             struct api_bucket_choice *choice)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_BUCKET, .bucket = &choice->probe};
     const struct gossip_volume *existing =
@@ -113,7 +109,7 @@ void api_volume_bucket_probe(struct api_call *call, const struct replica_id *vol
         .kind = GOSSIP_BUCKET_PROBE, .address = choice->address, .encrypts = choice->encrypts};
     if (volume != NULL)
         request.volume = *volume;
-    api_request(call, &request, done, NULL);
+    api_request_await(call, &request);
 }
 
 struct gossip_volume_bucket api_volume_bucket_probed(const struct api_bucket_choice *choice,
@@ -147,7 +143,7 @@ int api_volume_bucket_need_encryption(struct api_call *call, const struct api_bu
     return REPLICA_E_REFUSED;
 }
 
-void api_volume_bucket_pack_keys(struct replica_buffer *out, const struct gossip_volume_bucket *bucket)
+void api_volume_bucket_pack_keys(struct api_pack *out, const struct gossip_volume_bucket *bucket)
 {
     const bool is_encrypted = gossip_bucket_encryption_is_on(&bucket->encryption);
     char id[2 * REPLICA_ID_SIZE + 1];
@@ -155,21 +151,16 @@ void api_volume_bucket_pack_keys(struct replica_buffer *out, const struct gossip
     api_pack_cstr(out, "url", bucket->address);
     api_pack_uint(out, "epoch", bucket->epoch);
     api_pack_bool(out, "encrypted", is_encrypted);
-    api_pack_key(out, "key_id");
-    if (is_encrypted)
-        replica_pack_cstr(out, id);
-    else
-        replica_pack_nil(out);
+    if (api_pack_has(out, "key_id", is_encrypted))
+        api_pack_cstr(out, "key_id", id);
 }
 
-void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume)
+void api_volume_bucket_pack(struct api_pack *out, const struct gossip_volume *volume)
 {
-    api_pack_key(out, "bucket");
-    if (volume->bucket.address[0] == '\0') {
-        replica_pack_nil(out);
+    if (!api_pack_has(out, "bucket", volume->bucket.address[0] != '\0'))
         return;
-    }
-    replica_pack_map(out, API_VOLUME_BUCKET_KEYS + 1);
+    api_pack_map(out, "bucket");
     api_volume_bucket_pack_keys(out, &volume->bucket);
     api_pack_bool(out, "fenced", volume->bucket.is_fenced);
+    api_pack_end(out);
 }

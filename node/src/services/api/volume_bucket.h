@@ -28,10 +28,10 @@ int api_volume_bucket_need_operator(struct api_call *call);
 int api_volume_bucket_choose(struct api_call *call, const char *name, const struct gossip_volume *source,
                              struct api_bucket_choice *ret_choice);
 
-/* Has the voters check the address for the volume, which is NULL if it is new. An explicit address needs an operator. choice
+/* Operation: has the voters check the address for the volume, which is NULL if it is new. An explicit address needs an operator. choice
  * must be part of the call's state. */
 void api_volume_bucket_probe(struct api_call *call, const struct replica_id *volume,
-                             struct api_bucket_choice *choice, api_done_fn done);
+                             struct api_bucket_choice *choice);
 /* The volume's bucket, from the result of a probe that has succeeded. An encrypted one gets a new salt. */
 struct gossip_volume_bucket api_volume_bucket_probed(const struct api_bucket_choice *choice,
                                                      const uint8_t *result, size_t n);
@@ -40,18 +40,17 @@ int api_volume_bucket_need_encryption(struct api_call *call, const struct api_bu
                                       const struct gossip_volume *volume);
 
 /* One key of a volume's map. */
-void api_volume_bucket_pack(struct replica_buffer *out, const struct gossip_volume *volume);
+void api_volume_bucket_pack(struct api_pack *out, const struct gossip_volume *volume);
 /* The keys that this map shares with the status. */
-#define API_VOLUME_BUCKET_KEYS 4
-void api_volume_bucket_pack_keys(struct replica_buffer *out, const struct gossip_volume_bucket *bucket);
+void api_volume_bucket_pack_keys(struct api_pack *out, const struct gossip_volume_bucket *bucket);
 
 /* volume_bucket_status.c */
-/* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next two functions. */
+/* Asks the archiver, and waits only briefly. done gets a code, or else a result for the next function. */
 void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done,
                                   void *context);
 bool api_volume_bucket_read_status(const uint8_t *result, size_t n, struct gossip_bucket_status *ret_status);
-/* One item: the status as docs/api.md has it, or nil if the result has none. */
+/* The keys of the status, as docs/api.md has them. */
 void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_volume *volume,
-                                   const uint8_t *result, size_t n, struct replica_buffer *out);
+                                   const struct gossip_bucket_status *status, struct api_pack *out);
 
 #endif

@@ -5,25 +5,21 @@
 #include "replica/delta.h"
 #include "replica/volume.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #define CHANGES_MAX 1000
 
 struct changes {
-    struct replica_id volume;
     uint64_t seq;
     uint64_t from, limit; /* of those that are told: the first, and how many */
     struct replica_contents *contents;
     struct replica_delta list; /* of the commit only where its changes are: in ops, or in a content */
     struct replica_buffer ops, fetched;
-    bool found, asked; /* asked: others were, for the content */
+    bool found;
     /* of the worker */
-    int code;
     uint64_t seen;
-    size_t n;
     bool more;
-    struct replica_buffer items;
+    struct api_pack *page;
 };
 
 static void free_changes(void *state)
@@ -31,7 +27,6 @@ static void free_changes(void *state)
     struct changes *changes = state;
     replica_buffer_close(&changes->ops);
     replica_buffer_close(&changes->fetched);
-    replica_buffer_close(&changes->items);
     free(changes);
 }
 
@@ -45,67 +40,29 @@ static int pack_change(void *context, const struct replica_op *op)
     if (op->target != REPLICA_TARGET_PATH || replica_tag_is_reserved(op->path) ||
         changes->seen++ < changes->from)
         return 0;
-    if (changes->n == changes->limit || changes->items.size > API_REPLY_MAX) {
+    if (api_pack_is_full(changes->page, changes->limit)) {
         changes->more = true;
         return 1;
     }
-    changes->n++;
-    replica_pack_map(&changes->items, 5);
-    api_pack_key(&changes->items, "path");
-    replica_pack_str(&changes->items, op->path.text, op->path.size);
-    api_pack_cstr(&changes->items, "kind", was_file ? "" : api_entry_kind_name(op->entry.kind));
-    api_pack_uint(&changes->items, "size", is_file ? op->entry.size : 0);
-    api_pack_bool(&changes->items, "deleted", op->tombstone);
-    api_pack_bool(&changes->items, "replaced", op->base.hlc != 0);
+    api_pack_map(changes->page, NULL);
+    api_pack_str(changes->page, "path", op->path.text, op->path.size);
+    api_pack_cstr(changes->page, "kind", was_file ? "" : api_entry_kind_name(op->entry.kind));
+    api_pack_uint(changes->page, "size", is_file ? op->entry.size : 0);
+    api_pack_bool(changes->page, "deleted", op->tombstone);
+    api_pack_bool(changes->page, "replaced", op->base.hlc != 0);
+    api_pack_end(changes->page);
     return 0;
 }
 
-static void run_changes(struct api_call *call)
+static int run_changes(struct api_call *call)
 {
     struct changes *changes = call->state;
     const uint8_t *ops;
     size_t n;
-    changes->code = replica_delta_ops(&changes->list, changes->contents, &changes->fetched, &ops, &n);
-    if (changes->code == 0)
-        changes->code = replica_ops_each(ops, n, pack_change, changes);
-}
-
-static void on_fetched(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
-
-static void reply_changes(struct api_call *call)
-{
-    struct changes *changes = call->state;
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH, .volume = changes->volume};
-    struct replica_buffer reply;
-    if (changes->code == REPLICA_E_ABSENT && !changes->asked) {
-        changes->asked = true;
-        request.content = changes->list.ops_content;
-        api_request(call, &request, on_fetched, NULL);
-        return;
-    }
-    if (changes->code < 0) {
-        api_call_fail(call, changes->code, "the changes of this commit cannot be read: %s",
-                      replica_error_text(changes->code));
-        return;
-    }
-    assert(changes->n <= changes->limit);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_key(&reply, "changes");
-    replica_pack_array(&reply, changes->n);
-    replica_buffer_append(&reply, changes->items.data, changes->items.size);
-    api_pack_bool(&reply, "more", changes->more);
-    reply.failed = reply.failed || changes->items.failed;
-    api_call_reply(call, &reply);
-}
-
-static void on_fetched(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    (void)context;
-    if (code != 0)
-        api_call_fail_answer(call, "the changes of this commit are not on this node", code, result, n);
-    else
-        api_job(call, run_changes, reply_changes);
+    int rv = replica_delta_ops(&changes->list, changes->contents, &changes->fetched, &ops, &n);
+    if (rv == 0)
+        rv = replica_ops_each(ops, n, pack_change, changes);
+    return rv;
 }
 
 static int visit_commit(void *context, uint64_t apply_seq, bool committed, const struct replica_delta *delta)
@@ -116,7 +73,8 @@ static int visit_commit(void *context, uint64_t apply_seq, bool committed, const
     changes->found = true;
     changes->list.ops_content = delta->ops_content;
     if (delta->ops != NULL) {
-        changes->code = replica_buffer_append(&changes->ops, delta->ops, delta->ops_size);
+        if (replica_buffer_append(&changes->ops, delta->ops, delta->ops_size) != 0)
+            return REPLICA_E_NOMEM;
         changes->list.ops = changes->ops.data;
         changes->list.ops_size = changes->ops.size;
     }
@@ -125,30 +83,37 @@ static int visit_commit(void *context, uint64_t apply_seq, bool committed, const
 
 void api_volume_changes(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    struct replica_volume *replica;
-    struct changes *changes;
-    int code;
-    if (api_params_get_volume(call, "name", &volume) != 0)
-        return;
-    changes = api_call_new_state(call, sizeof *changes, free_changes);
-    if (changes == NULL)
-        return;
-    changes->volume = volume->id;
-    changes->limit = CHANGES_MAX;
-    changes->contents = api_contents(call);
-    if (api_params_get_uint(call, "seq", true, UINT64_MAX - 1, &changes->seq) != 0 ||
-        api_params_get_uint(call, "from", false, UINT64_MAX, &changes->from) != 0 ||
-        api_params_get_uint(call, "limit", false, CHANGES_MAX, &changes->limit) != 0)
-        return;
-    replica = gossip_peer_volume(api_peer(call), &volume->id);
-    code = replica == NULL ? 0 : replica_volume_commits(replica, changes->seq + 1, 1, visit_commit, changes);
-    if (code < 0 || changes->code != 0)
-        api_call_fail(call, code < 0 ? code : changes->code, NULL);
-    else if (!changes->found)
-        api_call_fail(call, REPLICA_E_NOTFOUND,
-                      "the log of this node has no commit %llu of this volume any more",
-                      (unsigned long long)changes->seq);
-    else
-        api_job(call, run_changes, reply_changes);
+    struct changes *changes = api_call_state(call, sizeof *changes, free_changes);
+    struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH, .volume = call->volume_id};
+    struct replica_volume *replica = api_call_replica(call);
+    API_TASK (call) {
+        *changes =
+            (struct changes){.limit = CHANGES_MAX, .contents = api_contents(call), .page = &call->page};
+        if (API_PARAMS(call, API_UINT("seq", &changes->seq, UINT64_MAX - 1, API_REQUIRED),
+                       API_UINT("from", &changes->from, UINT64_MAX),
+                       API_UINT("limit", &changes->limit, CHANGES_MAX)) != 0)
+            return;
+        call->code =
+            replica == NULL ? 0 : replica_volume_commits(replica, changes->seq + 1, 1, visit_commit, changes);
+        if (call->code < 0)
+            api_call_fail(call, call->code, NULL);
+        else if (!changes->found)
+            api_call_fail(call, REPLICA_E_NOTFOUND,
+                          "the log of this node has no commit %llu of this volume any more",
+                          (unsigned long long)changes->seq);
+        if (call->code < 0 || !changes->found)
+            return;
+        API_AWAIT(call, api_job(call, run_changes));
+        if (call->code == REPLICA_E_ABSENT) {
+            fetch.content = changes->list.ops_content;
+            API_AWAIT(call,
+                      api_request_need(call, &fetch, "the changes of this commit are not on this node"));
+            API_AWAIT(call, api_job(call, run_changes));
+        }
+        if (call->code < 0)
+            api_call_fail(call, call->code, "the changes of this commit cannot be read: %s",
+                          replica_error_text(call->code));
+        else
+            api_call_reply_page(call, "changes", changes->more);
+    }
 }

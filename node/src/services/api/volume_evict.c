@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 struct evicting {
-    struct api_call *call;
     struct api_selection selection; /* of paths; none: all that the volume names */
     struct replica_content_id batch[GOSSIP_RELEASE_MAX];
     size_t batch_n;
@@ -23,44 +22,25 @@ static void free_evicting(void *state)
     free(state);
 }
 
-static void reply(const struct evicting *evicting)
+static void reply_evicted(struct api_call *call, const struct gossip_released *released)
 {
-    const struct gossip_released *released = &evicting->released;
-    struct replica_buffer reply;
-    api_call_reply_begin(evicting->call, &reply);
-    replica_pack_map(&reply, 6);
-    api_pack_uint(&reply, "contents", released->contents);
-    api_pack_uint(&reply, "bytes", released->bytes);
-    api_pack_uint(&reply, "voted", released->seat_bytes);
-    api_pack_uint(&reply, "pinned", released->pin_bytes);
-    api_pack_uint(&reply, "used", released->use_bytes);
-    api_pack_uint(&reply, "alone", released->alone_bytes);
-    api_call_reply(evicting->call, &reply);
+    api_pack_uint(&call->result, "contents", released->contents);
+    api_pack_uint(&call->result, "bytes", released->bytes);
+    api_pack_uint(&call->result, "voted", released->seat_bytes);
+    api_pack_uint(&call->result, "pinned", released->pin_bytes);
+    api_pack_uint(&call->result, "used", released->use_bytes);
+    api_pack_uint(&call->result, "alone", released->alone_bytes);
+    api_call_reply(call);
 }
 
-static void evict_some(struct api_call *call);
-
-static void on_released(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void add_released(struct gossip_released *sum, struct gossip_released part)
 {
-    struct evicting *evicting = context;
-    struct gossip_released *released = &evicting->released;
-    uint64_t *const sums[GOSSIP_RELEASED_ITEMS] = {&released->contents,   &released->bytes,
-                                                   &released->seat_bytes, &released->pin_bytes,
-                                                   &released->use_bytes,  &released->alone_bytes};
-    struct replica_pack_reader reader;
-    size_t items;
-    if (!api_call_enter_answer(call, code, result, n, GOSSIP_RELEASED_ITEMS, &reader, &items))
-        return;
-    for (size_t i = 0; i < GOSSIP_RELEASED_ITEMS; i++) {
-        uint64_t value;
-        replica_pack_read_uint(&reader, UINT64_MAX, &value);
-        *sums[i] += value;
-    }
-    evicting->batch_n = 0;
-    if (evicting->walked)
-        reply(evicting);
-    else
-        evict_some(call);
+    sum->contents += part.contents;
+    sum->bytes += part.bytes;
+    sum->seat_bytes += part.seat_bytes;
+    sum->pin_bytes += part.pin_bytes;
+    sum->use_bytes += part.use_bytes;
+    sum->alone_bytes += part.alone_bytes;
 }
 
 static int visit(void *context, struct replica_path path, const struct replica_entry *entry)
@@ -73,54 +53,45 @@ static int visit(void *context, struct replica_path path, const struct replica_e
     return 0;
 }
 
-static void evict_some(struct api_call *call)
-{
-    struct evicting *evicting = call->state;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_RELEASE, .volume = evicting->selection.volume, .offered = evicting->batch};
-    int rv = api_selection_step(call, &evicting->selection, visit, evicting);
-    assert(!evicting->walked);
-    if (rv != 0 && rv != REPLICA_E_AGAIN) {
-        api_selection_fail(call, rv);
-        return;
-    }
-    evicting->walked = rv == 0;
-    request.offered_n = evicting->batch_n;
-    api_call_step(call);
-    if (evicting->batch_n > 0 || evicting->selection.n == 0)
-        api_request(call, &request, on_released, evicting);
-    else if (evicting->walked)
-        reply(evicting);
-    else
-        api_call_later(call, API_SELECTION_MS, evict_some);
-}
-
 /* 0, or the call is answered. */
 static int check_voters(struct api_call *call, const struct gossip_volume *volume)
 {
     if (gossip_peer_is_held_elsewhere(api_peer(call), &volume->id))
         return 0;
-    api_call_fail(call, REPLICA_E_UNAVAILABLE,
-                  "a majority of the voters of \"%s\" is offline, so this node may have the only copy and "
-                  "evicts nothing; try again when the voters are back",
-                  volume->name);
-    return REPLICA_E_UNAVAILABLE;
+    return api_call_fail(
+        call, REPLICA_E_UNAVAILABLE,
+        "a majority of the voters of \"%s\" is offline, so this node may have the only copy and "
+        "evicts nothing; try again when the voters are back",
+        volume->name);
 }
 
 void api_volume_evict(struct api_call *call)
 {
-    const struct replica_view_version latest = {.kind = REPLICA_VIEW_LATEST};
-    const struct gossip_volume *volume;
-    struct replica_pack_reader paths;
-    struct evicting *evicting;
-    if (api_params_get_volume(call, "name", &volume) != 0 || check_voters(call, volume) != 0)
-        return;
-    evicting = api_call_new_state(call, sizeof *evicting, free_evicting);
-    if (evicting == NULL)
-        return;
-    evicting->call = call;
-    evicting->selection.volume = volume->id;
-    if (!api_params_find(call, "paths", &paths) ||
-        api_selection_read(call, &volume->id, &latest, &evicting->selection) == 0)
-        evict_some(call);
+    struct evicting *evicting = api_call_state(call, sizeof *evicting, free_evicting);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .volume = call->volume_id};
+    API_TASK (call) {
+        if (check_voters(call, api_call_volume(call)) != 0 ||
+            (api_params_has(call, "paths") &&
+             api_selection_read(call, &call->volume_id, &call->version, &evicting->selection) != 0))
+            return;
+        while (!evicting->walked) {
+            evicting->batch_n = 0;
+            call->code = api_selection_step(call, &evicting->selection, visit, evicting);
+            if (call->code != 0 && call->code != REPLICA_E_AGAIN) {
+                api_selection_fail(call, call->code);
+                return;
+            }
+            evicting->walked = call->code == 0;
+            request.offered = evicting->batch;
+            request.offered_n = evicting->batch_n;
+            api_call_step(call);
+            if (evicting->batch_n > 0 || evicting->selection.n == 0) {
+                API_AWAIT(call, api_request_need(call, &request, NULL));
+                add_released(&evicting->released, api_gc_released(call));
+            } else if (!evicting->walked) {
+                API_AWAIT(call, api_task_sleep(call, API_SELECTION_MS));
+            }
+        }
+        reply_evicted(call, &evicting->released);
+    }
 }

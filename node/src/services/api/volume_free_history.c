@@ -10,25 +10,23 @@ struct voter {
     struct gossip_space_holders holders;
 };
 
-static void pack_node(struct api_call *call, struct replica_buffer *out, const char *key, bool is_known,
+static void pack_node(struct api_call *call, struct api_pack *out, const char *key, bool is_known,
                       const struct replica_id *store)
 {
-    api_pack_key(out, key);
-    if (is_known)
-        api_pack_store_name(out, gossip_peer_member(api_peer(call)), store);
-    else
-        replica_pack_nil(out);
+    if (api_pack_has(out, key, is_known))
+        api_pack_store_name(out, key, gossip_peer_member(api_peer(call)), store);
 }
 
-static void pack_voter(struct api_call *call, struct replica_buffer *out, const struct voter *voter)
+static void pack_voter(struct api_call *call, struct api_pack *out, const struct voter *voter)
 {
-    replica_pack_map(out, 6);
+    api_pack_map(out, NULL);
     pack_node(call, out, "node", true, &voter->store);
     api_pack_bool(out, "answered", voter->has_answered);
     api_pack_uint(out, "bytes", voter->bytes);
     api_pack_uint(out, "shown", voter->holders.shown_bytes);
     pack_node(call, out, "viewer", voter->holders.shown_bytes > 0, &voter->holders.viewer);
     api_pack_uint(out, "lost", voter->holders.lost_bytes);
+    api_pack_end(out);
 }
 
 /* False: the call has been answered. */
@@ -60,16 +58,14 @@ static bool is_success(struct api_call *call, const struct voter *voters, size_t
     return has_answer;
 }
 
-static void on_freed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_freed(struct api_call *call)
 {
     struct voter voters[GOSSIP_SEATS_MAX];
     struct replica_pack_reader reader;
-    struct replica_buffer reply;
     uint64_t most = 0;
     size_t items;
-    (void)context;
-    if (!api_call_enter_answer(call, code, result, n, 4 * GOSSIP_SEATS_MAX, &reader, &items))
-        return;
+    replica_pack_reader_init(&reader, call->answer, call->answer_n);
+    replica_pack_read_array(&reader, 4 * GOSSIP_SEATS_MAX, &items);
     for (size_t i = 0; i < items / 4; i++) {
         voters[i] = (struct voter){.bytes = 0};
         replica_pack_read_id(&reader, &voters[i].store);
@@ -80,14 +76,12 @@ static void on_freed(struct api_call *call, void *context, int code, const uint8
     }
     if (!is_success(call, voters, items / 4))
         return;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 2);
-    api_pack_uint(&reply, "bytes", most);
-    api_pack_key(&reply, "voters");
-    replica_pack_array(&reply, items / 4);
+    api_pack_uint(&call->result, "bytes", most);
+    api_pack_list(&call->result, "voters");
     for (size_t i = 0; i < items / 4; i++)
-        pack_voter(call, &reply, &voters[i]);
-    api_call_reply(call, &reply);
+        pack_voter(call, &call->result, &voters[i]);
+    api_pack_end(&call->result);
+    api_call_reply(call);
 }
 
 /* False: the call has been answered. */
@@ -107,22 +101,22 @@ static bool are_voters_upgraded(struct api_call *call, const struct gossip_volum
     return true;
 }
 
-/* The voters wait for the commits that this node has, so that everything deleted before the call counts. */
-static void on_refreshed(struct api_call *call, int code)
-{
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY,
-                                          .volume = *api_volume_refresh_of(call)};
-    if (code == REPLICA_E_UNAVAILABLE)
-        api_call_fail(call, code, "no majority of the volume's voters answered in time; nothing was freed");
-    else if (code != 0)
-        api_volume_refresh_fail(call, code);
-    else
-        api_request(call, &request, on_freed, NULL);
-}
-
 void api_volume_free_history(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    if (api_params_get_volume(call, "name", &volume) == 0 && are_voters_upgraded(call, volume))
-        api_volume_refresh(call, volume, GOSSIP_RELOAD_QUORUM, on_refreshed);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = call->volume_id};
+    API_TASK (call) {
+        if (!are_voters_upgraded(call, api_call_volume(call)))
+            return;
+        /* The voters wait for the commits that this node has, so that everything deleted before the call counts. */
+        API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
+        if (call->code == REPLICA_E_UNAVAILABLE)
+            api_call_fail(call, call->code,
+                          "no majority of the volume's voters answered in time; nothing was freed");
+        else if (call->code != 0)
+            api_volume_refresh_fail(call);
+        if (call->code != 0)
+            return;
+        API_AWAIT(call, api_request_need(call, &request, NULL));
+        reply_freed(call);
+    }
 }

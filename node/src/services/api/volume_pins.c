@@ -4,7 +4,6 @@
 #include "services/api/pin_keeper.h"
 #include "services/api/selection.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,7 +13,6 @@ struct unpinning {
     struct api_path *paths;
     size_t n, at;
     uint64_t count;
-    struct replica_id volume;
     char name[VERSION_WORD_MAX + 1];
 };
 
@@ -33,7 +31,7 @@ static void fail_not_pinned(struct api_call *call, const struct unpinning *unpin
     for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
         const struct replica_pin_path parts = replica_pin_path_split(pin.path);
-        if (replica_id_equal(&pin.volume, &unpinning->volume) && strcmp(parts.version, wanted.version) == 0 &&
+        if (replica_id_equal(&pin.volume, &call->volume_id) && strcmp(parts.version, wanted.version) == 0 &&
             replica_path_is_below(path, parts.path)) {
             api_call_fail(call, REPLICA_E_NOTFOUND, "/%.*s is pinned as a part of /%.*s: unpin that",
                           (int)path.size, path.text, (int)parts.path.size, parts.path.text);
@@ -43,45 +41,6 @@ static void fail_not_pinned(struct api_call *call, const struct unpinning *unpin
     api_call_fail(call, REPLICA_E_NOTFOUND,
                   "nothing is pinned at /%.*s of \"%s\"; `remora pin` lists the pins", (int)path.size,
                   path.text, unpinning->name);
-}
-
-static void unpin_next(struct api_call *call);
-
-static void on_unpinned(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    struct unpinning *unpinning = context;
-    struct replica_pack_reader reader;
-    uint64_t count;
-    size_t items;
-    if (code == REPLICA_E_NOTFOUND) {
-        fail_not_pinned(call, unpinning);
-        return;
-    }
-    if (!api_call_enter_answer(call, code, result, n, 1, &reader, &items))
-        return;
-    replica_pack_read_uint(&reader, UINT64_MAX, &count);
-    if (count > 0)
-        api_pin_keeper_unpinned(call->api, &unpinning->volume);
-    unpinning->count += count;
-    unpinning->at++;
-    unpin_next(call);
-}
-
-static void unpin_next(struct api_call *call)
-{
-    struct unpinning *unpinning = call->state;
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_UNPIN, .volume = unpinning->volume};
-    struct replica_buffer reply;
-    assert(unpinning->at <= unpinning->n);
-    if (unpinning->at < unpinning->n) {
-        request.path = unpinning->paths[unpinning->at].path;
-        api_request(call, &request, on_unpinned, unpinning);
-        return;
-    }
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_uint(&reply, "count", unpinning->count);
-    api_call_reply(call, &reply);
 }
 
 /* A pin has the abbreviation under which it was made. This replaces another abbreviation of the same commit by that one. */
@@ -119,20 +78,33 @@ static void use_pinned_spelling(struct api_call *call, const struct replica_id *
 /* What is pinned may have been removed since: so the paths need not be there. */
 void api_volume_pins_remove(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    struct replica_view_version version;
-    struct unpinning *unpinning;
-    if (api_params_get_version(call, "name", &volume, &version) != 0)
-        return;
-    unpinning = api_call_new_state(call, sizeof *unpinning, free_unpinning);
-    if (unpinning == NULL)
-        return;
-    unpinning->volume = volume->id;
-    version_word_format(volume->name, &version, unpinning->name);
-    if (version.kind == REPLICA_VIEW_COMMIT)
-        use_pinned_spelling(call, &volume->id, &version);
-    if (api_selection_get_paths(call, &version, &unpinning->paths, &unpinning->n) == 0)
-        unpin_next(call);
+    struct unpinning *unpinning = api_call_state(call, sizeof *unpinning, free_unpinning);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_UNPIN, .volume = call->volume_id};
+    struct replica_pack_reader reader = api_call_enter_answer(call);
+    uint64_t count;
+    API_TASK (call) {
+        version_word_format(call->volume_name, &call->version, unpinning->name);
+        if (call->version.kind == REPLICA_VIEW_COMMIT)
+            use_pinned_spelling(call, &call->volume_id, &call->version);
+        if (api_selection_get_paths(call, &call->version, &unpinning->paths, &unpinning->n) != 0)
+            return;
+        for (; unpinning->at < unpinning->n; unpinning->at++) {
+            request.path = unpinning->paths[unpinning->at].path;
+            API_AWAIT(call, api_request_await(call, &request));
+            if (call->code == REPLICA_E_NOTFOUND)
+                fail_not_pinned(call, unpinning);
+            else if (call->code != 0)
+                api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+            if (call->code != 0)
+                return;
+            replica_pack_read_uint(&reader, UINT64_MAX, &count);
+            if (count > 0)
+                api_pin_keeper_unpinned(call->api, &call->volume_id);
+            unpinning->count += count;
+        }
+        api_pack_uint(&call->result, "count", unpinning->count);
+        api_call_reply(call);
+    }
 }
 
 /* volume.pins */
@@ -147,15 +119,12 @@ struct listing {
     size_t n, at;
     struct api_selection selection; /* of the one in hand */
     uint64_t files, bytes, present;
-    struct replica_buffer items;
-    size_t packed;
 };
 
 static void free_listing(void *state)
 {
     struct listing *listing = state;
     api_selection_close(&listing->selection);
-    replica_buffer_close(&listing->items);
     free(listing->pins);
     free(listing);
 }
@@ -181,17 +150,16 @@ static void pack_pin(struct api_call *call, const struct gossip_volume *volume)
     const struct replica_pin_path pin = replica_pin_path_split(listing->pins[listing->at].path.path);
     const char *problem =
         listing->present < listing->bytes ? api_pin_keeper_problem(call->api, &volume->id) : "";
-    replica_pack_map(&listing->items, problem[0] != '\0' ? 7 : 6);
-    api_pack_cstr(&listing->items, "volume", volume->name);
-    api_pack_cstr(&listing->items, "at", pin.version);
-    api_pack_key(&listing->items, "path");
-    replica_pack_str(&listing->items, pin.path.text, pin.path.size);
-    api_pack_uint(&listing->items, "files", listing->files);
-    api_pack_uint(&listing->items, "bytes", listing->bytes);
-    api_pack_uint(&listing->items, "present", listing->present);
+    api_pack_map(&call->page, NULL);
+    api_pack_cstr(&call->page, "volume", volume->name);
+    api_pack_cstr(&call->page, "at", pin.version);
+    api_pack_str(&call->page, "path", pin.path.text, pin.path.size);
+    api_pack_uint(&call->page, "files", listing->files);
+    api_pack_uint(&call->page, "bytes", listing->bytes);
+    api_pack_uint(&call->page, "present", listing->present);
     if (problem[0] != '\0')
-        api_pack_cstr(&listing->items, "problem", problem);
-    listing->packed++;
+        api_pack_cstr(&call->page, "problem", problem);
+    api_pack_end(&call->page);
 }
 
 /* A page of the pin in hand. AGAIN until all of it is counted. */
@@ -203,18 +171,6 @@ static int count_some(struct api_call *call)
     if (listing->selection.n == 0)
         rv = api_selection_of(&pin->volume, pin->path.path, &listing->selection);
     return rv != 0 ? rv : api_selection_step(call, &listing->selection, count, call);
-}
-
-static void reply_pins(struct api_call *call)
-{
-    struct listing *listing = call->state;
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 1);
-    api_pack_key(&reply, "pins");
-    replica_pack_array(&reply, listing->packed);
-    replica_buffer_append(&reply, listing->items.data, listing->items.size);
-    api_call_reply(call, &reply);
 }
 
 static void list_next(struct api_call *call)
@@ -240,9 +196,7 @@ static void list_next(struct api_call *call)
     }
     api_call_step(call);
     if (listing->at < listing->n)
-        api_call_later(call, API_SELECTION_MS, list_next);
-    else
-        reply_pins(call);
+        api_task_sleep(call, API_SELECTION_MS);
 }
 
 static int compare_pins(const void *a, const void *b)
@@ -254,25 +208,27 @@ static int compare_pins(const void *a, const void *b)
 
 void api_volume_pins(struct api_call *call)
 {
+    struct listing *listing = api_call_state(call, sizeof *listing, free_listing);
     const struct gossip_peer *peer = api_peer(call);
     const size_t n = gossip_peer_pins(peer);
-    struct listing *listing = api_call_new_state(call, sizeof *listing, free_listing);
-    if (listing == NULL)
-        return;
-    listing->pins = calloc(n > 0 ? n : 1, sizeof *listing->pins);
-    if (listing->pins == NULL) {
-        api_call_fail(call, REPLICA_E_NOMEM, NULL);
-        return;
+    API_TASK (call) {
+        listing->pins = calloc(n > 0 ? n : 1, sizeof *listing->pins);
+        if (listing->pins == NULL) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+        for (size_t i = 0; i < n; i++) {
+            const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+            listing->pins[i].volume = pin.volume;
+            api_fs_path_set(&listing->pins[i].path, pin.path.text, pin.path.size);
+        }
+        listing->n = n;
+        qsort(listing->pins, n, sizeof *listing->pins, compare_pins);
+        for (size_t i = 0; i < n; i++) /* a path points into itself */
+            listing->pins[i].path.path.text = listing->pins[i].path.text;
+        while (listing->at < listing->n)
+            API_AWAIT(call, list_next(call));
+        api_pack_page(&call->result, "pins", &call->page);
+        api_call_reply(call);
     }
-    replica_buffer_init(&listing->items);
-    for (size_t i = 0; i < n; i++) {
-        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-        listing->pins[i].volume = pin.volume;
-        api_fs_path_set(&listing->pins[i].path, pin.path.text, pin.path.size);
-    }
-    listing->n = n;
-    qsort(listing->pins, n, sizeof *listing->pins, compare_pins);
-    for (size_t i = 0; i < n; i++) /* a path points into itself */
-        listing->pins[i].path.path.text = listing->pins[i].path.text;
-    list_next(call);
 }

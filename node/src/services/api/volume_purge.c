@@ -13,14 +13,9 @@
 #include "services/api/methods.h"
 #include "services/api/tree.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-
-/* Packed items of an array in the answer. */
-struct listing {
-    struct replica_buffer items;
-    size_t n;
-};
 
 struct purging {
     struct api_tree tree; /* with the view and the op list of the current volume */
@@ -29,12 +24,11 @@ struct purging {
     bool is_recursive, is_forced, is_dry_run, includes_equal, allows_missing;
     bool is_last; /* No other volume is left to search. */
     struct replica_purge_plan *plan;
-    struct replica_id home;                /* the volume that the call names */
-    struct replica_id current, searched;   /* Other volumes are searched in the order of their ids. */
-    char name[GOSSIP_VOLUME_NAME_MAX + 1]; /* of the current volume */
+    struct replica_id home;     /* The call names this volume, but its subject is the current one. */
+    struct replica_id searched; /* Other volumes are searched in the order of their ids. */
     uint64_t shared_n, staying_n;
     int audit_error;
-    struct listing shared, unsearched, volumes;
+    struct api_pack shared, unsearched, volumes;
 };
 
 static void free_purging(void *state)
@@ -43,29 +37,25 @@ static void free_purging(void *state)
     api_view_owner_drop(purging->call, &purging->tree.target); /* The next sweep closes the view. */
     api_tree_close(&purging->tree);
     replica_purge_plan_destroy(&purging->plan);
-    replica_buffer_close(&purging->shared.items);
-    replica_buffer_close(&purging->unsearched.items);
-    replica_buffer_close(&purging->volumes.items);
+    replica_buffer_close(&purging->shared.bytes);
+    replica_buffer_close(&purging->unsearched.bytes);
+    replica_buffer_close(&purging->volumes.bytes);
     free(purging);
 }
 
 static bool is_at_home(const struct purging *purging)
 {
-    return replica_id_equal(&purging->current, &purging->home);
+    return replica_id_equal(&purging->call->volume_id, &purging->home);
 }
 
-/* Makes a volume the current one. NULL: it is gone, and the call has been answered. */
-static const struct gossip_volume *enter_volume(struct api_call *call, const struct replica_id *id)
+/* Makes a volume the call's subject, and releases the previous one. */
+static void enter_volume(struct api_call *call, const struct gossip_volume *volume)
 {
-    const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(api_peer(call)), id);
     struct purging *purging = call->state;
-    if (volume == NULL) {
-        api_call_fail(call, REPLICA_E_DELETED, NULL);
-        return NULL;
-    }
-    purging->current = volume->id;
-    memcpy(purging->name, volume->name, sizeof purging->name);
-    return volume;
+    api_view_owner_drop(call, &purging->tree.target);
+    replica_op_list_close(&purging->tree.ops);
+    call->volume_id = volume->id;
+    memcpy(call->volume_name, volume->name, sizeof call->volume_name);
 }
 
 /* The answer */
@@ -76,10 +66,10 @@ static int audit_sharer(const struct purging *purging, const struct replica_purg
     struct node_audit *audit = node_get_audit(api_node(purging->call->api));
     struct audit_record record = {.route = AUDIT_ROUTE_API,
                                   .event = "volume.purge",
-                                  .volume = &purging->current,
+                                  .volume = &purging->call->volume_id,
                                   .has_user = true,
                                   .uid = purging->call->uid};
-    if (!audit_volumes_any(audit) || !audit_volumes_has(audit, &purging->current))
+    if (!audit_volumes_any(audit) || !audit_volumes_has(audit, &purging->call->volume_id))
         return 0;
     audit_record_begin(audit, &record);
     if (sharer->tag[0] != '\0')
@@ -92,103 +82,62 @@ static int audit_sharer(const struct purging *purging, const struct replica_purg
 static void list_sharer(void *context, const struct replica_purge_sharer *sharer)
 {
     struct purging *purging = context;
-    struct replica_buffer *out = &purging->shared.items;
+    struct api_pack *out = &purging->shared;
     purging->shared_n++;
     purging->staying_n += sharer->stays;
     if (purging->audit_error == 0)
         purging->audit_error = audit_sharer(purging, sharer);
-    if (purging->shared.n == API_ENTRIES_MAX || out->size > API_REPLY_MAX / 2)
+    if (api_pack_count(out) == API_ENTRIES_MAX || out->bytes.size > API_REPLY_MAX / 2)
         return;
-    purging->shared.n++;
-    replica_pack_map(out, 5);
-    api_pack_cstr(out, "volume", purging->name);
+    api_pack_map(out, NULL);
+    api_pack_cstr(out, "volume", purging->call->volume_name);
     api_pack_cstr(out, "tag", sharer->tag);
-    api_pack_key(out, "path");
-    replica_pack_str(out, sharer->path.text, sharer->path.size);
+    api_pack_str(out, "path", sharer->path.text, sharer->path.size);
     api_pack_bool(out, "current", sharer->is_current);
     api_pack_bool(out, "stays", sharer->stays);
+    api_pack_end(out);
 }
 
 static void list_unsearched(struct purging *purging, const char *reason)
 {
-    purging->unsearched.n++;
-    replica_pack_map(&purging->unsearched.items, 2);
-    api_pack_cstr(&purging->unsearched.items, "volume", purging->name);
-    api_pack_cstr(&purging->unsearched.items, "reason", reason);
-}
-
-static void pack_listing(struct replica_buffer *out, const char *key, const struct listing *listing)
-{
-    api_pack_key(out, key);
-    replica_pack_array(out, listing->n);
-    replica_buffer_append(out, listing->items.data, listing->items.size);
-    out->failed = out->failed || listing->items.failed;
+    api_pack_map(&purging->unsearched, NULL);
+    api_pack_cstr(&purging->unsearched, "volume", purging->call->volume_name);
+    api_pack_cstr(&purging->unsearched, "reason", reason);
+    api_pack_end(&purging->unsearched);
 }
 
 static void reply_purged(struct api_call *call)
 {
-    const struct purging *purging = call->state;
+    struct purging *purging = call->state;
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 7);
-    api_pack_uint(&reply, "versions", totals.versions);
-    api_pack_uint(&reply, "bytes", totals.bytes);
-    pack_listing(&reply, "shared", &purging->shared);
-    api_pack_uint(&reply, "shared_total", purging->shared_n);
-    api_pack_uint(&reply, "staying", purging->staying_n);
-    pack_listing(&reply, "unsearched", &purging->unsearched);
-    pack_listing(&reply, "volumes", &purging->volumes);
-    api_call_reply(call, &reply);
+    api_pack_uint(&call->result, "versions", totals.versions);
+    api_pack_uint(&call->result, "bytes", totals.bytes);
+    api_pack_page(&call->result, "shared", &purging->shared);
+    api_pack_uint(&call->result, "shared_total", purging->shared_n);
+    api_pack_uint(&call->result, "staying", purging->staying_n);
+    api_pack_page(&call->result, "unsearched", &purging->unsearched);
+    api_pack_page(&call->result, "volumes", &purging->volumes);
+    api_call_reply(call);
 }
 
 /* Committing */
 
-static void search_next(struct api_call *call);
-
-static void on_purge_committed(struct api_call *call, void *context, int code, const uint8_t *result,
-                               size_t n)
+static void purge_volume(struct api_call *call)
 {
     struct purging *purging = call->state;
-    (void)context;
-    if (code != 0) {
-        api_call_fail_answer(call, purging->name, code, result, n);
-        return;
+    API_TASK (call) {
+        assert(!purging->is_dry_run);
+        assert(purging->is_forced || purging->shared_n == 0);
+        API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_SAFEGUARDS));
+        API_AWAIT(call, api_task_call(call, api_tree_commit));
+        if (call->code != 0) {
+            api_call_fail_answer(call, call->volume_name, call->code, call->answer, call->answer_n);
+            return;
+        }
+        node_log(NODE_LOG_INFO, "purge_committed", "volume=%s uid=%u", call->volume_name,
+                 (unsigned)call->uid);
+        api_pack_cstr(&purging->volumes, NULL, call->volume_name);
     }
-    node_log(NODE_LOG_INFO, "purge_committed", "volume=%s uid=%u", purging->name, (unsigned)call->uid);
-    purging->volumes.n++;
-    replica_pack_cstr(&purging->volumes.items, purging->name);
-    if (is_at_home(purging))
-        reply_purged(call);
-    else
-        search_next(call);
-}
-
-static void commit_purge(struct api_call *call)
-{
-    api_tree_commit(call, on_purge_committed);
-}
-
-static void purge_volume(struct api_call *call, const struct replica_id *id)
-{
-    const struct gossip_volume *volume = enter_volume(call, id);
-    if (volume != NULL)
-        api_feature_require(call, volume, GOSSIP_FEATURE_SAFEGUARDS, commit_purge);
-}
-
-static void purge_home(struct api_call *call)
-{
-    struct purging *purging = call->state;
-    if (purging->is_dry_run)
-        reply_purged(call);
-    else if (purging->shared_n > 0 && !purging->is_forced)
-        api_call_fail(call, REPLICA_E_EXISTS,
-                      "/%s shares its data with %" PRIu64
-                      " other %s, so nothing was purged; a dry run lists them, and the "
-                      "force option purges them too",
-                      purging->path.text, purging->shared_n, purging->shared_n == 1 ? "path" : "paths");
-    else
-        purge_volume(call, &purging->home);
 }
 
 /* Searching */
@@ -208,7 +157,7 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
     return replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging, &purging->tree.ops);
 }
 
-static void on_planned(struct api_call *call)
+static void check_plan(struct api_call *call)
 {
     struct purging *purging = call->state;
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
@@ -216,15 +165,11 @@ static void on_planned(struct api_call *call)
         api_call_fail(call, REPLICA_E_NOTFOUND,
                       "/%s is neither in volume %s nor in its history; commit it first if it is new, or use "
                       "`missing` (--missing) if its history has expired",
-                      purging->path.text, purging->name);
+                      purging->path.text, call->volume_name);
     else if (totals.is_directory && !purging->is_recursive)
         api_call_fail(call, REPLICA_E_ISDIR,
                       "/%s is or was a directory; use `recursive` (-r) to purge everything in it",
                       purging->path.text);
-    else if (purging->is_last)
-        purge_home(call);
-    else
-        search_next(call);
 }
 
 static void fail_unaudited(struct api_call *call, int code)
@@ -232,27 +177,6 @@ static void fail_unaudited(struct api_call *call, int code)
     char text[AUDIT_PROBLEM_MAX];
     audit_record_explain(node_get_audit(api_node(call->api)), text);
     api_call_fail(call, code, "%s", text);
-}
-
-static void on_searched(struct api_call *call, int code)
-{
-    struct purging *purging = call->state;
-    api_call_step(call);
-    if (purging->audit_error != 0)
-        fail_unaudited(call, purging->audit_error);
-    else if (code == REPLICA_E_LIMIT)
-        api_call_fail(
-            call, REPLICA_E_NOSPACE,
-            "volume %s has reached the limit of %d purged versions; clone it, and delete the original",
-            purging->name, REPLICA_PURGE_DIGESTS_MAX);
-    else if (code != 0)
-        api_tree_fail(call, purging->path.path, code);
-    else if (is_at_home(purging))
-        on_planned(call);
-    else if (purging->tree.ops.op_count > 0 && !purging->is_dry_run && purging->is_forced)
-        purge_volume(call, &purging->current);
-    else
-        search_next(call);
 }
 
 /* No node knows more than a voter does. */
@@ -265,41 +189,41 @@ static bool knows_history(const struct api_call *call, const struct replica_id *
            (replica != NULL && replica_purge_has_history(replica));
 }
 
-static void on_purge_view(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+/* Builds the op list of the current volume. Only another volume may remain unsearched. */
+static void search_volume(struct api_call *call)
 {
     struct purging *purging = call->state;
-    (void)context;
-    if (code != 0 && is_at_home(purging)) {
-        api_call_fail_answer(call, purging->name, code, result, n);
-    } else if (code != 0) {
-        list_unsearched(purging, replica_error_text(code));
-        search_next(call);
-    } else if (knows_history(call, &purging->current)) {
-        api_tree_read(call, build_purge, on_searched);
-    } else if (is_at_home(purging)) {
-        api_call_fail(call, REPLICA_E_REFUSED,
-                      "this node has only a part of the history of volume %s; purge on one of its voters, "
-                      "which `remora volume voters %s` lists",
-                      purging->name, purging->name);
-    } else {
-        list_unsearched(purging, "this node has only a part of its history");
-        api_tree_read(call, build_purge, on_searched);
+    const struct replica_view_options view = {.volume = call->volume_id};
+    API_TASK (call) {
+        API_AWAIT(call, api_view_owner_open(call, view, GOSSIP_RELOAD_QUORUM, &purging->tree.target));
+        if (call->code != 0 && is_at_home(purging))
+            api_call_fail_answer(call, call->volume_name, call->code, call->answer, call->answer_n);
+        else if (call->code != 0)
+            list_unsearched(purging, replica_error_text(call->code));
+        else if (!knows_history(call, &call->volume_id) && is_at_home(purging))
+            call->code = api_call_fail(
+                call, REPLICA_E_REFUSED,
+                "this node has only a part of the history of volume %s; purge on one of its voters, "
+                "which `remora volume voters %s` lists",
+                call->volume_name, call->volume_name);
+        else if (!knows_history(call, &call->volume_id))
+            list_unsearched(purging, "this node has only a part of its history");
+        if (call->code != 0)
+            return;
+        API_AWAIT(call, api_tree_read(call, build_purge));
+        api_call_step(call);
+        if (purging->audit_error != 0)
+            fail_unaudited(call, purging->audit_error);
+        else if (call->code == REPLICA_E_LIMIT)
+            api_call_fail(
+                call, REPLICA_E_NOSPACE,
+                "volume %s has reached the limit of %d purged versions; clone it, and delete the original",
+                call->volume_name, REPLICA_PURGE_DIGESTS_MAX);
+        else if (call->code != 0)
+            api_tree_fail(call, purging->path.path, call->code);
+        else if (is_at_home(purging))
+            check_plan(call);
     }
-}
-
-static void open_purge_view(struct api_call *call)
-{
-    struct purging *purging = call->state;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_OPEN,
-        .volume = purging->current,
-        .mode = GOSSIP_RELOAD_QUORUM,
-        .view_options = {
-            .volume = purging->current, .sub = {"", 0}, .flags = REPLICA_VIEW_PRIVATE, .uid = call->uid}};
-    api_random_id(&purging->tree.target);
-    api_view_owner_set(call, &purging->tree.target);
-    request.view_options.id = purging->tree.target;
-    api_request(call, &request, on_purge_view, NULL);
 }
 
 static const struct gossip_volume *find_unsearched(const struct api_call *call)
@@ -317,28 +241,33 @@ static const struct gossip_volume *find_unsearched(const struct api_call *call)
     return next;
 }
 
-static void search_next(struct api_call *call)
+/* Afterwards, the call's own volume is the current one again. */
+static void search_others(struct api_call *call)
 {
     struct purging *purging = call->state;
-    const struct gossip_volume *volume = find_unsearched(call);
-    api_view_owner_drop(call, &purging->tree.target);
-    replica_op_list_close(&purging->tree.ops);
-    purging->is_last = volume == NULL || replica_purge_plan_totals(purging->plan).bytes == 0;
-    if (purging->is_last) {
+    const struct gossip_volume *volume;
+    API_TASK (call) {
+        while (replica_purge_plan_totals(purging->plan).bytes > 0 &&
+               (volume = find_unsearched(call)) != NULL) {
+            purging->searched = volume->id;
+            enter_volume(call, volume);
+            if (volume->deleted || !gossip_peer_is_held_elsewhere(api_peer(call), &volume->id)) {
+                list_unsearched(purging, volume->deleted ? "it is deleted, and is erased about a day later"
+                                                         : "most of its voters are offline");
+                API_AWAIT(call, api_task_sleep(call, 0));
+                continue;
+            }
+            API_AWAIT(call, api_task_call(call, search_volume));
+            if (purging->tree.ops.op_count > 0 && !purging->is_dry_run && purging->is_forced)
+                API_AWAIT(call, api_task_call(call, purge_volume));
+        }
         replica_purge_plan_destroy(&purging->plan);
-        if (enter_volume(call, &purging->home) != NULL)
-            open_purge_view(call);
-        return;
+        volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &purging->home);
+        if (volume == NULL)
+            api_call_fail(call, REPLICA_E_DELETED, NULL);
+        else
+            enter_volume(call, volume);
     }
-    purging->searched = volume->id;
-    (void)enter_volume(call, &volume->id);
-    if (!volume->deleted && gossip_peer_is_held_elsewhere(api_peer(call), &volume->id)) {
-        open_purge_view(call);
-        return;
-    }
-    list_unsearched(purging, volume->deleted ? "it is deleted, and is erased about a day later"
-                                             : "most of its voters are offline");
-    api_call_later(call, 0, search_next);
 }
 
 /* The voters check this too. */
@@ -349,31 +278,52 @@ static bool may_purge(const struct api_call *call, const struct gossip_volume *v
     return principal.role == GOSSIP_ROLE_VOTER && gossip_principal_may(&principal, volume->name, true);
 }
 
+static int read_purging(struct api_call *call, struct purging *purging)
+{
+    const struct gossip_volume *volume = api_call_volume(call);
+    if (api_need_map(call, &volume->id) != 0 ||
+        API_PARAMS(call, API_PATH("path", &purging->path, API_REQUIRED),
+                   API_BOOL("recursive", &purging->is_recursive), API_BOOL("force", &purging->is_forced),
+                   API_BOOL("equal", &purging->includes_equal), API_BOOL("missing", &purging->allows_missing),
+                   API_BOOL("dry_run", &purging->is_dry_run)) != 0)
+        return REPLICA_E_INVALID;
+    if (purging->path.path.size == 0 || replica_tag_has_reserved_name(purging->path.path))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "/%s cannot be purged; name a file or a directory in the volume",
+                             purging->path.text);
+    if (!may_purge(call, volume))
+        return api_call_fail(call, REPLICA_E_DENIED,
+                             "this node's credential may not purge in volume %s; purge on one of its voters",
+                             volume->name);
+    purging->home = volume->id;
+    strcpy(purging->tree.message.text, "purge");
+    return 0;
+}
+
 void api_volume_purge(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    struct purging *purging;
-    if (api_params_get_volume(call, "name", &volume) != 0 || api_need_map(call, &volume->id) != 0 ||
-        (purging = api_call_new_state(call, sizeof *purging, free_purging)) == NULL)
-        return;
-    purging->call = call;
-    purging->home = volume->id;
-    purging->is_last = find_unsearched(call) == NULL;
-    strcpy(purging->tree.message.text, "purge");
-    if (api_params_get_path(call, "path", true, &purging->path) != 0 ||
-        api_params_get_bool(call, "recursive", &purging->is_recursive) != 0 ||
-        api_params_get_bool(call, "force", &purging->is_forced) != 0 ||
-        api_params_get_bool(call, "equal", &purging->includes_equal) != 0 ||
-        api_params_get_bool(call, "missing", &purging->allows_missing) != 0 ||
-        api_params_get_bool(call, "dry_run", &purging->is_dry_run) != 0)
-        return;
-    if (purging->path.path.size == 0 || replica_tag_has_reserved_name(purging->path.path))
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "/%s cannot be purged; name a file or a directory in the volume", purging->path.text);
-    else if (!may_purge(call, volume))
-        api_call_fail(call, REPLICA_E_DENIED,
-                      "this node's credential may not purge in volume %s; purge on one of its voters",
-                      volume->name);
-    else if (enter_volume(call, &volume->id) != NULL)
-        open_purge_view(call);
+    struct purging *purging = api_call_state(call, sizeof *purging, free_purging);
+    API_TASK (call) {
+        purging->call = call;
+        if (read_purging(call, purging) != 0)
+            return;
+        if (find_unsearched(call) != NULL) {
+            API_AWAIT(call, api_task_call(call, search_volume));
+            API_AWAIT(call, api_task_call(call, search_others));
+        }
+        assert(is_at_home(purging));
+        purging->is_last = true;
+        API_AWAIT(call, api_task_call(call, search_volume));
+        if (!purging->is_dry_run && purging->shared_n > 0 && !purging->is_forced) {
+            api_call_fail(call, REPLICA_E_EXISTS,
+                          "/%s shares its data with %" PRIu64
+                          " other %s, so nothing was purged; a dry run lists them, and the "
+                          "force option purges them too",
+                          purging->path.text, purging->shared_n, purging->shared_n == 1 ? "path" : "paths");
+            return;
+        }
+        if (!purging->is_dry_run)
+            API_AWAIT(call, api_task_call(call, purge_volume));
+        reply_purged(call);
+    }
 }

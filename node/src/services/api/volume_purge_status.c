@@ -12,7 +12,6 @@
     30000 /* for this node to read the purges, which it cannot do while it takes an image */
 
 struct purge_status {
-    struct replica_id volume;
     struct replica_purge_state expected;
     bool has_bucket;
     struct gossip_rpc_call survey;
@@ -81,16 +80,13 @@ static struct standing judge_member(const struct purge_status *status, const str
 }
 
 /* Returns whether the bucket is clean, or there is none. */
-static bool pack_bucket_state(const struct purge_status *status, bool lacks_voter, struct replica_buffer *out)
+static bool pack_bucket_state(const struct purge_status *status, bool lacks_voter, struct api_pack *out)
 {
     const char *reason = "";
     size_t voters = 0, clean = 0;
     bool is_clean;
-    api_pack_key(out, "bucket");
-    if (!status->has_bucket) {
-        replica_pack_nil(out);
+    if (!api_pack_has(out, "bucket", status->has_bucket))
         return true;
-    }
     for (size_t i = 0; i < status->survey.n; i++) {
         const struct gossip_rpc_target *member = &status->survey.targets[i];
         const struct gossip_survey_report *report = member->answer;
@@ -104,9 +100,10 @@ static bool pack_bucket_state(const struct purge_status *status, bool lacks_vote
     if (lacks_voter)
         reason = "a voter is offline; nothing can be deleted until it returns or is replaced";
     is_clean = status->expected.records_n == 0 || (voters > 0 && clean == voters);
-    replica_pack_map(out, 2);
+    api_pack_map(out, "bucket");
     api_pack_bool(out, "clean", is_clean);
     api_pack_cstr(out, "reason", is_clean ? "" : reason);
+    api_pack_end(out);
     return is_clean;
 }
 
@@ -115,38 +112,26 @@ static void reply_purge_status(struct api_call *call)
     const struct purge_status *status = call->state;
     size_t counts[STATE_N] = {0};
     bool is_bucket_clean, lacks_voter = false;
-    struct replica_buffer reply;
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 5);
-    api_pack_uint(&reply, "time_ms", replica_hlc_to_ms(status->expected.hlc));
-    api_pack_key(&reply, "nodes");
-    replica_pack_array(&reply, status->survey.n);
+    api_pack_uint(&call->result, "time_ms", replica_hlc_to_ms(status->expected.hlc));
+    api_pack_list(&call->result, "nodes");
     for (size_t i = 0; i < status->survey.n; i++) {
         const struct gossip_rpc_target *member = &status->survey.targets[i];
         const struct standing standing = judge_member(status, member);
         counts[standing.state]++;
         lacks_voter = lacks_voter || (member->has_seat && standing.state == STATE_OFFLINE);
-        replica_pack_map(&reply, 4);
-        api_pack_key(&reply, "node");
-        api_pack_store_name(&reply, gossip_peer_member(api_peer(call)), &member->store);
-        api_pack_bool(&reply, "voter", member->has_seat);
-        api_pack_cstr(&reply, "state", STATE_NAMES[standing.state]);
-        api_pack_cstr(&reply, "reason", standing.reason);
+        api_pack_map(&call->result, NULL);
+        api_pack_store_name(&call->result, "node", gossip_peer_member(api_peer(call)), &member->store);
+        api_pack_bool(&call->result, "voter", member->has_seat);
+        api_pack_cstr(&call->result, "state", STATE_NAMES[standing.state]);
+        api_pack_cstr(&call->result, "reason", standing.reason);
+        api_pack_end(&call->result);
     }
-    is_bucket_clean = pack_bucket_state(status, lacks_voter, &reply);
-    api_pack_bool(&reply, "complete",
+    api_pack_end(&call->result);
+    is_bucket_clean = pack_bucket_state(status, lacks_voter, &call->result);
+    api_pack_bool(&call->result, "complete",
                   is_bucket_clean && counts[STATE_CONFIRMED] + counts[STATE_UNUSED] == status->survey.n);
-    api_pack_bool(&reply, "running", counts[STATE_ERASING] > 0 || (!is_bucket_clean && !lacks_voter));
-    api_call_reply(call, &reply);
-}
-
-static void await_reports(struct api_call *call)
-{
-    const struct purge_status *status = call->state;
-    if (gossip_rpc_is_running(&status->survey))
-        api_call_later(call, STATUS_POLL_MS, await_reports);
-    else
-        reply_purge_status(call);
+    api_pack_bool(&call->result, "running", counts[STATE_ERASING] > 0 || (!is_bucket_clean && !lacks_voter));
+    api_call_reply(call);
 }
 
 static void start_survey(struct api_call *call, const struct gossip_volume *volume)
@@ -159,25 +144,6 @@ static void start_survey(struct api_call *call, const struct gossip_volume *volu
     if (status->expected.records_n > 0 &&
         gossip_survey_start(gossip_peer_rpc(api_peer(call)), &volume->id, &id, &status->survey) != 0)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
-    else
-        await_reports(call);
-}
-
-static void await_own_start(struct api_call *call)
-{
-    const struct purge_status *status = call->state;
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &status->volume);
-    const enum gossip_purge_progress progress = gossip_purge_progress(api_peer(call), &status->volume);
-    if (volume == NULL || progress == GOSSIP_PURGE_NO_REPLICA)
-        api_call_fail(call, REPLICA_E_DELETED, NULL);
-    else if (progress != GOSSIP_PURGE_STARTING)
-        start_survey(call, volume);
-    else if (node_now_ms() < status->until_ms)
-        api_call_later(call, STATUS_POLL_MS, await_own_start);
-    else
-        api_call_fail(call, REPLICA_E_UNAVAILABLE, "this node is still catching up with volume %s; try again",
-                      volume->name);
 }
 
 static void free_purge_status(void *state)
@@ -186,25 +152,33 @@ static void free_purge_status(void *state)
     free(state);
 }
 
-static void begin_purge_status(struct api_call *call, int code)
-{
-    const struct replica_id volume = *api_volume_refresh_of(call);
-    struct purge_status *status;
-    if (code == REPLICA_E_UNAVAILABLE) {
-        api_call_fail(call, code,
-                      "no majority of the volume's voters answered in time, so its purges are not known");
-    } else if (code != 0) {
-        api_volume_refresh_fail(call, code);
-    } else if ((status = api_call_new_state(call, sizeof *status, free_purge_status)) != NULL) {
-        status->volume = volume;
-        status->until_ms = node_now_ms() + STATUS_START_MS;
-        await_own_start(call);
-    }
-}
-
 void api_volume_purge_status(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    if (api_params_get_volume(call, "name", &volume) == 0)
-        api_volume_refresh(call, volume, GOSSIP_RELOAD_QUORUM, begin_purge_status);
+    struct purge_status *status = api_call_state(call, sizeof *status, free_purge_status);
+    const struct gossip_volume *volume = api_call_volume(call);
+    const enum gossip_purge_progress progress = gossip_purge_progress(api_peer(call), &call->volume_id);
+    API_TASK (call) {
+        API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
+        if (call->code == REPLICA_E_UNAVAILABLE)
+            api_call_fail(call, call->code,
+                          "no majority of the volume's voters answered in time, so its purges are not known");
+        else if (call->code != 0)
+            api_volume_refresh_fail(call);
+        if (call->code != 0)
+            return;
+        status->until_ms = node_now_ms() + STATUS_START_MS;
+        while (volume != NULL && progress == GOSSIP_PURGE_STARTING && node_now_ms() < status->until_ms)
+            API_AWAIT(call, api_task_sleep(call, STATUS_POLL_MS));
+        if (volume == NULL || progress == GOSSIP_PURGE_NO_REPLICA) {
+            api_call_fail(call, REPLICA_E_DELETED, NULL);
+        } else if (progress == GOSSIP_PURGE_STARTING) {
+            api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                          "this node is still catching up with volume %s; try again", volume->name);
+        } else {
+            API_AWAIT(call, start_survey(call, volume));
+            while (gossip_rpc_is_running(&status->survey))
+                API_AWAIT(call, api_task_sleep(call, STATUS_POLL_MS));
+            reply_purge_status(call);
+        }
+    }
 }

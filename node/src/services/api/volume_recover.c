@@ -5,7 +5,6 @@
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,31 +21,23 @@ static int read_time(struct api_call *call, struct gossip_bucket_recovery *recov
     struct version_word word;
     if (!api_params_find(call, "at", &reader))
         return 0;
-    if (api_params_get_name(call, "at", true, text + 2, sizeof text - 2) != 0)
+    if (API_PARAMS(call, API_NAME("at", text + 2, sizeof text - 2, API_REQUIRED)) != 0)
         return REPLICA_E_INVALID;
-    if (version_word_parse(text, strlen(text), &word, message) != 0 ||
-        word.version.kind != REPLICA_VIEW_TIME) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "\"%s\" is not a time; write it in UTC, such as 20270131T120000Z", text + 2);
-        return REPLICA_E_INVALID;
-    }
+    if (version_word_parse(text, strlen(text), &word, message) != 0 || word.version.kind != REPLICA_VIEW_TIME)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "\"%s\" is not a time; write it in UTC, such as 20270131T120000Z", text + 2);
     recovery->has_time = true;
     recovery->time_ms = word.version.time_ms;
     return 0;
 }
 
-static void on_recovered(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void reply_recovered(struct api_call *call)
 {
     const struct recovering *recovering = call->state;
-    struct replica_pack_reader reader;
-    struct replica_buffer reply;
+    struct replica_pack_reader reader = api_call_enter_answer(call);
     uint64_t epoch, point_ms, voters, missing;
     struct replica_id id;
     bool is_fork, is_listed;
-    size_t items;
-    (void)context;
-    if (!api_call_enter_answer(call, code, result, n, 7, &reader, &items))
-        return;
     replica_pack_read_id(&reader, &id);
     replica_pack_read_uint(&reader, UINT64_MAX, &epoch);
     replica_pack_read_uint(&reader, UINT64_MAX, &point_ms);
@@ -55,32 +46,31 @@ static void on_recovered(struct api_call *call, void *context, int code, const u
     replica_pack_read_uint(&reader, UINT64_MAX, &missing);
     replica_pack_read_bool(&reader, &is_listed);
     api_audit_call_ended(call, 0);
-    api_call_reply_begin(call, &reply);
-    replica_pack_map(&reply, 9);
-    api_pack_cstr(&reply, "name", recovering->recovery.name);
-    api_pack_id(&reply, "id", &id);
-    api_pack_cstr(&reply, "bucket", recovering->recovery.address);
-    api_pack_uint(&reply, "bucket_epoch", epoch);
-    api_pack_uint(&reply, "point_ms", point_ms);
-    api_pack_bool(&reply, "forked", is_fork);
-    api_pack_uint(&reply, "voters_wanted", voters);
-    api_pack_uint(&reply, "missing_objects", missing);
-    api_pack_bool(&reply, "data_listed", is_listed);
-    api_call_reply(call, &reply);
+    api_pack_cstr(&call->result, "name", recovering->recovery.name);
+    api_pack_id(&call->result, "id", &id);
+    api_pack_cstr(&call->result, "bucket", recovering->recovery.address);
+    api_pack_uint(&call->result, "bucket_epoch", epoch);
+    api_pack_uint(&call->result, "point_ms", point_ms);
+    api_pack_bool(&call->result, "forked", is_fork);
+    api_pack_uint(&call->result, "voters_wanted", voters);
+    api_pack_uint(&call->result, "missing_objects", missing);
+    api_pack_bool(&call->result, "data_listed", is_listed);
+    api_call_reply(call);
 }
 
-void api_volume_recover(struct api_call *call)
+static void request_recovery(struct api_call *call)
 {
-    struct recovering *recovering = api_call_new_state(call, sizeof *recovering, free);
+    struct recovering *recovering = api_call_state(call, sizeof *recovering, free);
     struct gossip_bucket_recovery *recovery;
     bool allows_unencrypted = false;
     if (recovering == NULL)
         return;
     recovery = &recovering->recovery;
-    if (api_params_get_name(call, "name", true, recovery->name, sizeof recovery->name) != 0 ||
+    if (API_PARAMS(call, API_NAME("name", recovery->name, sizeof recovery->name, API_REQUIRED)) != 0 ||
         api_volume_bucket_read_address(call, "from", true, recovery->address) != 0 ||
-        read_time(call, recovery) != 0 || api_params_get_bool(call, "force", &recovery->force) != 0 ||
-        api_params_get_bool(call, "allow_unencrypted", &allows_unencrypted) != 0)
+        read_time(call, recovery) != 0 ||
+        API_PARAMS(call, API_BOOL("force", &recovery->force),
+                   API_BOOL("allow_unencrypted", &allows_unencrypted)) != 0)
         return;
     recovery->needs_encryption =
         node_get_config(api_node(call->api))->bucket_key != NULL && !allows_unencrypted;
@@ -89,7 +79,15 @@ void api_volume_recover(struct api_call *call)
         return;
     }
     recovering->request = (struct gossip_bucket_request){.kind = GOSSIP_BUCKET_RECOVER, .recovery = recovery};
-    api_request(call,
-                &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &recovering->request},
-                on_recovered, NULL);
+    api_request_need(
+        call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &recovering->request},
+        NULL);
+}
+
+void api_volume_recover(struct api_call *call)
+{
+    API_TASK (call) {
+        API_AWAIT(call, request_recovery(call));
+        reply_recovered(call);
+    }
 }

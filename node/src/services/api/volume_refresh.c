@@ -4,62 +4,13 @@
 #include "replica/pin_path.h"
 #include "services/api/methods.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* The state of a call until the copy is as new as it can be. */
-struct refresh {
-    void (*done)(struct api_call *call, int code);
-    struct replica_id volume;
-    struct replica_view_version version;
-};
-
-/* Neither a failure to close the view nor a missing horizon fails the call. */
-static void go_on(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+void api_volume_refresh_horizon(struct api_call *call)
 {
-    const struct refresh *refresh = call->state;
-    (void)context;
-    (void)code;
-    (void)result;
-    (void)n;
-    refresh->done(call, 0);
-}
-
-void api_volume_refresh_then_horizon(struct api_call *call, int code,
-                                     void (*done)(struct api_call *call, int code))
-{
-    struct refresh *refresh = call->state;
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_HORIZON, .volume = refresh->volume};
-    refresh->done = done;
-    if (code != 0)
-        done(call, code);
-    else
-        api_request(call, &request, go_on, NULL);
-}
-
-/* A view of the latest state is closed at once, because voters keep the history that it shows. */
-static void on_refreshed(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
-{
-    const struct refresh *refresh = call->state;
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
-    struct replica_pack_reader reader;
-    size_t items;
-    (void)context;
-    if (code == REPLICA_E_EXISTS) /* Another call has opened the view of this version meanwhile. */
-        code = 0;
-    if (code != 0 && refresh->version.kind != REPLICA_VIEW_LATEST) {
-        api_call_fail_answer(call, NULL, code, result, n);
-        return;
-    }
-    if (code != 0 || refresh->version.kind != REPLICA_VIEW_LATEST) {
-        refresh->done(call, code);
-        return;
-    }
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_read_id(&reader, &request.view);
-    api_request(call, &request, go_on, NULL);
+    api_request_await(call,
+                      &(struct gossip_peer_request){.kind = GOSSIP_PEER_HORIZON, .volume = call->volume_id});
 }
 
 static void label_cut(struct replica_view_options *options)
@@ -71,59 +22,47 @@ static void label_cut(struct replica_view_options *options)
     options->flags &= ~(uint32_t)REPLICA_VIEW_PRIVATE;
 }
 
-static void begin_refresh(struct api_call *call, const struct gossip_volume *volume,
-                          const struct replica_view_version *version, enum gossip_reload_mode mode,
-                          void (*done)(struct api_call *call, int code))
+static void open_version(struct api_call *call, const struct replica_view_version *version,
+                         enum gossip_reload_mode mode)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .mode = mode};
-    struct refresh *refresh;
-    assert(call->state == NULL); /* it would be freed for this one */
-    refresh = api_call_new_state(call, sizeof *refresh, free);
-    if (refresh == NULL)
-        return;
-    refresh->done = done;
-    refresh->volume = volume->id;
-    request.volume = volume->id;
-    request.view_options.volume = volume->id;
-    request.view_options.flags = REPLICA_VIEW_PRIVATE | REPLICA_VIEW_READ_ONLY;
-    request.view_options.uid = call->uid;
-    request.view_options.sub = (struct replica_path){"", 0};
-    request.view_options.version = refresh->version = *version;
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_OPEN,
+        .mode = mode,
+        .volume = call->volume_id,
+        .view_options = {.volume = call->volume_id,
+                         .flags = REPLICA_VIEW_PRIVATE | REPLICA_VIEW_READ_ONLY,
+                         .uid = call->uid,
+                         .sub = {"", 0},
+                         .version = *version}};
     if (version->kind == REPLICA_VIEW_COMMIT || version->kind == REPLICA_VIEW_TIME)
         label_cut(&request.view_options);
-    api_request(call, &request, on_refreshed, NULL);
+    api_request_await(call, &request);
 }
 
-void api_volume_refresh(struct api_call *call, const struct gossip_volume *volume,
-                        enum gossip_reload_mode mode, void (*done)(struct api_call *call, int code))
+/* A view of the latest state is closed at once, because voters keep the history that it shows. */
+static void close_latest(struct api_call *call)
 {
-    begin_refresh(call, volume, &(struct replica_view_version){.kind = REPLICA_VIEW_LATEST}, mode, done);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    struct replica_pack_reader opened = api_call_enter_answer(call);
+    API_TASK (call) {
+        if (call->code != 0 && call->code != REPLICA_E_EXISTS)
+            return;
+        replica_pack_read_id(&opened, &request.view);
+        API_AWAIT(call, api_request_await(call, &request));
+        call->code = 0; /* A failure to close the view does not fail the call. */
+    }
 }
 
-void api_volume_refresh_version(struct api_call *call, void (*done)(struct api_call *call, int code))
+void api_volume_refresh(struct api_call *call, enum gossip_reload_mode mode)
 {
-    struct replica_view_version version;
-    const struct gossip_volume *volume;
-    bool local = false;
-    if (api_params_get_version(call, "name", &volume, &version) == 0 &&
-        api_params_get_bool(call, "local", &local) == 0)
-        begin_refresh(call, volume, &version, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM, done);
+    open_version(call, &(struct replica_view_version){.kind = REPLICA_VIEW_LATEST}, mode);
+    api_task_call(call, close_latest);
 }
 
-const struct replica_view_version *api_volume_refresh_version_of(const struct api_call *call)
+void api_volume_refresh_fail(struct api_call *call)
 {
-    return &((const struct refresh *)call->state)->version;
-}
-
-const struct replica_id *api_volume_refresh_of(const struct api_call *call)
-{
-    return &((const struct refresh *)call->state)->volume;
-}
-
-void api_volume_refresh_fail(struct api_call *call, int code)
-{
-    const struct gossip_volume *volume =
-        gossip_control_volume(gossip_peer_control(api_peer(call)), api_volume_refresh_of(call));
+    const int code = call->code;
+    const struct gossip_volume *volume = api_call_volume(call);
     const struct gossip_member *member = gossip_peer_member(api_peer(call));
     struct gossip_member_record self;
     gossip_member_self(member, &self);
@@ -140,10 +79,27 @@ void api_volume_refresh_fail(struct api_call *call, int code)
         api_call_fail(call, code != 0 ? code : REPLICA_E_UNAVAILABLE, NULL);
 }
 
-void api_volume_refresh_newest(struct api_call *call, void (*done)(struct api_call *call, int code))
+static void refresh_newest(struct api_call *call)
 {
-    const struct gossip_volume *volume;
-    bool local = false;
-    if (api_params_get_volume(call, "name", &volume) == 0 && api_params_get_bool(call, "local", &local) == 0)
-        api_volume_refresh(call, volume, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM, done);
+    bool is_local = false;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("local", &is_local)) != 0)
+            return;
+        API_AWAIT(call,
+                  open_version(call, &call->version, is_local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM));
+        if (call->version.kind == REPLICA_VIEW_LATEST)
+            API_AWAIT(call, api_task_call(call, close_latest));
+        else if (call->code ==
+                 REPLICA_E_EXISTS) /* Another call has opened the view of this version meanwhile. */
+            call->code = 0;
+        if (call->code != 0 && call->version.kind != REPLICA_VIEW_LATEST)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else if (call->code != 0 || api_call_replica(call) == NULL)
+            api_volume_refresh_fail(call);
+    }
+}
+
+void api_volume_refresh_newest(struct api_call *call)
+{
+    api_task_call(call, refresh_newest);
 }

@@ -36,7 +36,7 @@ struct warming {
     struct api_call *call;
     char name[VERSION_WORD_MAX + 1];
     struct api_selection selection;
-    bool pins, waits;
+    bool pins, waits, has_searched;
     bool holds_targets; /* FINDING has run once, and the targets of links are protected */
     bool is_strangers;  /* it was asked for by somebody else than the node's own users */
     size_t found;       /* its share of STRANGERS_MAX: contents, and targets of links by their memory */
@@ -79,10 +79,8 @@ static uint64_t fetched_bytes(const struct warming *warming)
     return warming->queue == NULL ? 0 : node_fetch_queue_status(warming->queue).received_bytes;
 }
 
-static void pack_result(const struct warming *warming, struct replica_buffer *reply)
+static void pack_result(const struct warming *warming, struct api_pack *reply)
 {
-    api_call_reply_begin(warming->call, reply);
-    replica_pack_map(reply, 6);
     api_pack_uint(reply, "files", warming->files);
     api_pack_uint(reply, "bytes", warming->bytes);
     api_pack_uint(reply, "missing", warming->missing_bytes);
@@ -95,13 +93,12 @@ static void pack_result(const struct warming *warming, struct replica_buffer *re
 static void succeed(struct warming *warming)
 {
     struct api_call *call = warming->call;
-    struct replica_buffer reply;
     assert(!warming->awaits_space);
     if (!replica_id_is_zero(&call->kept))
         api_pin_keeper_found_all(call->api, &call->kept, warming->seq);
     if (!call->detached) {
-        pack_result(warming, &reply);
-        api_call_reply(call, &reply);
+        pack_result(warming, &call->result);
+        api_call_reply(call);
         return;
     }
     if (warming->missing_bytes > 0)
@@ -134,7 +131,7 @@ static void fail_for(struct warming *warming, const struct replica_content_id *c
     api_fs_fail_content(warming->call, path.path, content, code, result, n);
 }
 
-static void on_complete(struct api_call *call, int code)
+static void finish_warming(struct api_call *call, int code)
 {
     struct warming *warming = call->state;
     char name[NODE_FILE_NAME_TEXT];
@@ -158,8 +155,6 @@ static void on_complete(struct api_call *call, int code)
 
 /* Fetching */
 
-static void fetch(struct api_call *call);
-
 static void report(void *context)
 {
     struct warming *warming = context;
@@ -175,17 +170,19 @@ static void report(void *context)
 static void fetch_again(struct api_call *call)
 {
     ((struct warming *)call->state)->awaits_space = false;
-    fetch(call);
+    api_task_wake(call);
 }
 
 /* True: there will be space for it. All who are refused at once wait together. */
 static bool is_put_off(struct warming *warming, const struct replica_content_id *content, int code)
 {
     const bool refused = code == REPLICA_E_BUSY || code == REPLICA_E_NOSPACE;
-    if (!refused || (!warming->awaits_space &&
-                     !api_call_wait_for_space(warming->call, &warming->space, code, fetch_again)))
+    if (!refused ||
+        (!warming->awaits_space && !api_call_space_is_coming(warming->call, &warming->space, code)))
         return false;
     assert(warming->next > 0);
+    if (!warming->awaits_space)
+        api_call_later(warming->call, NODE_SPACE_AGAIN_MS, fetch_again);
     warming->awaits_space = true;
     warming->missing[--warming->next] = *content; /* it was taken from there, or from before */
     return true;
@@ -213,9 +210,10 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
     }
     warming->done_bytes += result->content.length;
     report(warming);
-    fetch(warming->call);
+    api_task_wake(warming->call);
 }
 
+/* Operation: fills the queue, and waits for the next content. */
 static void fetch(struct api_call *call)
 {
     struct warming *warming = call->state;
@@ -227,11 +225,7 @@ static void fetch(struct api_call *call)
             return;
         }
     if (node_fetch_queue_status(warming->queue).in_flight > 0 || warming->awaits_space)
-        return;
-    if (warming->last.length > 0)
-        api_call_wait_for_complete(call, &warming->last, on_complete);
-    else
-        on_complete(call, 0);
+        api_task_wait(call);
 }
 
 static void begin_fetching(struct warming *warming)
@@ -244,51 +238,35 @@ static void begin_fetching(struct warming *warming)
                                                .done = on_fetched,
                                                .progress = report,
                                                .context = warming};
-    struct replica_buffer reply;
     if (!warming->waits && !warming->call->detached) {
-        pack_result(warming, &reply);
+        pack_result(warming, &call->result);
         if (warming->pins) { /* pin_keeper.c goes on */
-            api_call_reply(warming->call, &reply);
+            api_call_reply(warming->call);
             return;
         }
-        if (!api_call_reply_and_go_on(warming->call, &reply))
+        if (!api_call_reply_and_go_on(warming->call))
             return;
     }
     options.is_timeout_strict = call->timeout_ms != 0 && call->session != NULL;
     if (node_fetch_queue_new(api_node(call->api), &options, &warming->queue) != 0)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
-    else
-        fetch(call);
 }
 
 /* Pins that last */
 
-static void pin_next(struct warming *warming);
-
-static void on_pinned(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void make_pins(struct api_call *call)
 {
-    struct warming *warming = context;
-    if (code != 0) {
-        api_call_fail_answer(call, warming->name, code, result, n);
-        return;
-    }
-    warming->pinned++;
-    pin_next(warming);
-}
-
-static void pin_next(struct warming *warming)
-{
+    struct warming *warming = call->state;
     const struct api_selection *selection = &warming->selection;
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN, .volume = selection->volume};
-    if (warming->pins && warming->pinned < selection->n) {
-        request.path = selection->paths[warming->pinned].path;
-        request.targets = &selection->targets[warming->pinned];
-        api_request(warming->call, &request, on_pinned, warming);
-        return;
+    API_TASK (call) {
+        for (; warming->pinned < selection->n; warming->pinned++) {
+            request.path = selection->paths[warming->pinned].path;
+            request.targets = &selection->targets[warming->pinned];
+            API_AWAIT(call, api_request_need(call, &request, warming->name));
+        }
+        api_pin_keeper_pinned(call->api, &selection->volume);
     }
-    if (warming->pins)
-        api_pin_keeper_pinned(warming->call->api, &selection->volume);
-    begin_fetching(warming);
 }
 
 /* Free space */
@@ -337,45 +315,39 @@ static void fail_too_large(struct warming *warming, uint64_t space)
     api_call_fail(call, REPLICA_E_NOSPACE, "%s: %s", warming->name, text);
 }
 
-static void look_for_space(struct api_call *call);
-
-static void on_evictable(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
+static void check_evictable(struct warming *warming, struct gossip_released released)
 {
-    struct warming *warming = context;
-    struct replica_pack_reader reader;
-    uint64_t contents, evictable, voted, pinned, used, alone, space;
-    size_t items;
-    if (code == REPLICA_E_BUSY && node_now_ms() < warming->space_from_ms + SPACE_WAIT_MS) {
-        api_call_later(call, SPACE_AGAIN_MS, look_for_space);
-        return;
-    }
-    if (!api_call_enter_answer(call, code, result, n, GOSSIP_RELEASED_ITEMS, &reader, &items))
-        return;
-    replica_pack_read_uint(&reader, UINT64_MAX, &contents);
-    replica_pack_read_uint(&reader, UINT64_MAX, &evictable);
-    replica_pack_read_uint(&reader, UINT64_MAX, &voted);
-    replica_pack_read_uint(&reader, UINT64_MAX, &pinned);
-    replica_pack_read_uint(&reader, UINT64_MAX, &used);
-    replica_pack_read_uint(&reader, UINT64_MAX, &alone); /* goes, too, when space is needed */
+    const uint64_t evictable =
+        released.bytes + released.alone_bytes; /* The latter go too when space is needed. */
+    const uint64_t kept = released.seat_bytes + released.pin_bytes;
+    uint64_t space;
     /* A reader's fetch may have started or ended while the peer was counting. */
-    if (fits(warming, evictable + alone, excess(voted + pinned, warming->own_kept_bytes), &space) ||
-        fits(warming, evictable + alone, excess(voted + pinned, own_kept_bytes(warming)), &space))
-        pin_next(warming);
-    else
+    if (!fits(warming, evictable, excess(kept, warming->own_kept_bytes), &space) &&
+        !fits(warming, evictable, excess(kept, own_kept_bytes(warming)), &space))
         fail_too_large(warming, space);
 }
 
 static void look_for_space(struct api_call *call)
 {
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .dry_run = true};
     struct warming *warming = call->state;
     uint64_t space;
-    if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, UINT64_MAX, &space)) {
-        pin_next(warming);
-        return;
+    API_TASK (call) {
+        warming->space_from_ms = node_now_ms();
+        for (;;) {
+            if (warming->claimed_bytes == warming->total_bytes || fits(warming, 0, UINT64_MAX, &space))
+                return;
+            warming->own_kept_bytes = own_kept_bytes(warming);
+            API_AWAIT(call, api_request_await(call, &request));
+            if (call->code != REPLICA_E_BUSY || node_now_ms() >= warming->space_from_ms + SPACE_WAIT_MS)
+                break;
+            API_AWAIT(call, api_task_sleep(call, SPACE_AGAIN_MS));
+        }
+        if (call->code == 0)
+            check_evictable(warming, api_gc_released(call));
+        else
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
     }
-    warming->own_kept_bytes = own_kept_bytes(warming);
-    api_request(call, &request, on_evictable, warming);
 }
 
 /* Finding */
@@ -492,8 +464,7 @@ static void on_found(struct warming *warming)
     sort_missing(warming);
     if (is_keeper)
         api_pin_keeper_searched(call->api, &call->kept);
-    warming->space_from_ms = node_now_ms();
-    look_for_space(call);
+    warming->has_searched = true;
 }
 
 static void find(struct api_call *call)
@@ -512,7 +483,7 @@ static void find(struct api_call *call)
         if (node_now_ms() >= warming->report_at_ms)
             api_call_progress_steps(call, warming->files);
         warming->report_at_ms = node_now_ms() + REPORT_MS;
-        api_call_later(call, API_SELECTION_MS, find);
+        api_task_sleep(call, API_SELECTION_MS);
     } else if (rv == REPLICA_E_TOOBIG) {
         api_call_fail(call, rv, "%s: more than %u files are not cached; warm one directory at a time",
                       warming->name, MISSING_MAX);
@@ -528,55 +499,42 @@ static void find(struct api_call *call)
 
 /* Beginning */
 
-static int read_params(struct warming *warming, const struct replica_view_version *version)
+static void begin_warming(struct api_call *call)
 {
-    struct api_call *call = warming->call;
-    const struct replica_id *volume = &warming->selection.volume;
-    const struct gossip_volume *entry = gossip_control_volume(gossip_peer_control(api_peer(call)), volume);
-    struct replica_id id = *volume;
-    int code;
-    if (entry != NULL)
-        version_word_format(entry->name, version, warming->name);
+    struct warming *warming = call->state;
+    const bool is_keeper = !replica_id_is_zero(&call->kept);
+    version_word_format(call->volume_name, &call->version, warming->name);
+    warming->is_strangers = !is_keeper && !api_is_own(call);
+    warming->seq = replica_volume_state(api_call_replica(call))->applied_seq;
     warming->waits = true;
     warming->pins = strcmp(call->method->name, "volume.pin") == 0;
-    code = api_params_get_bool(call, "wait", &warming->waits);
-    if (code != 0)
-        return code;
-    if (replica_id_is_zero(&call->kept))
-        return api_selection_read(call, &id, version, &warming->selection);
-    code = api_selection_of_pins(call, &id, &warming->selection);
-    if (code != 0)
-        api_call_fail(call, code, NULL);
-    return code;
-}
-
-static void on_refreshed(struct api_call *call, int code)
-{
-    const struct replica_id id = *api_volume_refresh_of(call);
-    const struct replica_view_version version = *api_volume_refresh_version_of(call);
-    const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &id);
-    struct warming *warming;
-    if (code != 0 || volume == NULL) {
-        api_volume_refresh_fail(call, code);
-        return;
-    }
-    warming = api_call_new_state(call, sizeof *warming, free_warming); /* in the place of the refresh's */
-    if (warming == NULL)
-        return;
-    warming->call = call;
-    warming->is_strangers = replica_id_is_zero(&call->kept) && !api_is_own(call);
-    warming->selection.volume = id;
-    warming->seq = replica_volume_state(volume)->applied_seq;
-    if (read_params(warming, &version) != 0)
-        return;
-    if (replica_id_is_zero(&call->kept)) /* what is pinned need not be held */
+    if (is_keeper) { /* What is pinned need not be held. */
+        if (api_selection_of_pins(call, &call->volume_id, &warming->selection) != 0)
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    } else if (API_PARAMS(call, API_BOOL("wait", &warming->waits)) == 0 &&
+               api_selection_read(call, &call->volume_id, &call->version, &warming->selection) == 0) {
         for (size_t i = 0; i < warming->selection.n; i++)
             hold(warming, i);
-    if (api_call_goes_on(call)) /* there was memory for all of it */
-        find(call);
+    }
 }
 
 void api_volume_warm(struct api_call *call)
 {
-    api_volume_refresh_version(call, on_refreshed);
+    struct warming *warming = api_call_state(call, sizeof *warming, free_warming);
+    API_TASK (call) {
+        warming->call = call;
+        API_AWAIT(call, api_volume_refresh_newest(call));
+        API_AWAIT(call, begin_warming(call));
+        while (!warming->has_searched)
+            API_AWAIT(call, find(call));
+        API_AWAIT(call, api_task_call(call, look_for_space));
+        if (warming->pins)
+            API_AWAIT(call, api_task_call(call, make_pins));
+        API_AWAIT(call, begin_fetching(warming));
+        while (warming->next < warming->missing_n || node_fetch_queue_status(warming->queue).in_flight > 0)
+            API_AWAIT(call, fetch(call));
+        if (warming->last.length > 0)
+            API_AWAIT(call, api_call_wait_for_complete(call, &warming->last));
+        finish_warming(call, call->code);
+    }
 }

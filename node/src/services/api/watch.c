@@ -16,14 +16,11 @@
 
 struct watch {
     struct api_call *call;
-    struct replica_id volume;
-    struct replica_view_version version;
     uint64_t origin; /* of this call's cursors */
     uint64_t deadline_ms;
     uint64_t subscription; /* the token of its request; 0: there is none */
     bool is_waiting;
     struct watch_page page;
-    int code; /* of the job */
 };
 
 static void free_watch(void *state)
@@ -37,25 +34,20 @@ static void free_watch(void *state)
 
 static void reply(struct watch *watch)
 {
-    const struct watch_page *page = &watch->page;
-    struct replica_buffer out;
-    api_call_reply_begin(watch->call, &out);
-    replica_pack_map(&out, 3);
-    api_pack_key(&out, "changes");
-    replica_pack_array(&out, page->n);
-    replica_buffer_append(&out, page->changes.data, page->changes.size);
-    api_pack_bool(&out, "gap", page->is_gap);
-    api_pack_key(&out, "cursor");
-    watch_cursor_pack(&out, &page->cursor);
-    api_call_reply(watch->call, &out);
+    struct api_call *call = watch->call;
+    api_pack_page(&call->result, "changes", &watch->page.changes);
+    api_pack_bool(&call->result, "gap", watch->page.is_gap);
+    watch_cursor_pack(api_pack_value(&call->result, "cursor"), &watch->page.cursor);
+    api_call_reply(call);
 }
 
 /* Returns the volume's replica and its newest state, or NULL if the call has been answered. */
 static const struct replica_volume *find_newest(struct watch *watch, struct api_span_end *ret_newest)
 {
     const struct gossip_peer *peer = api_peer(watch->call);
-    const struct gossip_volume *entry = gossip_control_volume(gossip_peer_control(peer), &watch->volume);
-    const struct replica_volume *volume = gossip_peer_volume(peer, &watch->volume);
+    const struct gossip_volume *entry =
+        gossip_control_volume(gossip_peer_control(peer), &watch->call->volume_id);
+    const struct replica_volume *volume = gossip_peer_volume(peer, &watch->call->volume_id);
     int rv = 0;
     if (entry == NULL || entry->deleted || volume == NULL) {
         api_call_fail(watch->call, REPLICA_E_DELETED,
@@ -64,7 +56,7 @@ static const struct replica_volume *find_newest(struct watch *watch, struct api_
     }
     *ret_newest = (struct api_span_end){.apply_seq = replica_volume_state(volume)->applied_seq};
     if (watch->page.span.is_tag)
-        rv = api_span_find_tag(volume, watch->version.text, ret_newest->apply_seq, ret_newest);
+        rv = api_span_find_tag(volume, watch->call->version.text, ret_newest->apply_seq, ret_newest);
     if (rv != 0)
         api_call_fail(watch->call, rv, NULL);
     return rv == 0 ? volume : NULL;
@@ -79,7 +71,7 @@ static void start_over(struct watch *watch, bool is_gap)
     if (!is_gap && watch->page.span.is_tag && replica_id_is_zero(&newest.tree)) {
         api_call_fail(watch->call, REPLICA_E_NOTFOUND,
                       "the volume has no tag \"%s\"; `remora tag VOL --list` lists its tags",
-                      watch->version.text);
+                      watch->call->version.text);
         return;
     }
     watch->page.cursor = (struct watch_cursor){.origin = watch->origin, .at = newest};
@@ -89,8 +81,6 @@ static void start_over(struct watch *watch, bool is_gap)
 
 /* Waiting */
 
-static void check(struct api_call *call);
-
 static void wait_or_reply(struct watch *watch)
 {
     const uint64_t now_ms = node_now_ms();
@@ -99,9 +89,9 @@ static void wait_or_reply(struct watch *watch)
         return;
     }
     watch->is_waiting = true;
-    api_call_later(
-        watch->call,
-        watch->deadline_ms - now_ms < SLICE_MS ? (uint32_t)(watch->deadline_ms - now_ms) : SLICE_MS, check);
+    api_task_sleep(watch->call, watch->deadline_ms - now_ms < SLICE_MS
+                                    ? (uint32_t)(watch->deadline_ms - now_ms)
+                                    : SLICE_MS);
 }
 
 /* This may run within a step, so the check follows later. Without a subscription, the call depends on its slices. */
@@ -114,27 +104,25 @@ static void on_news(void *context, int code, const uint8_t *result, size_t n, bo
     if (final)
         watch->subscription = 0;
     else if (watch->is_waiting && watch->call->later)
-        api_call_later(watch->call, 0, check);
+        api_call_later(watch->call, 0, api_task_wake);
 }
 
-static void run_fill(struct api_call *call)
+static int run_fill(struct api_call *call)
 {
     struct watch *watch = call->state;
-    watch->code = watch_page_fill(call, &watch->page);
+    return watch_page_fill(call, &watch->page);
 }
 
-static void on_filled(struct api_call *call)
+static void reply_if_changed(struct api_call *call)
 {
     struct watch *watch = call->state;
     api_span_close(&watch->page.span);
-    if (watch->code != 0)
-        api_call_fail(call, watch->code, "the changes cannot be read: %s", replica_error_text(watch->code));
+    if (call->code != 0)
+        api_call_fail(call, call->code, "the changes cannot be read: %s", replica_error_text(call->code));
     else if (watch->page.is_gap)
         start_over(watch, true);
-    else if (watch->page.n > 0)
+    else if (api_pack_count(&watch->page.changes) > 0)
         reply(watch);
-    else
-        check(call);
 }
 
 /* After a restart, the map is behind a cursor until the log has been applied again. */
@@ -159,11 +147,10 @@ static void check(struct api_call *call)
         wait_or_reply(watch);
         return;
     }
-    watch->code = watch_page_prepare(call, &watch->page, volume, &newest);
-    if (watch->code == 0)
-        api_job(call, run_fill, on_filled);
-    else
-        on_filled(call);
+    call->code = watch_page_prepare(call, &watch->page, volume, &newest);
+    if (call->code == 0)
+        api_job(call, run_fill);
+    api_task_call(call, reply_if_changed);
 }
 
 /* Beginning */
@@ -174,13 +161,13 @@ static uint64_t origin_of(const struct watch *watch)
     const struct replica_path path = watch->page.span.path.path;
     struct {
         struct replica_id store, volume;
-        char tag[sizeof watch->version.text], path[REPLICA_PATH_MAX];
-    } parts = {.volume = watch->volume};
+        char tag[sizeof watch->call->version.text], path[REPLICA_PATH_MAX];
+    } parts = {.volume = watch->call->volume_id};
     struct gossip_member_record self;
     struct replica_hash hash;
     gossip_member_self(gossip_peer_member(api_peer(watch->call)), &self);
     parts.store = self.store;
-    memcpy(parts.tag, watch->version.text, strlen(watch->version.text));
+    memcpy(parts.tag, watch->call->version.text, strlen(watch->call->version.text));
     memcpy(parts.path, path.text, path.size);
     replica_merkle_hash_bytes(&parts, sizeof parts - sizeof parts.path + path.size, &hash);
     return replica_u64_decode(hash.bytes);
@@ -193,74 +180,52 @@ static int read_params(struct watch *watch, bool *ret_has_cursor)
     const char *cursor = NULL;
     uint64_t wait_ms = WAIT_MS;
     size_t n = 0;
-    if (api_params_get_path(call, "path", false, &watch->page.span.path) != 0 ||
-        api_params_get_uint(call, "wait_ms", false, WAIT_MS_MAX, &wait_ms) != 0 ||
-        api_params_get_text(call, "cursor", false, &cursor, &n) != 0)
+    if (API_PARAMS(call, API_PATH("path", &watch->page.span.path), API_UINT("wait_ms", &wait_ms, WAIT_MS_MAX),
+                   API_TEXT("cursor", &cursor, &n)) != 0)
         return REPLICA_E_INVALID;
-    if (cursor != NULL && watch_cursor_parse(cursor, n, &watch->page.cursor) != 0) {
-        api_call_fail(call, REPLICA_E_INVALID,
-                      "volume.watch: `cursor` must be one that an earlier call has returned");
-        return REPLICA_E_INVALID;
-    }
-    if (replica_tag_is_reserved(watch->page.span.path.path)) {
-        api_call_fail(call, REPLICA_E_INVALID, "volume.watch: `path` has a reserved name");
-        return REPLICA_E_INVALID;
-    }
+    if (cursor != NULL && watch_cursor_parse(cursor, n, &watch->page.cursor) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "volume.watch: `cursor` must be one that an earlier call has returned");
+    if (replica_tag_is_reserved(watch->page.span.path.path))
+        return api_call_fail(call, REPLICA_E_INVALID, "volume.watch: `path` has a reserved name");
     watch->deadline_ms = node_now_ms() + wait_ms;
     watch->origin = origin_of(watch);
     *ret_has_cursor = cursor != NULL;
     return 0;
 }
 
-static void begin_watch(struct api_call *call, struct replica_id volume)
-{
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FOLLOW, .volume = volume};
-    const struct gossip_volume *entry;
-    struct replica_view_version version;
-    struct watch *watch;
-    bool has_cursor;
-    if (api_params_get_version(call, "name", &entry, &version) != 0 ||
-        (watch = api_call_new_state(call, sizeof *watch, free_watch)) == NULL)
-        return;
-    watch->call = call;
-    watch->volume = volume;
-    watch->version = version;
-    watch->page.span.is_tag = version.kind == REPLICA_VIEW_TAG;
-    api_fs_path_set(&watch->page.span.path, "", 0);
-    if (read_params(watch, &has_cursor) != 0)
-        return;
-    watch->subscription = node_request(api_node(call->api), &request, on_news, watch);
-    if (has_cursor)
-        check(call);
-    else
-        start_over(watch, false);
-}
-
-static void on_refreshed(struct api_call *call, int code)
-{
-    if (code == 0)
-        begin_watch(call, *api_volume_refresh_of(call));
-    else
-        api_volume_refresh_fail(call, code);
-}
-
 /* Only a first call asks the voters, so that its cursor lies after every commit that has returned. */
 void api_watch(struct api_call *call)
 {
+    struct watch *watch = api_call_state(call, sizeof *watch, free_watch);
+    const struct gossip_peer_request follow = {.kind = GOSSIP_PEER_FOLLOW, .volume = call->volume_id};
     char message[MOUNT_WORDS_MESSAGE_MAX];
-    const struct gossip_volume *volume;
-    struct replica_view_version version;
     const char *cursor = NULL;
-    bool local = false;
+    bool local = false, has_cursor = false;
     size_t n;
-    if (api_params_get_version(call, "name", &volume, &version) != 0 ||
-        api_params_get_bool(call, "local", &local) != 0 ||
-        api_params_get_text(call, "cursor", false, &cursor, &n) != 0)
-        return;
-    if (mount_words_check_follow(&version, message) != 0)
-        api_call_fail(call, REPLICA_E_INVALID, "%s", message);
-    else if (cursor != NULL && gossip_peer_volume(api_peer(call), &volume->id) != NULL)
-        begin_watch(call, volume->id);
-    else
-        api_volume_refresh(call, volume, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM, on_refreshed);
+    API_TASK (call) {
+        watch->call = call;
+        if (API_PARAMS(call, API_BOOL("local", &local), API_TEXT("cursor", &cursor, &n)) != 0)
+            return;
+        if (mount_words_check_follow(&call->version, message) != 0) {
+            api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+            return;
+        }
+        if (cursor == NULL || api_call_replica(call) == NULL)
+            API_AWAIT(call, api_volume_refresh(call, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM));
+        if (call->code != 0) {
+            api_volume_refresh_fail(call);
+            return;
+        }
+        watch->page.span.is_tag = call->version.kind == REPLICA_VIEW_TAG;
+        if (read_params(watch, &has_cursor) != 0)
+            return;
+        watch->subscription = node_request(api_node(call->api), &follow, on_news, watch);
+        if (!has_cursor) {
+            start_over(watch, false);
+            return;
+        }
+        for (;;) /* until the call is answered */
+            API_AWAIT(call, check(call));
+    }
 }

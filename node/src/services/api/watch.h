@@ -23,7 +23,7 @@ struct watch_cursor {
 };
 
 /* Appends the cursor as one string. */
-void watch_cursor_pack(struct replica_buffer *out, const struct watch_cursor *cursor);
+void watch_cursor_pack(struct replica_buffer *value, const struct watch_cursor *cursor);
 /* Errors: INVALID. */
 int watch_cursor_parse(const char *text, size_t n, struct watch_cursor *ret_cursor);
 
@@ -35,8 +35,7 @@ struct watch_page {
     struct replica_contents *contents;
     bool can_compare; /* The state at the cursor is still whole. */
     bool is_gap;
-    struct replica_buffer changes;
-    size_t n;
+    struct api_pack changes;
 };
 
 /* On the loop: reads what the worker needs to advance the cursor towards `newest`. Errors: CORRUPT, IO, NOMEM. */

@@ -12,7 +12,7 @@
 static bool is_full(void *context)
 {
     const struct watch_page *page = context;
-    return page->n >= CHANGES_MAX || page->changes.size >= API_REPLY_MAX / 2;
+    return api_pack_count(&page->changes) >= CHANGES_MAX || page->changes.bytes.size >= API_REPLY_MAX / 2;
 }
 
 /* entry NULL: the path was deleted, and was_directory says what it was. commit NULL: it is not known. */
@@ -22,10 +22,8 @@ static void add_change(struct watch_page *page, struct replica_path path, bool i
     char id[2 * REPLICA_ID_SIZE + 1] = "";
     if (commit != NULL)
         replica_id_format(commit, id);
-    page->n++;
-    replica_pack_map(&page->changes, 5);
-    api_pack_key(&page->changes, "path");
-    replica_pack_str(&page->changes, path.text, path.size);
+    api_pack_map(&page->changes, NULL);
+    api_pack_str(&page->changes, "path", path.text, path.size);
     api_pack_cstr(&page->changes, "change", entry == NULL ? "deleted" : is_new ? "added" : "modified");
     api_pack_cstr(&page->changes, "kind",
                   entry != NULL   ? api_entry_kind_name(entry->kind)
@@ -34,6 +32,7 @@ static void add_change(struct watch_page *page, struct replica_path path, bool i
     api_pack_uint(&page->changes, "size",
                   entry != NULL && entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
     api_pack_cstr(&page->changes, "commit", id);
+    api_pack_end(&page->changes);
 }
 
 /* From a comparison */
@@ -141,7 +140,7 @@ static int fill_from_log(const struct api_call *call, struct watch_page *page)
         rv = add_commit(page, record, size);
     if (rv != REPLICA_E_ABSENT)
         return rv == REPLICA_E_AGAIN ? 0 : rv;
-    if (page->n > 0) /* The next call compares that commit. */
+    if (api_pack_count(&page->changes) > 0) /* The next call compares that commit. */
         return 0;
     page->cursor.to.apply_seq = page->cursor.at.apply_seq + 1;
     return fill_by_comparison(call, page);
@@ -151,7 +150,7 @@ int watch_page_fill(const struct api_call *call, struct watch_page *page)
 {
     const int rv =
         page->cursor.to.apply_seq != 0 ? fill_by_comparison(call, page) : fill_from_log(call, page);
-    return rv == 0 && page->changes.failed ? REPLICA_E_NOMEM : rv;
+    return rv == 0 && page->changes.bytes.failed ? REPLICA_E_NOMEM : rv;
 }
 
 /* Preparing */
@@ -198,5 +197,5 @@ void watch_page_close(struct watch_page *page)
 {
     api_span_close(&page->span);
     replica_buffer_close(&page->records);
-    replica_buffer_close(&page->changes);
+    replica_buffer_close(&page->changes.bytes);
 }

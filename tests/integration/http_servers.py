@@ -38,6 +38,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
     def send_head(self, status, headers):
+        self.status = status
         self.send_response_only(status)
         for name, value in headers:
             self.send_header(name, value)

@@ -76,9 +76,13 @@ class R2(Service):
             if time.time() > signed + int(request.query["X-Amz-Expires"]):
                 yield 400, "ExpiredRequest", ""
         # The same page, 10058: one write per key and second. The retry passes here, so that no test depends on a random pause.
-        if request.creates_object:
-            if time.time() < self.written.pop(request.path, 0) + 1:
-                yield 429, "TooManyRequests", ""
+        if request.creates_object and time.time() < self.written.pop(request.path, 0) + 1:
+            yield 429, "TooManyRequests", ""
+
+    def serve(self, handler):
+        super().serve(handler)
+        request = Request(handler)
+        if request.creates_object and handler.status == 200:
             self.written[request.path] = time.time()
 
 

@@ -95,11 +95,27 @@ class AnyServer(WithShells):
         self.voter(PUT, "data/1", bytes=INDEX, extents=extents)
         return extents
 
+    def negotiate(self, writer):
+        """Sends the uploads whose checksums a stand-in refuses. In a node, the core repeats them."""
+        for _ in range({"r2": 1, "gcs": 2}.get(self.server.profile, 0)):
+            digest = writer(DIGEST)
+            url = msgpack.unpackb(self.voter(PRESIGN_PUT, "refused", digest=digest, valid_ms=600_000))[0]
+            writer(PUT, "refused", "MISMATCH", url=url, digest=digest)
+            self.assertEqual(writer.counters["errors"], 0)
+        self.proxy.requests.clear()
+
+    def digest_of(self, body, has_md5=True):
+        sha256, md5 = hashlib.sha256(body).digest(), hashlib.md5(body).digest()
+        if self.server.profile == "gcs":
+            return bytes(32) + md5
+        return sha256 + (md5 if has_md5 and self.server.profile != "r2" else bytes(16))
+
     def test_nodes_without_credentials_write_and_read_through_presigned_urls(self):
         metadata = self.enterContext(Mock(lambda request: (404, {}, b"")))
         keyless = self.server.environment(AWS_ACCESS_KEY_ID=None, AWS_SECRET_ACCESS_KEY=None, AWS_EC2_METADATA_DISABLED=None, AWS_EC2_METADATA_SERVICE_ENDPOINT=metadata.url)
         writer, reader = self.start("writer", keyless), self.start("reader", keyless)
         signer = self.start("signer", self.server.environment(AWS_REGION="wrong-1") if self.SERVER is buckets.Minio else self.env)
+        self.negotiate(writer)
         datas = [os.urandom(2 * MIB + 5), *(os.urandom(n) for n in range(1, 300)), os.urandom(MIB)]
         extents, size = writer.pack(datas)
         digest = writer(DIGEST, bytes=INDEX, extents=extents)
@@ -107,7 +123,7 @@ class AnyServer(WithShells):
         self.assertIn(valid_ms, range(1, 600_001))
         writer(PUT, "data/1", url=url, bytes=INDEX, extents=extents, digest=digest)
         body = self.stored("data/1")
-        self.assertEqual(digest, hashlib.sha256(body).digest() + hashlib.md5(body).digest())
+        self.assertEqual(digest, self.digest_of(body))
         self.assertEqual(msgpack.unpackb(signer(HEAD, "data/1")), size)
         url = msgpack.unpackb(signer(PRESIGN_GET, "data/1", valid_ms=600_000))[0]
         reader(FETCH, "data/1", url=url, extents=extents)
@@ -118,10 +134,11 @@ class AnyServer(WithShells):
         self.assertEqual(metadata.requests, [])
 
     def test_the_md5_is_omitted_only_for_a_server_that_verifies_the_sha256(self):
+        self.negotiate(self.voter)
         for key, has_md5 in (("first", True), ("second", self.SERVER is buckets.SeaweedFs)):
             body = os.urandom(10_000)
             digest = self.voter(DIGEST, bytes=body)
-            self.assertEqual(digest, hashlib.sha256(body).digest() + (hashlib.md5(body).digest() if has_md5 else bytes(16)))
+            self.assertEqual(digest, self.digest_of(body, has_md5))
             url = msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=len(body), digest=digest, valid_ms=600_000))[0]
             self.proxy.inject("PUT", "wrong_request")
             self.voter(PUT, key, url=url, bytes=body, digest=digest)
@@ -151,6 +168,7 @@ class AnyServer(WithShells):
             self.assertIn("the bucket does not exist", self.voter(operation, "key", "IO", bucket="s3://absent/p"))
 
     def test_an_upload_that_is_damaged_in_transit_is_refused_and_repeated(self):
+        self.negotiate(self.voter)
         data = os.urandom(MIB)
         extents, size = self.voter.pack([data])
         digest = self.voter(DIGEST, bytes=INDEX, extents=extents)
@@ -258,6 +276,13 @@ class Mocks(WithShells, unittest.TestCase):
 
     def test_the_md5_is_sent_again_after_a_refused_signature(self):
         self.assert_md5_returns_for_good((403, {}, b"<Error><Code>SignatureDoesNotMatch</Code></Error>"), "DENIED")
+
+    def test_a_refusal_of_every_checksum_is_reported_and_then_forgotten(self):
+        shell = self.against(lambda request: (400, {}, b"<Error><Code>InvalidRequest</Code></Error>"))
+        for code in ("MISMATCH", "MISMATCH", "IO", "MISMATCH"):
+            shell(PUT, "key", code, url=f"{self.mock.url}/bucket/key", bytes=INDEX, digest=shell(DIGEST, bytes=INDEX))
+        self.assertEqual([("content-md5" in request.headers, "x-amz-checksum-sha256" in request.headers) for request in self.mock.requests],
+                         [(True, True), (False, True), (True, False), (True, True)])
 
     def test_an_oversized_object_is_refused(self):
         self.against(lambda request: (200, {}, bytes(16 * MIB + 1)))(GET, "key", "TOOBIG")

@@ -29,7 +29,7 @@ class Minio(ImportTest):
     def setUp(self):
         super().setUp()
         self.proxy = self.enterContext(http_servers.Proxy(self.server.url))
-        self.env.update(AWS_ENDPOINT_URL=self.proxy.url, AWS_REGION=self.server.region)
+        self.env.update(self.server.variables, AWS_ENDPOINT_URL=self.proxy.url, AWS_REGION=self.server.region)
         self.url = f"s3://bucket/{self.volume}"
 
     def upload(self, files):

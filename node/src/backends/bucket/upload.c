@@ -261,9 +261,13 @@ static void hold_pieces(struct node_job *job)
 static void pieces_held(struct node_bucket_task *task)
 {
     const struct bucket_upload *upload = task->state;
+    /* Only a presigned request may omit a checksum. */
+    const bool has_digest =
+        task->order->has_digest &&
+        (task->order->url.size > 0 || s3_digest_checksums(&upload->digest) == S3_CHECKSUMS_BOTH);
     if (upload->code != 0)
         end_upload(task);
-    else if (task->order->operation == GOSSIP_BUCKET_PUT && task->order->has_digest)
+    else if (task->order->operation == GOSSIP_BUCKET_PUT && has_digest)
         send_body(task);
     else
         hash_body(task);

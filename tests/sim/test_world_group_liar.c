@@ -234,7 +234,7 @@ static int read_code(const struct world_heard *heard)
     replica_pack_reader_init(&reader, heard->payload.data, heard->payload.size);
     replica_pack_read_array(&reader, 32, &n);
     replica_pack_read_id(&reader, &news.volume);
-    assert_int_equal(quorum_group_wire_read_news(&reader, &news), 0);
+    assert_int_equal(REPLICA_READ(&reader, quorum_group_wire_news, &news), 0);
     return news.outcome.code;
 }
 

@@ -151,7 +151,7 @@ static int claim_and_fetch(enum claim claim, size_t size, bool is_early, bool is
                                                       &CLAIMING_COMMIT, &record),
                          REPLICA_E_NOTFOUND);
     world_run_for(scene.world, 61000);
-    assert_null(world_peer(scene.world, 0)->quorum.admissions);
+    assert_null(world_peer(scene.world, 0)->quorum.admissions.first);
     replica_buffer_close(&record);
     end_scene(&scene);
     return code;
@@ -197,7 +197,7 @@ static void a_scoped_voter_without_a_seat_is_checked_too(void **state)
     begin_scene(&scene, 8);
     scene.scoped.role = GOSSIP_ROLE_VOTER;
     send_claim(&scene, &scene.scoped, AS_FILE, &content);
-    assert_non_null(world_peer(scene.world, 0)->quorum.admissions);
+    assert_non_null(world_peer(scene.world, 0)->quorum.admissions.first);
     end_scene(&scene);
 }
 
@@ -301,10 +301,10 @@ static void invented_writers_do_not_stall_another_credential(void **state)
     begin_scene(&scene, 7);
     for (char name[] = "a"; name[0] <= 'e'; name[0]++)
         flood_volume(&scene, name);
-    assert_non_null(world_peer(scene.world, 0)->quorum.admissions);
+    assert_non_null(world_peer(scene.world, 0)->quorum.admissions.first);
     publish_file(&scene, CACHE, &scene.cache_view, SMALL);
-    assert_non_null(
-        world_peer(scene.world, 0)->quorum.admissions); /* The commit did not wait for them to expire. */
+    assert_non_null(world_peer(scene.world, 0)
+                        ->quorum.admissions.first); /* The commit did not wait for them to expire. */
     end_scene(&scene);
 }
 
@@ -365,7 +365,7 @@ static void a_large_commit_survives_lost_messages_and_a_crash(void **state)
         write_file(&scene, CACHE, &scene.cache_view, LARGE);
         world_link_set_faults(scene.world, 5 /* % lost */, 5 /* % doubled */, 0);
         commit = world_view_commit_start(scene.world, CACHE, &scene.cache_view);
-        while (world_peer(scene.world, 1)->quorum.admissions == NULL &&
+        while (world_peer(scene.world, 1)->quorum.admissions.first == NULL &&
                world_call_code(commit) == WORLD_PENDING)
             world_run_for(scene.world, 1);
         world_node_crash(scene.world, 1, false);

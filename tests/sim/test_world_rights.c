@@ -319,7 +319,7 @@ static void make_history(const struct rights *rights, const struct gossip_princi
     replica_pack_bool(out, true);
     for (int i = 0; i < 4; i++)
         replica_pack_uint(out, 0);
-    gossip_space_pack_holders(out, &(struct gossip_space_holders){.lost_bytes = 0});
+    REPLICA_ENCODE(out, gossip_space_code_holders, &(struct gossip_space_holders){.lost_bytes = 0});
 }
 
 static void make_deltas(const struct rights *rights, const struct gossip_principal *from,

@@ -3,6 +3,7 @@
 #define GOSSIP_SPACE_H
 
 #include "gossip/member.h"
+#include "replica/codec.h"
 
 #define GOSSIP_SPACE_ADVICE_SIZE 512
 
@@ -23,9 +24,7 @@ struct gossip_space_holders {
     enum gossip_space_obstacle obstacle;
     struct replica_id obstacle_node;
 };
-void gossip_space_pack_holders(struct replica_buffer *out, const struct gossip_space_holders *holders);
-/* Errors: MALFORMED. */
-int gossip_space_read_holders(struct replica_pack_reader *reader, struct gossip_space_holders *ret_holders);
+void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders);
 
 struct gossip_space_status {
     /* Times since the start that file data of a commit did not fit on this node. A retry counts again. */

@@ -9,6 +9,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "runtime/record.h"
 
 #include <string.h>
 
@@ -19,39 +20,24 @@ struct addresses {
     size_t n;
 };
 
-static void add_address(struct addresses *addresses, const char *endpoint, size_t size)
+static void add_address(struct addresses *addresses, const char *endpoint)
 {
     for (size_t i = 0; i < addresses->n; i++)
-        if (strlen(addresses->endpoints[i]) == size && memcmp(addresses->endpoints[i], endpoint, size) == 0)
+        if (strcmp(addresses->endpoints[i], endpoint) == 0)
             return;
-    if (addresses->n == ADDRESSES_MAX || size > GOSSIP_ENDPOINT_MAX)
-        return;
-    memcpy(addresses->endpoints[addresses->n], endpoint, size);
-    addresses->endpoints[addresses->n++][size] = '\0';
+    if (addresses->n < ADDRESSES_MAX && strlen(endpoint) <= GOSSIP_ENDPOINT_MAX)
+        memcpy(addresses->endpoints[addresses->n++], endpoint, strlen(endpoint) + 1);
 }
 
-/* Adds those that are kept. */
+static void code_addresses(struct replica_codec *c, struct addresses *addresses)
+{
+    REPLICA_CODEC_EACH (c, i, &addresses->n, ADDRESSES_MAX)
+        replica_codec_text(c, addresses->endpoints[i], sizeof addresses->endpoints[i]);
+}
+
 static int load(const struct gossip_peer *peer, struct addresses *addresses)
 {
-    struct replica_pack_reader reader;
-    struct replica_buffer value;
-    size_t n = 0;
-    int rv;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(peer->log, "P", 1, &value);
-    if (rv == 0) {
-        replica_pack_reader_init(&reader, value.data, value.size);
-        replica_pack_read_array(&reader, ADDRESSES_MAX, &n);
-        for (size_t i = 0; i < n && !reader.failed; i++) {
-            const char *text;
-            size_t size;
-            if (replica_pack_read_str(&reader, GOSSIP_ENDPOINT_MAX, &text, &size) == 0)
-                add_address(addresses, text, size);
-        }
-        rv = replica_pack_reader_finish(&reader) != 0 ? REPLICA_E_CORRUPT : 0;
-    }
-    replica_buffer_close(&value);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return RECORD_GET(peer->log, "P", 1, 0, code_addresses, addresses);
 }
 
 int peer_addresses_recall(struct gossip_peer *peer)
@@ -62,19 +48,6 @@ int peer_addresses_recall(struct gossip_peer *peer)
     for (size_t i = 0; i < addresses.n; i++)
         known[i] = addresses.endpoints[i];
     return rv != 0 ? rv : gossip_member_recall(peer->member, known, addresses.n);
-}
-
-static void write(const struct addresses *addresses, struct gossip_update *update)
-{
-    struct replica_buffer value;
-    replica_buffer_init(&value);
-    replica_pack_array(&value, addresses->n);
-    for (size_t i = 0; i < addresses->n; i++)
-        replica_pack_cstr(&value, addresses->endpoints[i]);
-    replica_kv_batch_put(&update->log, "P", 1, value.data, value.size);
-    if (value.failed)
-        update->failed = true;
-    replica_buffer_close(&value);
 }
 
 static bool is_same(const struct addresses *a, const struct addresses *b)
@@ -102,12 +75,12 @@ void peer_addresses_keep(struct gossip_peer *peer, struct gossip_update *update)
         struct gossip_member_record record;
         if (!replica_id_equal(&addresses->stores[i], &peer->self) &&
             gossip_member_find(peer->member, &addresses->stores[i], &record))
-            add_address(&now, record.endpoint, strlen(record.endpoint));
+            add_address(&now, record.endpoint);
     }
     if (now.n == 0 || REPLICA_MUTANT(FORGET_ADDRESSES) || load(peer, &kept) != 0)
         return;
     for (size_t i = 0; i < kept.n; i++)
-        add_address(&now, kept.endpoints[i], strlen(kept.endpoints[i]));
+        add_address(&now, kept.endpoints[i]);
     if (!is_same(&now, &kept))
-        write(&now, update);
+        RECORD_PUT(update, "P", 1, code_addresses, &now);
 }

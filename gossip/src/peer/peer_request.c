@@ -4,6 +4,7 @@
 
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
+#include "replica/array.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
 
@@ -91,8 +92,7 @@ int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, st
     if (rv != REPLICA_E_AGAIN) {
         if (edit->token != 0)
             gossip_update_answer(update, edit->token, rv, NULL, edit->durable && rv == 0);
-        memmove(edit, edit + 1, (size_t)(&peer->edits[peer->edits_n] - (edit + 1)) * sizeof *edit);
-        peer->edits_n--;
+        replica_array_remove(peer->edits, &peer->edits_n, sizeof *edit, (size_t)(edit - peer->edits));
     }
     if (peer->edits_n > 0)
         update->again = true;

@@ -12,6 +12,7 @@
 #include "peer/peer.h"
 
 #include "cluster/control/control.h"
+#include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -291,24 +292,17 @@ void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
 
 /* Replies */
 
-/* reader: behind the round of a HELD. */
-static void read_held(struct poll *poll, size_t seat, struct replica_pack_reader *reader)
+static void note_held(struct poll *poll, size_t seat, struct quorum_held *answer)
 {
     const struct gossip_configuration *configuration = &poll->configuration;
-    struct replica_vector held, committed;
-    uint64_t epoch, phase;
-    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &phase);
-    replica_vector_read(reader, &held);
-    replica_vector_read(reader, &committed);
-    if (reader->failed || epoch != configuration->epoch || phase != (uint64_t)configuration->phase ||
-        !gossip_configuration_take(configuration, &held) ||
-        !gossip_configuration_take(configuration, &committed))
+    if (answer->epoch != configuration->epoch || answer->phase != (uint64_t)configuration->phase ||
+        !gossip_configuration_take(configuration, &answer->held) ||
+        !gossip_configuration_take(configuration, &answer->committed))
         return;
     /* Only first replies raise the target, or a busy volume would never pass. */
-    if (!(poll->replied >> seat & 1) && replica_vector_join(&poll->target, &committed) != 0)
+    if (!(poll->replied >> seat & 1) && replica_vector_join(&poll->target, &answer->committed) != 0)
         return;
-    poll->progress[seat] = held;
+    poll->progress[seat] = answer->held;
     poll->replied |= (gossip_seat_set)1 << seat;
 }
 
@@ -319,16 +313,16 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
     bool is_log = event->module == GOSSIP_MODULE_CONTROL && message->type == CONTROL_RETURNED;
     bool is_held = event->module == GOSSIP_MODULE_QUORUM && message->type == QUORUM_HELD;
     struct replica_pack_reader reader;
-    struct replica_id subject; /* the cluster or the volume */
-    struct control_returned returned;
-    uint64_t round;
-    size_t n;
+    struct replica_id volume;
+    struct control_returned returned = {0};
+    struct quorum_held held = {0};
     if (peer->readiness == NULL || !(is_log || is_held) || message->from->role != GOSSIP_ROLE_VOTER)
         return;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, 32, &n);
-    replica_pack_read_id(&reader, &subject);
-    replica_pack_read_uint(&reader, UINT64_MAX, &round);
+    if (is_log ? CONTROL_READ(message, control_amnesia_code_returned, &returned) != 0
+               : volume_message_open(message, 0, QUORUM_FIELDS_MAX, &reader, &volume) != 0 ||
+                     REPLICA_READ(&reader, quorum_wire_held, &held) != 0)
+        return;
+    const uint64_t round = is_log ? returned.round : held.round;
     const struct gossip_rpc_call *call = gossip_rpc_match(&peer->rpc, is_log ? &LOG_POLL : &VOLUME_POLL,
                                                           gossip_rpc_id(round), &message->from->store);
     if (call == NULL)
@@ -336,8 +330,8 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
     struct poll *poll = call->context;
     const size_t seat = (size_t)quorum_seat(&poll->configuration, &message->from->store);
     if (!is_log)
-        read_held(poll, seat, &reader);
-    else if (CONTROL_READ(message, control_amnesia_code_returned, &returned) == 0)
+        note_held(poll, seat, &held);
+    else
         note_log_end(poll, seat, returned.last_term, returned.last);
     peer_readiness_continue(peer, event->time.now_ms, update);
 }

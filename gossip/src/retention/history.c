@@ -64,10 +64,7 @@ static void code_answer(struct replica_codec *c, struct history_answer *answer)
     replica_codec_uint(c, &answer->horizon.freed_hlc, UINT64_MAX);
     replica_codec_uint(c, &answer->horizon.history_bytes, UINT64_MAX);
     replica_codec_uint(c, &answer->freed, UINT64_MAX / GOSSIP_SEATS_MAX);
-    if (replica_codec_count(c, 1))
-        gossip_space_read_holders(c->reader, &answer->holders);
-    else
-        gossip_space_pack_holders(c->out, &answer->holders);
+    gossip_space_code_holders(c, &answer->holders);
     replica_codec_end(c);
 }
 
@@ -242,7 +239,7 @@ static void answer_caller(const struct history_request *request, struct gossip_u
         replica_pack_id(&payload, &request->seats.stores[i]);
         replica_pack_bool(&payload, answer_of(request, i)->is_final);
         replica_pack_uint(&payload, answer_of(request, i)->freed);
-        gossip_space_pack_holders(&payload, &answer_of(request, i)->holders);
+        REPLICA_ENCODE(&payload, gossip_space_code_holders, &answer_of(request, i)->holders);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);
     replica_buffer_close(&payload);

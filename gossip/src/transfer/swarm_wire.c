@@ -1,8 +1,10 @@
 #include "transfer/swarm_wire.h"
 
-#define ASK_FIELDS_WITH_RUNS 8
-#define PIECE_MAX            ((uint64_t)((REPLICA_CONTENT_SIZE_MAX / REPLICA_CHUNK_SIZE) * 4 + 3))
-#define BITMAP_MAX           ((size_t)(REPLICA_CONTENT_SIZE_MAX / REPLICA_CHUNK_SIZE / 8))
+#include "runtime/record.h"
+
+#define RUN_FIELDS 5 /* of an ASK, from `following` to `urgent` */
+#define PIECE_MAX  ((uint64_t)((REPLICA_CONTENT_SIZE_MAX / REPLICA_CHUNK_SIZE) * 4 + 3))
+#define BITMAP_MAX ((size_t)(REPLICA_CONTENT_SIZE_MAX / REPLICA_CHUNK_SIZE / 8))
 
 _Static_assert(BITMAP_MAX + 4096 < GOSSIP_MESSAGE_SIZE_MAX, "the largest content's bitmap fits in a message");
 
@@ -114,7 +116,7 @@ void swarm_wire_ask(struct replica_codec *c, struct swarm_ask *ask)
     REPLICA_CODEC_EACH (c, i, &ask->runs_n, SWARM_ASK_MAX)
         code_piece(c, &ask->runs[i].kind, &ask->runs[i].index);
     if (replica_codec_is_decoding(c))
-        ask->has_runs = c->levels[c->depth].n >= ASK_FIELDS_WITH_RUNS;
+        ask->has_runs = record_has_fields(c, RUN_FIELDS, true);
     if (ask->has_runs) {
         code_following(c, ask);
         replica_codec_bool(c, &ask->common.answers);

@@ -19,6 +19,7 @@
 #include "gossip/member.h"
 #include "gossip/quorum.h"
 #include "gossip/space.h"
+#include "replica/list.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
 
@@ -190,7 +191,7 @@ struct gossip_quorum {
     struct offered *offered;
     size_t offered_n, offered_capacity, offered_at; /* at: who is looked at next */
     uint64_t offers_look_ms;
-    struct admission *admissions; /* quorum_admission.c */
+    struct replica_list admissions; /* quorum_admission.c */
     struct quorum_layers layers;
 };
 

@@ -19,7 +19,7 @@
 enum admission_phase { ADMISSION_LIST, ADMISSION_FETCHING, ADMISSION_OPS, ADMISSION_PASSED };
 
 struct admission {
-    struct admission *next;
+    struct replica_link link;
     enum admission_phase phase;
     struct gossip_principal writer;
     struct replica_id origin;
@@ -304,39 +304,38 @@ static int tick_admission(const struct gossip_quorum *quorum, struct admission *
 /* The table */
 
 /* Returns the link to that admission, or the end of the list. */
-static struct admission **find_admission(struct gossip_quorum *quorum, const struct replica_id *writer,
-                                         const struct replica_id *commit)
+static struct admission *find_admission(struct gossip_quorum *quorum, const struct replica_id *writer,
+                                        const struct replica_id *commit)
 {
-    struct admission **at = &quorum->admissions;
-    while (*at != NULL && !(replica_id_equal(&(*at)->writer.store, writer) &&
-                            replica_id_equal(&(*at)->proposal.commit, commit)))
-        at = &(*at)->next;
-    return at;
+    REPLICA_LIST_EACH (struct admission, admission, &quorum->admissions, link)
+        if (replica_id_equal(&admission->writer.store, writer) &&
+            replica_id_equal(&admission->proposal.commit, commit))
+            return admission;
+    return NULL;
 }
 
-static void free_admission(struct admission **at)
+static void free_admission(struct gossip_quorum *quorum, struct admission *admission)
 {
-    struct admission *admission = *at;
-    *at = admission->next;
+    replica_list_remove(&quorum->admissions, &admission->link);
     replica_buffer_close(&admission->list);
     free(admission);
 }
 
-static void end_admission(const struct gossip_quorum *quorum, struct admission **at,
+static void end_admission(struct gossip_quorum *quorum, struct admission *admission,
                           struct gossip_update *update)
 {
-    while ((*at)->open_n > 0)
-        close_challenge(quorum, *at, 0);
-    if ((*at)->wants_list)
-        gossip_update_note(update, GOSSIP_NOTE_UNWANT, &(*at)->proposal.volume, NULL,
-                           &(*at)->proposal.ops_content);
-    free_admission(at);
+    while (admission->open_n > 0)
+        close_challenge(quorum, admission, 0);
+    if (admission->wants_list)
+        gossip_update_note(update, GOSSIP_NOTE_UNWANT, &admission->proposal.volume, NULL,
+                           &admission->proposal.ops_content);
+    free_admission(quorum, admission);
 }
 
 static bool exceeds_limits(const struct gossip_quorum *quorum, const struct admission *admission)
 {
     uint64_t n = 0, bytes = 0, writer_n = 0, writer_bytes = 0, tenant_n = 0, tenant_bytes = 0;
-    for (const struct admission *each = quorum->admissions; each != NULL; each = each->next) {
+    REPLICA_LIST_EACH (const struct admission, each, &quorum->admissions, link) {
         const uint64_t size =
             each->message_size + (each->proposal.ops == NULL ? each->proposal.ops_content.length : 0);
         n++;
@@ -409,22 +408,23 @@ int quorum_admission_check(struct gossip_quorum *quorum, const struct gossip_quo
                            const struct replica_delta *proposal, const uint8_t *record, size_t n,
                            const struct replica_id *origin, struct gossip_update *update)
 {
-    struct admission **at = find_admission(quorum, &event->message.from->store, &proposal->commit);
+    struct admission *admission = find_admission(quorum, &event->message.from->store, &proposal->commit);
     int rv;
-    if (*at != NULL) { /* Only the very message that was checked passes. */
-        (*at)->heard_ms = quorum->time.now_ms;
-        return event->message.payload == (*at)->message ? 0 : REPLICA_E_AGAIN;
+    if (admission != NULL) { /* Only the very message that was checked passes. */
+        admission->heard_ms = quorum->time.now_ms;
+        return event->message.payload == admission->message ? 0 : REPLICA_E_AGAIN;
     }
     rv = find_in_log(attached_volume_find(quorum->table, &proposal->volume), &proposal->commit, update);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
-    *at = new_admission(quorum, &event->message, record, n);
-    if (*at == NULL)
+    admission = new_admission(quorum, &event->message, record, n);
+    if (admission == NULL)
         return REPLICA_E_NOMEM;
-    (*at)->origin = *origin;
-    rv = begin_admission(quorum, *at, update);
+    admission->origin = *origin;
+    replica_list_append(&quorum->admissions, &admission->link);
+    rv = begin_admission(quorum, admission, update);
     if (rv != REPLICA_E_AGAIN)
-        end_admission(quorum, at, update);
+        end_admission(quorum, admission, update);
     return rv;
 }
 
@@ -450,8 +450,7 @@ int quorum_admission_event(struct gossip_quorum *quorum, const struct gossip_quo
                            struct gossip_update *update)
 {
     int rv = 0;
-    for (struct admission **at = &quorum->admissions; *at != NULL && rv == 0;) {
-        struct admission *admission = *at;
+    REPLICA_LIST_EACH (struct admission, admission, &quorum->admissions, link) {
         if (event->kind == GOSSIP_QUORUM_EVENT_HAVE &&
             replica_content_id_equal(&event->content, &admission->proposal.ops_content)) {
             admission->wants_list = false;
@@ -462,9 +461,9 @@ int quorum_admission_event(struct gossip_quorum *quorum, const struct gossip_quo
             rv = continue_admission(quorum, admission, event, update);
         }
         if (admission->phase == ADMISSION_PASSED || quorum->time.now_ms >= admission->heard_ms + IDLE_MS)
-            end_admission(quorum, at, update);
-        else
-            at = &admission->next;
+            end_admission(quorum, admission, update);
+        if (rv != 0)
+            break;
     }
     return rv;
 }
@@ -489,7 +488,7 @@ static bool take_proof(const struct gossip_quorum *quorum, struct admission *adm
 void quorum_admission_on_piece(struct gossip_quorum *quorum, const struct gossip_swarm_event *event,
                                struct gossip_update *update)
 {
-    for (struct admission *each = quorum->admissions; each != NULL; each = each->next) {
+    REPLICA_LIST_EACH (struct admission, each, &quorum->admissions, link) {
         if ((replica_id_equal(&each->writer.store, &event->source) &&
              take_proof(quorum, each, event, update)) ||
             (each->wants_list && replica_content_id_equal(&event->content, &each->proposal.ops_content))) {
@@ -503,7 +502,7 @@ void quorum_admission_on_vouched(struct gossip_quorum *quorum, const struct repl
                                  const struct replica_content_id *contents, size_t n,
                                  struct gossip_update *update)
 {
-    for (struct admission *each = quorum->admissions; each != NULL; each = each->next)
+    REPLICA_LIST_EACH (struct admission, each, &quorum->admissions, link)
         if (replica_id_equal(&each->origin, origin)) {
             const size_t open_n = each->open_n;
             for (size_t i = 0; i < n; i++)
@@ -516,15 +515,15 @@ void quorum_admission_on_vouched(struct gossip_quorum *quorum, const struct repl
 void quorum_admission_abandon(struct gossip_quorum *quorum, const struct replica_id *writer,
                               const struct replica_id *commit, struct gossip_update *update)
 {
-    struct admission **at = find_admission(quorum, writer, commit);
-    if (*at != NULL)
-        end_admission(quorum, at, update);
+    struct admission *admission = find_admission(quorum, writer, commit);
+    if (admission != NULL)
+        end_admission(quorum, admission, update);
 }
 
 bool quorum_admission_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                              const struct replica_content_id *content)
 {
-    for (const struct admission *each = quorum->admissions; each != NULL; each = each->next)
+    REPLICA_LIST_EACH (const struct admission, each, &quorum->admissions, link)
         if (each->phase > ADMISSION_LIST && each->proposal.ops == NULL &&
             replica_content_id_equal(&each->proposal.ops_content, content) &&
             (volume == NULL || replica_id_equal(&each->proposal.volume, volume)))
@@ -534,6 +533,6 @@ bool quorum_admission_refers(const struct gossip_quorum *quorum, const struct re
 
 void quorum_admission_close(struct gossip_quorum *quorum)
 {
-    while (quorum->admissions != NULL)
-        free_admission(&quorum->admissions);
+    REPLICA_LIST_EACH (struct admission, admission, &quorum->admissions, link)
+        free_admission(quorum, admission);
 }

@@ -114,7 +114,7 @@ void quorum_amnesia_prove(const struct attached_volume *attached, uint64_t epoch
     replica_proof_make(&statement, ret_proof);
 }
 
-static void begin_question(const struct gossip_quorum *quorum, const struct question *question,
+static void begin_question(const struct gossip_quorum *quorum, const struct quorum_question *question,
                            struct replica_buffer *ret_statement)
 {
     replica_proof_begin(ret_statement, &quorum->table->secret, "asked");
@@ -127,22 +127,13 @@ static void begin_question(const struct gossip_quorum *quorum, const struct ques
 static void ask_seats(struct gossip_quorum *quorum, const struct attached_volume *attached,
                       const struct gossip_seats *seats, struct gossip_time time, struct gossip_update *update)
 {
-    struct question question = {.round = attached->voting->check_round, .wall_ms = time.wall_ms};
-    struct replica_buffer payload, statement;
+    struct quorum_question question = {.round = attached->voting->check_round, .wall_ms = time.wall_ms};
+    struct replica_buffer statement;
     begin_question(quorum, &question, &statement);
     replica_proof_make(&statement, &question.proof);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, question.round);
-    replica_pack_uint(&payload, question.wall_ms);
-    replica_proof_pack(&payload, &question.proof);
-    for (size_t i = 0; i < seats->n; i++)
-        if ((attached->voting->check_answered >> i & 1) == 0 &&
-            !replica_id_equal(&seats->stores[i], &quorum->table->self))
-            gossip_update_send(update, &seats->stores[i], GOSSIP_MODULE_QUORUM, QUORUM_RETURN, &payload,
-                               false);
-    replica_buffer_close(&payload);
+    QUORUM_SEND_EACH(update, seats->stores,
+                     quorum_wire_other_seats(quorum, seats) & ~attached->voting->check_answered,
+                     QUORUM_RETURN, &attached->id, quorum_wire_return, &question, false);
 }
 
 /* Whose answers are worth waiting for. Some time after the start membership knows who is gone, and then the
@@ -265,36 +256,21 @@ static struct replica_vector recall(const struct attached_volume *attached, cons
 
 void quorum_amnesia_send_heard(const struct attached_volume *attached,
                                const struct gossip_configuration *configuration, const struct replica_id *to,
-                               const struct question *question, const struct replica_minted *contradicted,
-                               struct gossip_update *update)
+                               const struct quorum_question *question,
+                               const struct replica_minted *contradicted, struct gossip_update *update)
 {
-    const struct attached_word word = word_of(attached, to);
-    const struct replica_vector known = recall(attached, &word, to);
-    struct replica_minted minted = {.dot = {.seq = 0}};
-    struct replica_buffer payload;
+    struct quorum_heard heard = {.question = *question,
+                                 .contradicted = contradicted != NULL,
+                                 .word = word_of(attached, to),
+                                 .held = replica_volume_state(attached->volume)->held,
+                                 .epoch = configuration->epoch,
+                                 .phase = configuration->phase};
+    heard.known = recall(attached, &heard.word, to);
     if (contradicted != NULL)
-        minted = *contradicted;
+        heard.minted = *contradicted;
     else
-        (void)replica_volume_minted(attached->volume, &update->log, to, &minted);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 16);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, question->round);
-    replica_vector_pack(&payload, &known);
-    replica_pack_bool(&payload, contradicted != NULL);
-    replica_pack_uint(&payload, word.epoch);
-    replica_vector_pack(&payload, &word.held);
-    replica_proof_pack(&payload, &word.proof);
-    replica_pack_dot(&payload, &minted.dot);
-    replica_pack_id(&payload, &minted.commit);
-    replica_proof_pack(&payload, &minted.proof);
-    replica_pack_uint(&payload, question->wall_ms);
-    replica_proof_pack(&payload, &question->proof);
-    replica_vector_pack(&payload, &replica_volume_state(attached->volume)->held);
-    replica_pack_uint(&payload, configuration->epoch);
-    replica_pack_uint(&payload, configuration->phase);
-    gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_HEARD, &payload, false);
-    replica_buffer_close(&payload);
+        (void)replica_volume_minted(attached->volume, &update->log, to, &heard.minted);
+    QUORUM_SEND(update, to, QUORUM_HEARD, &attached->id, quorum_wire_heard, &heard, false);
 }
 
 int quorum_amnesia_receive_question(const struct gossip_quorum_event *event,
@@ -303,13 +279,8 @@ int quorum_amnesia_receive_question(const struct gossip_quorum_event *event,
                                     const struct gossip_volume *volume, struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store;
-    struct question question = {.round = 0};
-    replica_pack_read_uint(reader, UINT64_MAX, &question.round);
-    if (replica_pack_peek(reader) != REPLICA_PACK_END) { /* an earlier version ends here */
-        replica_pack_read_uint(reader, UINT64_MAX, &question.wall_ms);
-        replica_proof_read(reader, &question.proof);
-    }
-    if (reader->failed)
+    struct quorum_question question = {.round = 0};
+    if (REPLICA_READ(reader, quorum_wire_return, &question) != 0)
         return REPLICA_E_MALFORMED;
     if (gossip_configuration_has_seat(&volume->configuration, from))
         quorum_amnesia_send_heard(attached, &volume->configuration, from, &question, NULL, update);
@@ -317,43 +288,6 @@ int quorum_amnesia_receive_question(const struct gossip_quorum_event *event,
 }
 
 /* Being told */
-
-/* A seat's answer. */
-struct heard {
-    struct question question;
-    struct replica_vector known;
-    bool contradicted;
-    /* This store's own words, if they are */
-    struct attached_word word;
-    struct replica_minted minted;
-    struct replica_vector held; /* by who tells it */
-    uint64_t epoch, phase;      /* in which he answers; 0: an earlier version does not tell */
-};
-
-static int read_heard(struct replica_pack_reader *reader, struct heard *ret_heard)
-{
-    memset(ret_heard, 0, sizeof *ret_heard);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_heard->question.round);
-    replica_vector_read(reader, &ret_heard->known);
-    replica_pack_read_bool(reader, &ret_heard->contradicted);
-    if (replica_pack_peek(reader) != REPLICA_PACK_END) { /* an earlier version ends here */
-        replica_pack_read_uint(reader, UINT64_MAX, &ret_heard->word.epoch);
-        replica_vector_read(reader, &ret_heard->word.held);
-        replica_proof_read(reader, &ret_heard->word.proof);
-        replica_pack_read_dot(reader, &ret_heard->minted.dot);
-        replica_pack_read_id(reader, &ret_heard->minted.commit);
-        replica_proof_read(reader, &ret_heard->minted.proof);
-        replica_pack_read_uint(reader, UINT64_MAX, &ret_heard->question.wall_ms);
-        replica_proof_read(reader, &ret_heard->question.proof);
-    }
-    if (replica_pack_peek(reader) != REPLICA_PACK_END) /* so does one after that */
-        replica_vector_read(reader, &ret_heard->held);
-    if (replica_pack_peek(reader) != REPLICA_PACK_END) { /* and one after that */
-        replica_pack_read_uint(reader, UINT64_MAX, &ret_heard->epoch);
-        replica_pack_read_uint(reader, GOSSIP_PHASE_FINAL, &ret_heard->phase);
-    }
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
-}
 
 /* Whether this store said that, by its mark. A next member that is no voter yet does not take what it said in
  * an earlier epoch for its own: it may have lost that seat since, and let go of what it had. */
@@ -389,7 +323,7 @@ bool quorum_amnesia_contradicts(const struct attached_volume *attached, const st
 /* Whether this store once had more than it has: by its own marked words it held more, or it gave one dot to
  * two commits. */
 static bool has_forgotten(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                          const struct gossip_configuration *configuration, const struct heard *heard,
+                          const struct gossip_configuration *configuration, const struct quorum_heard *heard,
                           struct gossip_update *update)
 {
     struct replica_vector had = {.n = 0}, stored;
@@ -408,7 +342,8 @@ static bool has_forgotten(const struct gossip_quorum *quorum, const struct attac
 /* Whether this is an answer to a question that this store never asked since it started, though it has the
  * store's mark. Then another node runs with a copy of its disk. That one may be about to change its identity,
  * so it gets some time to do so. */
-static bool has_twin(struct gossip_quorum *quorum, const struct question *question, struct gossip_time time)
+static bool has_twin(struct gossip_quorum *quorum, const struct quorum_question *question,
+                     struct gossip_time time)
 {
     bool asked = question->round > quorum->rounds_before && question->round <= quorum->rounds;
     struct replica_buffer statement;
@@ -447,8 +382,8 @@ int quorum_amnesia_receive_heard(struct gossip_quorum *quorum, const struct goss
     struct attached_voting *voting = attached->voting;
     int seat = quorum_seat(&volume->configuration, from);
     struct replica_vector stored;
-    struct heard heard;
-    if (read_heard(reader, &heard) != 0)
+    struct quorum_heard heard = {0};
+    if (REPLICA_READ(reader, quorum_wire_heard, &heard) != 0)
         return REPLICA_E_MALFORMED;
     if (seat < 0)
         return REPLICA_E_DENIED;

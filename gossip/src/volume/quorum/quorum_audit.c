@@ -7,6 +7,7 @@
 #include "volume/quorum/quorum.h"
 
 #include "gossip/rpc.h"
+#include "volume/quorum/quorum_wire.h"
 
 #include <string.h>
 
@@ -18,11 +19,8 @@
 
 void quorum_audit_encode_ask(const struct replica_id *volume, uint64_t round, struct replica_buffer *out)
 {
-    replica_pack_array(out, 4);
-    replica_pack_id(out, volume);
-    replica_pack_uint(out, round);
-    replica_vector_pack(out, &(struct replica_vector){.n = 0});
-    replica_pack_id(out, &(struct replica_id){{0}});
+    const struct quorum_ask ask = {.round = round};
+    VOLUME_ENCODE(out, volume, quorum_wire_ask, &ask);
 }
 
 /* A voter that lacks commits may catch up, so all are asked for as long as the audit lasts. */

@@ -2,9 +2,10 @@
 #include "volume/quorum/quorum_admission.h"
 
 #include "replica/top_piece.h"
-#include "transfer/swarm.h"
+#include "transfer/swarm_wire.h"
+#include "volume/quorum/quorum_wire.h"
 
-#define FIELDS_MAX 32 /* of a later version's message */
+#include <assert.h>
 
 _Static_assert(QUORUM_CHALLENGES_MAX <= SWARM_ASK_MAX, "the challenges of a proposal fit one ASK");
 
@@ -12,12 +13,11 @@ static void pack_request(struct replica_buffer *out, const struct replica_id *vo
                          const struct replica_content_id *content, const struct replica_piece *pieces,
                          size_t n)
 {
-    replica_pack_array(out, 3);
-    replica_pack_id(out, volume);
-    replica_pack_content_id(out, content);
-    replica_pack_array(out, n);
+    struct swarm_ask ask = {.common = {.volume = *volume, .content = *content}, .runs_n = n};
+    assert(n <= SWARM_ASK_MAX);
     for (size_t i = 0; i < n; i++)
-        replica_pack_uint(out, (uint64_t)pieces[i].index * 4 + pieces[i].kind);
+        ask.runs[i] = (struct swarm_run){(uint8_t)pieces[i].kind, pieces[i].index, 0};
+    REPLICA_ENCODE(out, swarm_wire_ask, &ask);
 }
 
 void quorum_challenge_pieces(const struct replica_id *writer, const struct replica_id *volume,
@@ -55,14 +55,8 @@ static void send_content_ids(const struct replica_id *to, enum quorum_message ty
                              const struct replica_id *volume, const struct replica_content_id *contents,
                              size_t n, struct gossip_update *update)
 {
-    struct replica_buffer payload = {.size = 0};
-    replica_pack_array(&payload, 2);
-    replica_pack_id(&payload, volume);
-    replica_pack_array(&payload, n);
-    for (size_t i = 0; i < n; i++)
-        replica_pack_content_id(&payload, &contents[i]);
-    gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, (uint8_t)type, &payload, false);
-    replica_buffer_close(&payload);
+    const struct quorum_vouch list = {(struct replica_content_id *)contents, n};
+    QUORUM_SEND(update, to, (uint8_t)type, volume, quorum_wire_vouch, &list, false);
 }
 
 void quorum_challenge_origin(const struct gossip_quorum *quorum, const struct replica_id *origin,
@@ -101,19 +95,14 @@ int quorum_challenge_receive(struct gossip_quorum *quorum, const struct gossip_m
     struct replica_content_id contents[QUORUM_CHALLENGES_MAX];
     struct replica_pack_reader reader;
     struct replica_id volume;
-    size_t fields, n = 0;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, FIELDS_MAX, &fields);
-    replica_pack_read_id(&reader, &volume);
-    replica_pack_read_array(&reader, QUORUM_CHALLENGES_MAX, &n);
-    for (size_t i = 0; i < n; i++)
-        replica_pack_read_content_id(&reader, &contents[i]);
-    if (reader.failed || fields < 2)
+    struct quorum_vouch list = {.contents = contents};
+    if (volume_message_open(message, 2, QUORUM_FIELDS_MAX, &reader, &volume) != 0 ||
+        REPLICA_READ(&reader, quorum_wire_vouch, &list) != 0)
         return REPLICA_E_MALFORMED;
     if (message->type == QUORUM_VOUCH_ASK)
-        return vouch(quorum, message->from, &volume, contents, n, update);
+        return vouch(quorum, message->from, &volume, contents, list.n, update);
     if (!gossip_control_from_seat(quorum->control, &volume, message->from))
         return REPLICA_E_DENIED;
-    quorum_admission_on_vouched(quorum, &volume, contents, n, update);
+    quorum_admission_on_vouched(quorum, &volume, contents, list.n, update);
     return 0;
 }

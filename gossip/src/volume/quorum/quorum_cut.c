@@ -9,6 +9,7 @@
 #include "volume/quorum/quorum_cut.h"
 
 #include "replica/error.h"
+#include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -284,20 +285,13 @@ static void ask_source(const struct gossip_quorum *quorum, const struct reload *
                        struct gossip_time time, struct gossip_update *update)
 {
     struct cut_job *job = reload->cut;
-    struct replica_buffer payload;
+    const struct cut_request request = {reload->volume, job->round, job->base.vector, job->cut};
     if (time.now_ms >= job->give_up_at_ms) {
         leave_source(job, REPLICA_E_UNAVAILABLE, update);
         return;
     }
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &reload->volume);
-    replica_pack_uint(&payload, job->round);
-    replica_vector_pack(&payload, &job->base.vector);
-    replica_cut_pack(&payload, &job->cut);
-    gossip_update_send(update, &job->sources[job->sources_n - 1], GOSSIP_MODULE_QUORUM, QUORUM_CUT_ASK,
-                       &payload, false);
-    replica_buffer_close(&payload);
+    QUORUM_SEND(update, &job->sources[job->sources_n - 1], QUORUM_CUT_ASK, &request.volume,
+                quorum_wire_cut_ask, &request, false);
     job->retry_at_ms = time.now_ms + quorum->options.retry_ms;
     gossip_update_wake(update, job->retry_at_ms);
 }
@@ -397,34 +391,6 @@ int quorum_cut_continue(struct gossip_quorum *quorum, struct reload *reload, str
 
 /* A voter's answer */
 
-struct cut_answer {
-    struct replica_id volume;
-    uint64_t round;
-    int code;
-    struct replica_cut cut;
-    const uint8_t *part;
-    size_t part_n;
-};
-
-static int read_answer(const struct gossip_message *message, struct cut_answer *ret_answer)
-{
-    struct replica_pack_reader reader;
-    int64_t code;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &ret_answer->volume);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_answer->round);
-    replica_pack_read_int(&reader, &code);
-    replica_cut_read(&reader, &ret_answer->cut);
-    replica_pack_read_bin(&reader, message->size, &ret_answer->part, &ret_answer->part_n);
-    if (code != 0 && code != REPLICA_E_NOTFOUND && code != REPLICA_E_EXISTS && code != REPLICA_E_EXPIRED &&
-        code != REPLICA_E_BUSY)
-        return REPLICA_E_MALFORMED;
-    ret_answer->code = (int)code;
-    return replication_finish_fields(&reader, n, 5);
-}
-
 static int accept_change(void *context, const struct replica_target_name *name,
                          const struct replica_version *version)
 {
@@ -468,10 +434,10 @@ static struct reload *find_asker(const struct gossip_quorum *quorum, const struc
 int quorum_cut_receive_part(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                             struct gossip_update *update)
 {
-    struct cut_answer answer;
+    struct cut_answer answer = {0};
     enum replica_cut_phase before;
     struct reload *reload;
-    if (read_answer(&event->message, &answer) != 0)
+    if (VOLUME_DECODE(&event->message, &answer.volume, quorum_wire_cut_part, &answer) != 0)
         return REPLICA_E_MALFORMED;
     reload = find_asker(quorum, &answer, &event->message.from->store);
     if (reload == NULL)

@@ -2,26 +2,7 @@
 #include "volume/quorum/quorum_cut.h"
 
 #include "replica/error.h"
-
-struct cut_request {
-    struct replica_id volume;
-    uint64_t round;
-    struct replica_vector applied;
-    struct replica_cut cut;
-};
-
-static int read_request(const struct gossip_message *message, struct cut_request *ret_request)
-{
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &ret_request->volume);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_request->round);
-    replica_vector_read(&reader, &ret_request->applied);
-    replica_cut_read(&reader, &ret_request->cut);
-    return replication_finish_fields(&reader, n, 4);
-}
+#include "volume/quorum/quorum_wire.h"
 
 /* The cut must include every commit that the asker's reload has found. */
 static int take_step(const struct gossip_quorum *quorum, const struct replica_id *from,
@@ -40,10 +21,11 @@ int quorum_cut_serve(struct gossip_quorum *quorum, const struct gossip_quorum_ev
                      struct gossip_update *update)
 {
     const struct gossip_principal *from = event->message.from;
-    struct replica_buffer part, payload;
-    struct cut_request request;
+    struct replica_buffer part;
+    struct cut_answer answer;
+    struct cut_request request = {0};
     int code;
-    if (read_request(&event->message, &request) != 0)
+    if (VOLUME_DECODE(&event->message, &request.volume, quorum_wire_cut_ask, &request) != 0)
         return REPLICA_E_MALFORMED;
     if (gossip_control_volume(quorum->control, &request.volume) == NULL)
         return 0;
@@ -55,15 +37,8 @@ int quorum_cut_serve(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         replica_buffer_close(&part);
         return code;
     }
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
-    replica_pack_id(&payload, &request.volume);
-    replica_pack_uint(&payload, request.round);
-    replica_pack_int(&payload, code);
-    replica_cut_pack(&payload, &request.cut);
-    replica_pack_bin(&payload, part.data, part.size);
-    gossip_update_send(update, &from->store, GOSSIP_MODULE_QUORUM, QUORUM_CUT_PART, &payload, false);
-    replica_buffer_close(&payload);
+    answer = (struct cut_answer){request.volume, request.round, code, request.cut, part.data, part.size};
+    QUORUM_SEND(update, &from->store, QUORUM_CUT_PART, &answer.volume, quorum_wire_cut_part, &answer, false);
     replica_buffer_close(&part);
     return 0;
 }

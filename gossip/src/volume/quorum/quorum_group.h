@@ -194,14 +194,16 @@ bool quorum_group_is_silent(const struct gossip_quorum *quorum, const struct rep
 void quorum_group_failed(struct gossip_quorum *quorum, const struct commit *commit, int code,
                          const char *reason, struct gossip_update *update);
 
-/* quorum_group_wire.c. The readers start after the volume id, and return MALFORMED for anything out of range. */
+/* quorum_group_wire.c. The descriptions of messages start after the volume id. */
 bool quorum_group_wire_name_valid(const char *name, size_t n);
 void quorum_group_wire_send_join(const struct group_join *join, const struct replica_id *voters, size_t n,
                                  bool durable, struct gossip_update *update);
-int quorum_group_wire_read_join(struct replica_pack_reader *reader, struct group_join *ret_join);
+void quorum_group_wire_join(struct replica_codec *c, struct group_join *join);
 void quorum_group_wire_send_news(const struct group_news *news, const struct replica_id *to,
                                  struct gossip_update *update);
-int quorum_group_wire_read_news(struct replica_pack_reader *reader, struct group_news *ret_news);
+void quorum_group_wire_news(struct replica_codec *c, struct group_news *news);
+/* What the view of a READY member stores. */
+void quorum_group_wire_journal(struct replica_codec *c, struct group_attempt *attempt);
 
 /* quorum_group_callers.c */
 /* Adds a rank. False: it was refused and answered. */

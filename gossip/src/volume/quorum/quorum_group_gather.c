@@ -204,7 +204,7 @@ int quorum_group_gather_receive(struct gossip_quorum *quorum, const struct gossi
     const struct replica_id *from = &event->message.from->store;
     struct group_join join = {.volume = volume->id};
     bool is_answered = false;
-    int rv = quorum_group_wire_read_join(reader, &join);
+    int rv = REPLICA_READ(reader, quorum_group_wire_join, &join);
     if (rv == 0 && !gossip_scope_allows(event->message.from, volume, true))
         rv = REPLICA_E_DENIED;
     for (size_t i = 0; i < quorum->groups_n && rv == 0; i++)

@@ -223,10 +223,7 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
     take_standing(quorum, member, GROUP_READY);
     if (part->proposal.size > 0) {
         replica_buffer_init(&journal);
-        replica_pack_array(&journal, 3);
-        replica_pack_id(&journal, &member->attempt.gatherer);
-        replica_pack_uint(&journal, member->attempt.base);
-        replica_pack_uint(&journal, member->attempt.minting);
+        REPLICA_ENCODE(&journal, quorum_group_wire_journal, &member->attempt);
         rv = journal.failed ? REPLICA_E_NOMEM
                             : replica_view_commit_join(view, journal.data, journal.size, &update->log);
         replica_buffer_close(&journal);
@@ -289,22 +286,17 @@ int quorum_group_member_resume(struct gossip_quorum *quorum, struct replica_view
 {
     const struct replica_view_info *info = replica_view_info(view);
     struct group_view *member = add_member(quorum, info);
-    struct replica_pack_reader reader;
     struct replica_buffer journal;
-    size_t items;
     int rv;
     if (member == NULL)
         return REPLICA_E_NOMEM;
     replica_buffer_init(&journal);
     rv = replica_view_commit_journal_read(view, &journal);
-    replica_pack_reader_init(&reader, journal.data, journal.size);
-    replica_pack_read_array(&reader, 32, &items);
-    replica_pack_read_id(&reader, &member->attempt.gatherer);
-    replica_pack_read_uint(&reader, UINT64_MAX >> 2, &member->attempt.base);
-    replica_pack_read_uint(&reader, UINT64_MAX, &member->attempt.minting);
+    if (rv == 0)
+        rv = REPLICA_DECODE(journal.data, journal.size, quorum_group_wire_journal, &member->attempt);
     replica_buffer_close(&journal);
-    if (rv != 0 || reader.failed)
-        return rv != 0 && rv != REPLICA_E_NOTFOUND ? rv : REPLICA_E_CORRUPT;
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
     member->part = quorum_writer_add(quorum, &member->view, &member->volume, COMMIT_PART);
     if (member->part == NULL)
         return REPLICA_E_NOMEM;
@@ -366,11 +358,8 @@ int quorum_group_member_receive(struct gossip_quorum *quorum, const struct gossi
     struct replica_pack_reader reader;
     struct group_view *member;
     struct group_news news;
-    size_t items;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, 32, &items);
-    replica_pack_read_id(&reader, &news.volume);
-    if (quorum_group_wire_read_news(&reader, &news) != 0)
+    if (volume_message_open(&event->message, 0, QUORUM_FIELDS_MAX, &reader, &news.volume) != 0 ||
+        REPLICA_READ(&reader, quorum_group_wire_news, &news) != 0)
         return REPLICA_E_MALFORMED;
     volume = gossip_control_volume(quorum->control, &news.volume);
     if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, from))

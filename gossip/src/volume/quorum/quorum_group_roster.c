@@ -1,6 +1,7 @@
 /* The members of one group as a voter has heard of them, and their description for error messages. */
 #include "volume/quorum/quorum_group.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -24,34 +25,21 @@ void quorum_group_roster_close(struct group_roster *roster)
     free(roster->entries);
 }
 
-static int compare_entry(const struct group_entry *entry, const struct replica_id *store,
-                         const struct replica_id *view)
+static int compare_entries(const void *a, const void *b)
 {
-    const int order = memcmp(entry->view.bytes, view->bytes, REPLICA_ID_SIZE);
-    return order != 0 ? order : memcmp(entry->store.bytes, store->bytes, REPLICA_ID_SIZE);
-}
-
-/* The index at which the member's entry is, or belongs. */
-static size_t search(const struct group_roster *roster, const struct replica_id *store,
-                     const struct replica_id *view)
-{
-    size_t low = 0, high = roster->n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (compare_entry(&roster->entries[middle], store, view) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    const struct group_entry *one = a, *two = b;
+    const int order = replica_id_compare(&one->view, &two->view);
+    return order != 0 ? order : replica_id_compare(&one->store, &two->store);
 }
 
 struct group_entry *quorum_group_roster_find(const struct group_roster *roster,
                                              const struct replica_id *store, const struct replica_id *view)
 {
-    const size_t at = search(roster, store, view);
-    return at < roster->n && compare_entry(&roster->entries[at], store, view) == 0 ? &roster->entries[at]
-                                                                                   : NULL;
+    const struct group_entry key = {.store = *store, .view = *view};
+    size_t at;
+    return replica_array_find(roster->entries, roster->n, sizeof key, &key, compare_entries, &at)
+               ? &roster->entries[at]
+               : NULL;
 }
 
 /* Adds an entry to the totals (sign 1), or takes it out (sign -1). */
@@ -106,14 +94,14 @@ static void admit_if_possible(struct group_roster *roster, struct group_entry *e
 static int add_entry(struct group_roster *roster, const struct replica_id *store,
                      const struct replica_id *view, struct group_entry **ret_entry)
 {
-    const size_t at = search(roster, store, view);
+    const struct group_entry entry = {.store = *store, .view = *view, .place = GROUP_OUT};
+    const size_t at =
+        replica_array_lower_bound(roster->entries, roster->n, sizeof entry, &entry, compare_entries);
     if (roster->n == GROUP_VIEWS_MAX)
         return REPLICA_E_TOOBIG;
-    if (replica_grow(&roster->entries, roster->n, &roster->capacity, sizeof *roster->entries) != 0)
+    if (replica_array_insert(&roster->entries, &roster->n, &roster->capacity, sizeof entry, at, &entry) != 0)
         return REPLICA_E_NOMEM;
-    memmove(&roster->entries[at + 1], &roster->entries[at], (roster->n++ - at) * sizeof *roster->entries);
     *ret_entry = &roster->entries[at];
-    **ret_entry = (struct group_entry){.store = *store, .view = *view, .place = GROUP_OUT};
     return 0;
 }
 

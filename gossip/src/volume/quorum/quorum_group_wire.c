@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define JOIN_ITEMS 15
+/* In every release the array of a GROUP_NEWS ends before the last field, so a decoder must not rely on its length. */
 #define NEWS_ITEMS 14
 
 bool quorum_group_wire_name_valid(const char *name, size_t n)
@@ -16,57 +16,11 @@ bool quorum_group_wire_name_valid(const char *name, size_t n)
     return n > 0 && n <= GOSSIP_GROUP_COMMIT_NAME_MAX;
 }
 
-static void read_text(struct replica_pack_reader *reader, char *ret_text, size_t size)
-{
-    const char *text;
-    size_t n;
-    if (replica_pack_read_str(reader, size - 1, &text, &n) == 0)
-        memcpy(ret_text, text, n);
-    ret_text[n] = '\0';
-}
-
-static int read_code(struct replica_pack_reader *reader)
-{
-    int64_t code;
-    replica_pack_read_int(reader, &code);
-    if (code > 0 || code < INT16_MIN)
-        reader->failed = true;
-    return reader->failed ? 0 : (int)code;
-}
-
-static uint32_t read_bounded(struct replica_pack_reader *reader, uint32_t max)
-{
-    uint64_t value;
-    replica_pack_read_uint(reader, max, &value);
-    return (uint32_t)value;
-}
-
 void quorum_group_wire_send_join(const struct group_join *join, const struct replica_id *voters, size_t n,
                                  bool durable, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, JOIN_ITEMS);
-    replica_pack_id(&payload, &join->volume);
-    replica_pack_id(&payload, &join->view);
-    replica_pack_uint(&payload, join->round);
-    replica_pack_uint(&payload, join->standing);
-    replica_pack_cstr(&payload, join->name);
-    replica_pack_uint(&payload, join->size);
-    replica_pack_array(&payload, join->ranks_n);
-    for (size_t i = 0; i < join->ranks_n; i++)
-        replica_pack_uint(&payload, join->ranks[i]);
-    replica_pack_id(&payload, &join->attempt.id);
-    replica_pack_id(&payload, &join->attempt.gatherer);
-    replica_pack_uint(&payload, join->attempt.base);
-    replica_pack_id(&payload, &join->part);
-    replica_pack_bool(&payload, join->is_orphan);
-    replica_pack_int(&payload, join->code);
-    replica_pack_cstr(&payload, join->reason);
-    replica_pack_uint(&payload, join->attempt.minting);
-    for (size_t i = 0; i < n; i++)
-        gossip_update_send(update, &voters[i], GOSSIP_MODULE_QUORUM, QUORUM_GROUP_JOIN, &payload, durable);
-    replica_buffer_close(&payload);
+    QUORUM_SEND_EACH(update, voters, QUORUM_FIRST_SEATS(n), QUORUM_GROUP_JOIN, &join->volume,
+                     quorum_group_wire_join, join, durable);
 }
 
 static bool is_sound(const struct group_join *join)
@@ -81,73 +35,62 @@ static bool is_sound(const struct group_join *join)
            quorum_group_wire_name_valid(join->name, strlen(join->name));
 }
 
-int quorum_group_wire_read_join(struct replica_pack_reader *reader, struct group_join *ret_join)
+void quorum_group_wire_join(struct replica_codec *c, struct group_join *join)
 {
-    struct group_join *join = ret_join;
-    replica_pack_read_id(reader, &join->view);
-    replica_pack_read_uint(reader, UINT64_MAX, &join->round);
-    join->standing = (enum group_standing)read_bounded(reader, GROUP_LEFT);
-    read_text(reader, join->name, sizeof join->name);
-    join->size = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
-    replica_pack_read_array(reader, CALLERS_MAX, &join->ranks_n);
-    for (size_t i = 0; i < join->ranks_n; i++)
-        join->ranks[i] = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
-    replica_pack_read_id(reader, &join->attempt.id);
-    replica_pack_read_id(reader, &join->attempt.gatherer);
-    replica_pack_read_uint(reader, UINT64_MAX >> 2, &join->attempt.base);
-    replica_pack_read_id(reader, &join->part);
-    replica_pack_read_bool(reader, &join->is_orphan);
-    join->code = read_code(reader);
-    read_text(reader, join->reason, sizeof join->reason);
-    replica_pack_read_uint(reader, UINT64_MAX, &join->attempt.minting);
-    return reader->failed || !is_sound(join) ? REPLICA_E_MALFORMED : 0;
+    replica_codec_id(c, &join->view);
+    replica_codec_uint(c, &join->round, UINT64_MAX);
+    replica_codec_uint(c, &join->standing, GROUP_LEFT);
+    replica_codec_text(c, join->name, sizeof join->name);
+    replica_codec_uint(c, &join->size, GOSSIP_GROUP_COMMIT_SIZE_MAX);
+    REPLICA_CODEC_EACH (c, i, &join->ranks_n, CALLERS_MAX)
+        replica_codec_uint(c, &join->ranks[i], GOSSIP_GROUP_COMMIT_SIZE_MAX);
+    replica_codec_id(c, &join->attempt.id);
+    replica_codec_id(c, &join->attempt.gatherer);
+    replica_codec_uint(c, &join->attempt.base, UINT64_MAX >> 2);
+    replica_codec_id(c, &join->part);
+    replica_codec_bool(c, &join->is_orphan);
+    quorum_wire_error(c, &join->code, INT16_MIN);
+    replica_codec_text(c, join->reason, sizeof join->reason);
+    replica_codec_uint(c, &join->attempt.minting, UINT64_MAX);
+    replica_codec_require(c, is_sound(join));
 }
 
 void quorum_group_wire_send_news(const struct group_news *news, const struct replica_id *to,
                                  struct gossip_update *update)
 {
-    const struct group_outcome *outcome = &news->outcome;
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
+    struct replica_buffer payload = {0};
     replica_pack_array(&payload, NEWS_ITEMS);
     replica_pack_id(&payload, &news->volume);
-    replica_pack_id(&payload, &news->view);
-    replica_pack_uint(&payload, news->round);
-    replica_pack_uint(&payload, news->status);
-    replica_pack_id(&payload, &news->attempt);
-    replica_pack_uint(&payload, news->base);
-    replica_pack_uint(&payload, news->arrived);
-    replica_pack_int(&payload, outcome->code);
-    replica_pack_cstr(&payload, outcome->reason);
-    replica_pack_dot(&payload, &outcome->dot);
-    replica_pack_uint(&payload, outcome->hlc);
-    replica_pack_uint(&payload, outcome->op_count);
-    replica_pack_uint(&payload, outcome->byte_count);
-    replica_pack_uint(&payload, news->minting);
+    REPLICA_ENCODE(&payload, quorum_group_wire_news, news);
     /* Nothing here depends on this voter's disk: a committed dot and a verdict are durable on a majority. */
-    gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_GROUP_NEWS, &payload, false);
-    replica_buffer_close(&payload);
+    volume_message_send(update, to, 1, GOSSIP_MODULE_QUORUM, QUORUM_GROUP_NEWS, &payload, false);
 }
 
-int quorum_group_wire_read_news(struct replica_pack_reader *reader, struct group_news *ret_news)
+void quorum_group_wire_news(struct replica_codec *c, struct group_news *news)
 {
-    struct group_news *news = ret_news;
-    struct group_outcome *outcome = &news->outcome;
-    replica_pack_read_id(reader, &news->view);
-    replica_pack_read_uint(reader, UINT64_MAX, &news->round);
-    news->status = (enum group_status)read_bounded(reader, GROUP_ENDED);
-    replica_pack_read_id(reader, &news->attempt);
-    replica_pack_read_uint(reader, UINT64_MAX >> 2, &news->base);
-    news->arrived = read_bounded(reader, GOSSIP_GROUP_COMMIT_SIZE_MAX);
-    outcome->code = read_code(reader);
-    read_text(reader, outcome->reason, sizeof outcome->reason);
-    replica_pack_read_dot(reader, &outcome->dot);
-    replica_pack_read_uint(reader, UINT64_MAX, &outcome->hlc);
-    replica_pack_read_uint(reader, UINT64_MAX, &outcome->op_count);
-    replica_pack_read_uint(reader, UINT64_MAX, &outcome->byte_count);
-    replica_pack_read_uint(reader, UINT64_MAX, &news->minting);
-    if (reader->failed || (outcome->dot.seq > 0 && outcome->hlc == 0) ||
-        (news->status == GROUP_STARTED && (replica_id_is_zero(&news->attempt) || news->minting == 0)))
-        return REPLICA_E_MALFORMED;
-    return 0;
+    replica_codec_id(c, &news->view);
+    replica_codec_uint(c, &news->round, UINT64_MAX);
+    replica_codec_uint(c, &news->status, GROUP_ENDED);
+    replica_codec_id(c, &news->attempt);
+    replica_codec_uint(c, &news->base, UINT64_MAX >> 2);
+    replica_codec_uint(c, &news->arrived, GOSSIP_GROUP_COMMIT_SIZE_MAX);
+    quorum_wire_error(c, &news->outcome.code, INT16_MIN);
+    replica_codec_text(c, news->outcome.reason, sizeof news->outcome.reason);
+    replica_codec_dot(c, &news->outcome.dot);
+    replica_codec_uint(c, &news->outcome.hlc, UINT64_MAX);
+    replica_codec_uint(c, &news->outcome.op_count, UINT64_MAX);
+    replica_codec_uint(c, &news->outcome.byte_count, UINT64_MAX);
+    replica_codec_uint(c, &news->minting, UINT64_MAX);
+    replica_codec_require(c, news->outcome.dot.seq == 0 || news->outcome.hlc != 0);
+    replica_codec_require(c, news->status != GROUP_STARTED ||
+                                 (!replica_id_is_zero(&news->attempt) && news->minting != 0));
+}
+
+void quorum_group_wire_journal(struct replica_codec *c, struct group_attempt *attempt)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &attempt->gatherer);
+    replica_codec_uint(c, &attempt->base, UINT64_MAX >> 2);
+    replica_codec_uint(c, &attempt->minting, UINT64_MAX);
+    replica_codec_end(c);
 }

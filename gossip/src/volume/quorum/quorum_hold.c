@@ -23,24 +23,18 @@ void quorum_hold_send(const struct attached_volume *attached,
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_vector *held = REPLICA_MUTANT(SAY_MORE_THAN_HELD) ? &state->stored : &state->held;
-    struct replica_buffer payload;
-    struct replica_proof proof;
+    struct quorum_held answer = {.round = round,
+                                 .epoch = configuration->epoch,
+                                 .phase = configuration->phase,
+                                 .held = *held,
+                                 .committed = state->committed,
+                                 .has_fingerprint = round != 0};
     if (attached->voting->is_checking)
         return;
-    quorum_amnesia_prove(attached, configuration->epoch, held, &proof);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, round == 0 ? 7 : 9);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, round);
-    replica_pack_uint(&payload, configuration->epoch);
-    replica_pack_uint(&payload, configuration->phase);
-    replica_vector_pack(&payload, held);
-    replica_vector_pack(&payload, &state->committed);
-    replica_proof_pack(&payload, &proof);
-    if (round != 0)
-        audit_pack_fingerprint(attached, &payload);
-    gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_HELD, &payload, true);
-    replica_buffer_close(&payload);
+    quorum_amnesia_prove(attached, configuration->epoch, held, &answer.proof);
+    if (answer.has_fingerprint)
+        answer.fingerprint = audit_own_fingerprint(attached);
+    QUORUM_SEND(update, to, QUORUM_HELD, &attached->id, quorum_wire_held, &answer, true);
 }
 
 void quorum_hold_send_to_seats(const struct attached_volume *attached,
@@ -307,14 +301,8 @@ int quorum_hold_more(struct gossip_quorum *quorum, struct attached_volume *attac
 static void send_refused(const struct attached_volume *attached, const struct replica_id *to, uint64_t round,
                          int code, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 3);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, round);
-    replica_pack_int(&payload, code);
-    gossip_update_send(update, to, GOSSIP_MODULE_QUORUM, QUORUM_REFUSED, &payload, false);
-    replica_buffer_close(&payload);
+    const struct quorum_refused refused = {round, code};
+    QUORUM_SEND(update, to, QUORUM_REFUSED, &attached->id, quorum_wire_refused, &refused, false);
 }
 
 int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -323,33 +311,29 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
 {
     struct attached_voting *voting = attached->voting;
     const struct replica_id *from = &event->message.from->store;
-    struct replica_vector target;
-    struct replica_id holder;
-    uint64_t round;
+    struct quorum_ask ask;
     int refusal;
-    replica_pack_read_uint(reader, UINT64_MAX, &round);
-    replica_vector_read(reader, &target);
-    replica_pack_read_id(reader, &holder);
-    if (reader->failed)
+    if (REPLICA_READ(reader, quorum_wire_ask, &ask) != 0)
         return REPLICA_E_MALFORMED;
     refusal = gossip_access_check_metadata(
         quorum->control, &volume->id, from,
         replication_may_read(quorum->replication, &volume->id, event->message.from));
     if (refusal != 0) {
-        send_refused(attached, from, round, refusal, update);
+        send_refused(attached, from, ask.round, refusal, update);
         return 0;
     }
     if (quorum->failed != 0) {
-        send_refused(attached, from, round, quorum->failed, update);
+        send_refused(attached, from, ask.round, quorum->failed, update);
         return 0;
     }
     trim_note_reader(quorum->replication, attached, from, event->time.now_ms);
-    quorum_hold_send(attached, &volume->configuration, from, round, update);
-    if (target.n > 0) /* who lacks it pulls no more than another voter says that it has */
+    quorum_hold_send(attached, &volume->configuration, from, ask.round, update);
+    if (ask.target.n > 0) /* who lacks it pulls no more than another voter says that it has */
         quorum_hold_send_to_seats(attached, &volume->configuration, &quorum->table->self, update);
-    if (!voting->is_checking && replica_vector_covers(&replica_volume_state(attached->volume)->held, &target))
+    if (!voting->is_checking &&
+        replica_vector_covers(&replica_volume_state(attached->volume)->held, &ask.target))
         return 0;
-    quorum_hold_add_follower(quorum, voting, from, round, &target);
-    quorum_count_want(attached, &target, &holder, update);
+    quorum_hold_add_follower(quorum, voting, from, ask.round, &ask.target);
+    quorum_count_want(attached, &ask.target, &ask.holder, update);
     return 0;
 }

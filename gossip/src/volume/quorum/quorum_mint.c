@@ -20,41 +20,24 @@ static void send_outcome(const struct attached_volume *attached, const struct re
                          const struct replica_id *writer, int code, const struct replica_dot *dot,
                          struct gossip_update *update)
 {
-    struct replica_dot none = {.seq = 0};
-    struct replica_vector held = {.n = 0};
-    struct replica_buffer payload;
+    struct quorum_outcome outcome = {.commit = *commit, .code = code};
     assert((code == 0) == (dot != NULL)); /* what happened has a place in a log, and nothing else has */
-    if (code == 0)
-        quorum_count_all_held(attached, &held);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 6);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_id(&payload, commit);
-    replica_pack_int(&payload, code);
-    replica_pack_dot(&payload, dot != NULL ? dot : &none);
-    replica_vector_pack(&payload, &held);
-    gossip_update_send(update, writer, GOSSIP_MODULE_QUORUM, QUORUM_OUTCOME, &payload, code == 0);
-    replica_buffer_close(&payload);
+    if (code == 0) {
+        outcome.dot = *dot;
+        quorum_count_all_held(attached, &outcome.held);
+    }
+    QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, code == 0);
 }
 
 static void replicate(struct gossip_quorum *quorum, const struct attached_volume *attached,
                       const struct gossip_configuration *configuration, const uint8_t *record, size_t n,
                       struct gossip_update *update)
 {
-    struct replica_buffer payload;
+    const struct quorum_replicate message = {configuration->epoch, configuration->phase, record, n};
     struct gossip_seats seats;
     gossip_configuration_seats(configuration, &seats);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, configuration->epoch);
-    replica_pack_uint(&payload, configuration->phase);
-    replica_pack_bin(&payload, record, n);
-    for (size_t i = 0; i < seats.n; i++)
-        if (!replica_id_equal(&seats.stores[i], &quorum->table->self))
-            gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_REPLICATE, &payload,
-                               true);
-    replica_buffer_close(&payload);
+    QUORUM_SEND_EACH(update, seats.stores, quorum_wire_other_seats(quorum, &seats), QUORUM_REPLICATE,
+                     &attached->id, quorum_wire_replicate, &message, true);
 }
 
 static void add_waiter(struct attached_voting *voting, const struct replica_id *commit,
@@ -232,34 +215,29 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
     const struct gossip_configuration *configuration = &volume->configuration;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_id *writer = &event->message.from->store;
-    struct replica_id commit;
+    struct quorum_mint asked;
     struct replica_dot dot;
-    uint64_t epoch, phase, hlc;
     int rv;
-    replica_pack_read_id(reader, &commit);
-    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &phase);
-    replica_pack_read_uint(reader, UINT64_MAX, &hlc);
-    if (reader->failed || hlc == 0)
+    if (REPLICA_READ(reader, quorum_wire_mint, &asked) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
-    rv = replica_volume_find(attached->volume, &update->log, &commit,
+    rv = replica_volume_find(attached->volume, &update->log, &asked.commit,
                              REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);
     if (rv == 0 && !REPLICA_MUTANT(MINT_KNOWN_AGAIN)) { /* known: driven on, never minted again */
         if (replica_vector_covers_dot(&state->committed, &dot) || REPLICA_MUTANT(OUTCOME_BEFORE_MAJORITY)) {
-            send_outcome(attached, &commit, writer, 0, &dot, update);
+            send_outcome(attached, &asked.commit, writer, 0, &dot, update);
             return 0;
         }
-        add_waiter(attached->voting, &commit, writer, &dot);
+        add_waiter(attached->voting, &asked.commit, writer, &dot);
         return replicate_again(quorum, attached, configuration, &dot, update);
     }
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
-    rv = refusal(quorum, attached, configuration, epoch, phase, hlc, event->time);
+    rv = refusal(quorum, attached, configuration, asked.epoch, asked.phase, asked.hlc, event->time);
     if (rv == 0)
-        return mint(quorum, event, attached, configuration, &commit, hlc, update);
-    send_outcome(attached, &commit, writer, rv, NULL, update);
+        return mint(quorum, event, attached, configuration, &asked.commit, asked.hlc, update);
+    send_outcome(attached, &asked.commit, writer, rv, NULL, update);
     return 0;
 }
 
@@ -269,7 +247,7 @@ static int not_stored(struct attached_volume *attached, const struct gossip_conf
                       const struct replica_id *from, const struct replica_delta *delta, int code,
                       struct gossip_update *update)
 {
-    const struct question nobody_asked = {.round = 0};
+    const struct quorum_question nobody_asked = {.round = 0};
     struct replica_minted other;
     if (code == REPLICA_E_EXISTS &&
         quorum_amnesia_contradicts(attached, &delta->dot, &delta->commit, update, &other)) {
@@ -298,24 +276,20 @@ int quorum_mint_receive_replicate(struct gossip_quorum *quorum, const struct gos
                                   const struct gossip_volume *volume, struct gossip_update *update)
 {
     const struct gossip_configuration *configuration = &volume->configuration;
-    const uint8_t *record;
+    struct quorum_replicate sent;
     struct replica_delta delta;
-    uint64_t epoch, phase;
-    size_t n;
     int rv;
-    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &phase);
-    replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &record, &n);
-    if (reader->failed || replica_delta_decode(record, n, &delta) != 0)
+    if (REPLICA_READ(reader, quorum_wire_replicate, &sent) != 0 ||
+        replica_delta_decode(sent.record, sent.record_n, &delta) != 0)
         return REPLICA_E_MALFORMED;
-    quorum_heard_of(volume, epoch, phase, &event->message.from->store, update);
+    quorum_heard_of(volume, sent.epoch, sent.phase, &event->message.from->store, update);
     if (!gossip_configuration_has_seat(configuration, &event->message.from->store))
         return REPLICA_E_DENIED;
-    if (epoch != configuration->epoch || phase != configuration->phase ||
+    if (sent.epoch != configuration->epoch || sent.phase != configuration->phase ||
         (delta.dot.actor.epoch != configuration->minting && !REPLICA_MUTANT(MINT_AS_BEFORE)) ||
         !gossip_configuration_is_voter(configuration, &delta.dot.actor.store))
         return 0;
-    rv = deltas_store(quorum->replication, attached, record, n, update);
+    rv = deltas_store(quorum->replication, attached, sent.record, sent.record_n, update);
     if (rv == 0 && !replica_id_equal(&delta.dot.actor.store, &event->message.from->store)) {
         /* Its coordinator may be gone, and another voter drives it on: that one is told, too, once it is held
          * here. */

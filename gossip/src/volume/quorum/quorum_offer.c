@@ -11,6 +11,7 @@
 
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
 #include <string.h>
@@ -30,28 +31,20 @@ static void send_to_voters(const struct gossip_quorum *quorum, const struct repl
                            const struct replica_content_id *back, size_t back_n, struct gossip_update *update)
 {
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, volume);
-    struct replica_buffer payload;
+    struct quorum_offer message = {.offered = (struct replica_content_id *)offered,
+                                   .offered_n = offered_n,
+                                   .back = (struct replica_content_id *)back,
+                                   .back_n = back_n};
     struct gossip_seats seats;
     assert(offered_n <= OFFER_CONTENTS_MAX); /* more are malformed to those who read them */
     assert(back_n <= OFFER_CONTENTS_MAX);
     if (entry == NULL || entry->deleted)
         return;
     gossip_configuration_seats(&entry->configuration, &seats);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
-    replica_pack_id(&payload, volume);
-    replica_pack_uint(&payload, entry->configuration.epoch);
-    replica_pack_uint(&payload, entry->configuration.phase);
-    replica_pack_array(&payload, offered_n);
-    for (size_t i = 0; i < offered_n; i++)
-        replica_pack_content_id(&payload, &offered[i]);
-    replica_pack_array(&payload, back_n);
-    for (size_t i = 0; i < back_n; i++)
-        replica_pack_content_id(&payload, &back[i]);
-    for (size_t i = 0; i < seats.n; i++)
-        if (!replica_id_equal(&seats.stores[i], &quorum->table->self))
-            gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_OFFER, &payload, false);
-    replica_buffer_close(&payload);
+    message.epoch = entry->configuration.epoch;
+    message.phase = entry->configuration.phase;
+    QUORUM_SEND_EACH(update, seats.stores, quorum_wire_other_seats(quorum, &seats), QUORUM_OFFER, volume,
+                     quorum_wire_offer, &message, false);
 }
 
 /* The writer */
@@ -206,50 +199,27 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
     return 0;
 }
 
-static int receive_taken_back(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                              struct replica_pack_reader *reader, const struct replica_id *volume,
-                              struct gossip_update *update)
-{
-    size_t count;
-    if (replica_pack_peek(reader) == REPLICA_PACK_END) /* an earlier version ends here */
-        return 0;
-    replica_pack_read_array(reader, OFFER_CONTENTS_MAX, &count);
-    for (size_t i = 0; !reader->failed && i < count; i++) {
-        struct replica_content_id content;
-        struct offer *offer;
-        if (replica_pack_read_content_id(reader, &content) != 0)
-            break;
-        offer = find_offer(quorum, volume, &content);
-        if (offer != NULL && replica_id_equal(&offer->writer, &event->message.from->store))
-            forget_offer(quorum, offer, update);
-    }
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
-}
-
 int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                          struct replica_pack_reader *reader, const struct gossip_volume *volume,
                          struct gossip_update *update)
 {
-    uint64_t epoch, phase;
-    size_t count;
-    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &phase);
-    replica_pack_read_array(reader, OFFER_CONTENTS_MAX, &count);
-    if (reader->failed)
+    struct replica_content_id offered[OFFER_CONTENTS_MAX], back[OFFER_CONTENTS_MAX];
+    struct quorum_offer message = {.offered = offered, .back = back};
+    int rv = 0;
+    if (REPLICA_READ(reader, quorum_wire_offer, &message) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
     if (quorum_admission_applies(quorum, &volume->id, event->message.from))
         return 0;
-    for (size_t i = 0; i < count; i++) {
-        struct replica_content_id content;
-        int rv = replica_pack_read_content_id(reader, &content) != 0
-                     ? REPLICA_E_MALFORMED
-                     : add_offer(quorum, event, &volume->id, &content, update);
-        if (rv != 0)
-            return rv;
+    for (size_t i = 0; rv == 0 && i < message.offered_n; i++)
+        rv = add_offer(quorum, event, &volume->id, &offered[i], update);
+    for (size_t i = 0; rv == 0 && i < message.back_n; i++) { /* Only its writer may take an offer back. */
+        struct offer *offer = find_offer(quorum, &volume->id, &back[i]);
+        if (offer != NULL && replica_id_equal(&offer->writer, &event->message.from->store))
+            forget_offer(quorum, offer, update);
     }
-    return receive_taken_back(quorum, event, reader, &volume->id, update);
+    return rv;
 }
 
 /* Whether the life in which the writer offered it is over. */

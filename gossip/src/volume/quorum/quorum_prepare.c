@@ -30,42 +30,30 @@ struct verdict {
     bool carried;
 };
 
-/* Names contents that this voter lacks while nothing comes in. If enough voters to decide lack the same one,
- * its bytes are gone everywhere, and the writer undoes the change that names them (quorum_writer_gone.c). */
-static void pack_lacking(struct replica_buffer *payload, const struct replica_content_id *lacking, size_t n)
-{
-    replica_pack_array(payload, n);
-    for (size_t i = 0; i < n; i++)
-        replica_pack_content_id(payload, &lacking[i]);
-}
-
 static void send_prepared(const struct attached_volume *attached,
                           const struct gossip_configuration *configuration, const struct replica_id *commit,
                           const struct replica_id *writer, struct verdict verdict, struct gossip_time time,
                           struct gossip_update *update)
 {
-    struct replica_buffer payload;
+    struct quorum_prepared prepared = {.commit = *commit,
+                                       .epoch = configuration->epoch,
+                                       .phase = configuration->phase,
+                                       .verdict = verdict.verdict,
+                                       .code = verdict.code,
+                                       .hlc = replica_volume_state(attached->volume)->hlc_high,
+                                       .clock_ms = time.wall_ms,
+                                       .dot = verdict.dot,
+                                       .missing = verdict.missing,
+                                       .arrived = verdict.arrived,
+                                       .history_bytes = verdict.space.history_bytes,
+                                       .holders = verdict.space.holders};
     assert(verdict.verdict == QUORUM_VERDICT_REFUSED || !attached->voting->is_checking);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 15);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_id(&payload, commit);
-    replica_pack_uint(&payload, configuration->epoch);
-    replica_pack_uint(&payload, configuration->phase);
-    replica_pack_uint(&payload, verdict.verdict);
-    replica_pack_int(&payload, verdict.code);
-    replica_pack_uint(&payload, replica_volume_state(attached->volume)->hlc_high);
-    replica_pack_uint(&payload, time.wall_ms);
-    replica_pack_dot(&payload, &verdict.dot);
-    replica_pack_uint(&payload, verdict.missing);
-    replica_pack_uint(&payload, verdict.arrived);
-    pack_lacking(&payload, verdict.lacking, verdict.lacking_n);
-    replica_pack_uint(&payload, verdict.space.history_bytes);
-    gossip_space_pack_holders(&payload, &verdict.space.holders);
-    gossip_update_send(update, writer, GOSSIP_MODULE_QUORUM, QUORUM_PREPARED, &payload,
-                       (verdict.verdict == QUORUM_VERDICT_READY && !verdict.carried) ||
-                           verdict.verdict == QUORUM_VERDICT_KNOWN);
-    replica_buffer_close(&payload);
+    assert(verdict.lacking_n <= QUORUM_LACKING_MAX);
+    for (size_t i = 0; i < verdict.lacking_n; i++)
+        prepared.lacking[prepared.lacking_n++] = verdict.lacking[i];
+    QUORUM_SEND(update, writer, QUORUM_PREPARED, &attached->id, quorum_wire_prepared, &prepared,
+                (verdict.verdict == QUORUM_VERDICT_READY && !verdict.carried) ||
+                    verdict.verdict == QUORUM_VERDICT_KNOWN);
 }
 
 void quorum_prepare_tell_held_back(const struct gossip_quorum *quorum, const struct replica_delta *proposal,
@@ -542,18 +530,14 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
 
 /* The volume from whose nodes missing file data is fetched. The writer may name another one than that of the commit
  * (quorum_writer_given.c). It must be allowed to read that volume, or it could obtain the data through this voter. */
-static struct replica_id read_origin(const struct gossip_quorum *quorum,
-                                     const struct gossip_quorum_event *event,
-                                     struct replica_pack_reader *reader, const struct gossip_volume *volume)
+static struct replica_id check_origin(const struct gossip_quorum *quorum,
+                                      const struct gossip_quorum_event *event, const struct replica_id *id,
+                                      const struct gossip_volume *volume)
 {
-    const struct gossip_volume *origin = NULL;
-    struct replica_id id;
-    if (reader->offset < reader->size &&
-        replica_pack_read_id(reader, &id) == 0) /* Earlier releases send none. */
-        origin = gossip_control_volume(quorum->control, &id);
+    const struct gossip_volume *origin = gossip_control_volume(quorum->control, id);
     return origin != NULL && gossip_scope_allows(event->message.from, origin, false) &&
                    gossip_scope_allows(&quorum->self, origin, false) &&
-                   gossip_access_check_copy(quorum->control, &id, &event->message.from->store, &volume->id) ==
+                   gossip_access_check_copy(quorum->control, id, &event->message.from->store, &volume->id) ==
                        0
                ? origin->id
                : volume->id;
@@ -561,12 +545,9 @@ static struct replica_id read_origin(const struct gossip_quorum *quorum,
 
 /* The changes of a writer that has missed a purge may have the purged data, so they must not even be stored. The field is
  * nil if the commit cannot be changed any more, and earlier releases send none. */
-static bool read_misses_purge(struct replica_pack_reader *reader, const struct attached_volume *attached)
+static bool misses_purge(const struct quorum_prepare *asked, const struct attached_volume *attached)
 {
-    uint64_t records_n;
-    return replica_pack_peek(reader) == REPLICA_PACK_INT &&
-           replica_pack_read_uint(reader, UINT64_MAX, &records_n) == 0 &&
-           records_n < replica_purge_state(attached->volume)->records_n &&
+    return asked->has_purges && asked->purges_n < replica_purge_state(attached->volume)->records_n &&
            !REPLICA_MUTANT(PURGE_WITHOUT_FENCE);
 }
 
@@ -574,28 +555,18 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
                            struct replica_pack_reader *reader, struct attached_volume *attached,
                            const struct gossip_volume *volume, struct gossip_update *update)
 {
-    const uint8_t *record;
+    struct quorum_prepare asked = {.role = COMMIT_PLAIN};
     struct replica_delta delta;
     struct replica_id origin;
     struct verdict verdict;
-    uint64_t epoch, phase, role = COMMIT_PLAIN;
-    bool has_stamp = false;
-    size_t n;
-    int rv;
-    replica_pack_read_uint(reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &phase);
-    replica_pack_read_bin(reader, REPLICA_DELTA_SIZE_MAX, &record, &n);
-    if (!reader->failed && reader->offset < reader->size) /* Earlier releases do not send this field. */
-        replica_pack_read_uint(reader, COMMIT_MERGED, &role);
-    if (replica_pack_peek(reader) == REPLICA_PACK_BOOL) /* Nor this one. */
-        replica_pack_read_bool(reader, &has_stamp);
-    origin = read_origin(quorum, event, reader, volume);
-    if (reader->failed || replica_delta_decode(record, n, &delta) != 0 ||
+    int rv = REPLICA_READ(reader, quorum_wire_prepare, &asked);
+    origin = check_origin(quorum, event, &asked.origin, volume);
+    if (rv != 0 || replica_delta_decode(asked.record, asked.record_n, &delta) != 0 ||
         !replica_id_equal(&delta.volume, &attached->id) ||
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
         return REPLICA_E_MALFORMED;
-    rv = answer_at_once(quorum, event, attached, volume, &delta, epoch, phase, update, &verdict);
-    if (rv == REPLICA_E_NOTFOUND && read_misses_purge(reader, attached)) {
+    rv = answer_at_once(quorum, event, attached, volume, &delta, asked.epoch, asked.phase, update, &verdict);
+    if (rv == REPLICA_E_NOTFOUND && misses_purge(&asked, attached)) {
         verdict = (struct verdict){.verdict = QUORUM_VERDICT_PENDING};
         deltas_push_records(attached, &delta.node, &(struct replica_buffer){.size = 0}, 0,
                             update); /* It then pulls. */
@@ -606,8 +577,8 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
                       update);
     return rv != REPLICA_E_NOTFOUND
                ? rv
-               : start_prepare(quorum, attached, volume, &delta, record, n, (enum commit_role)role, has_stamp,
-                               &origin, event, update);
+               : start_prepare(quorum, attached, volume, &delta, asked.record, asked.record_n,
+                               (enum commit_role)asked.role, asked.has_stamp, &origin, event, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

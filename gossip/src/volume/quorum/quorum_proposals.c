@@ -44,7 +44,7 @@ struct release {
     struct replica_closure closure; /* walked again */
     struct replica_closure wanted;  /* of the prepare that went on: what of it is being fetched */
     bool keeps_list; /* The commit's delta may be in the log, and needs the op list until it is truncated. */
-    struct release *next;
+    struct replica_link link;
 };
 
 /* Bookkeeping */
@@ -137,8 +137,9 @@ static void drop_kept(struct attached_voting *voting, const struct replica_id *c
         *kept = voting->kept[--voting->kept_n];
 }
 
-static void free_release(struct release *release)
+static void free_release(struct attached_voting *voting, struct release *release)
 {
+    replica_list_remove(&voting->releases, &release->link);
     replica_closure_close(&release->closure);
     replica_closure_close(&release->wanted);
     free(release);
@@ -146,11 +147,9 @@ static void free_release(struct release *release)
 
 void quorum_proposals_minted(struct attached_voting *voting, const struct replica_id *commit)
 {
-    for (struct release **at = &voting->releases; *at != NULL; at = &(*at)->next)
-        if (replica_id_equal(&(*at)->closure.delta.commit, commit)) {
-            struct release *gone = *at; /* the delta needs its contents now */
-            *at = gone->next;
-            free_release(gone);
+    REPLICA_LIST_EACH (struct release, release, &voting->releases, link)
+        if (replica_id_equal(&release->closure.delta.commit, commit)) {
+            free_release(voting, release); /* the delta needs its contents now */
             break;
         }
     drop_kept(voting, commit);
@@ -181,11 +180,8 @@ int quorum_proposals_load(struct attached_volume *attached)
 
 void quorum_proposals_close(struct attached_voting *voting)
 {
-    while (voting->releases != NULL) {
-        struct release *gone = voting->releases;
-        voting->releases = gone->next;
-        free_release(gone);
-    }
+    REPLICA_LIST_EACH (struct release, release, &voting->releases, link)
+        free_release(voting, release);
     free(voting->kept);
 }
 
@@ -218,8 +214,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, bo
     kept->releasing = true;
     release->keeps_list = keeps_list;
     quorum_prepare_take(voting, &kept->commit, &release->wanted);
-    release->next = voting->releases;
-    voting->releases = release;
+    replica_list_prepend(&voting->releases, &release->link);
     voting->busy = update->again = true;
     return 0;
 }
@@ -252,8 +247,7 @@ int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct 
 {
     const struct kept *kept;
     struct replica_id commit;
-    replica_pack_read_id(reader, &commit);
-    if (reader->failed)
+    if (REPLICA_READ(reader, replica_codec_id, &commit) != 0)
         return REPLICA_E_MALFORMED;
     quorum_admission_abandon(quorum, &event->message.from->store, &commit, update);
     kept = find_kept(attached->voting, &commit);
@@ -286,7 +280,7 @@ int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_
                                   struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
-    struct release *release = voting->releases;
+    struct release *release = REPLICA_ITEM(voting->releases.first, struct release, link);
     struct forget_context context = {.attached = attached, .release = release, .update = update};
     int rv;
     if (release == NULL)
@@ -301,10 +295,9 @@ int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_
          * point ever was. */
         replica_volume_proposal_remove(attached->volume, &release->closure.delta.commit, &update->log);
         drop_kept(voting, &release->closure.delta.commit);
-        voting->releases = release->next;
-        free_release(release);
+        free_release(voting, release);
     }
-    if (voting->releases != NULL)
+    if (voting->releases.n > 0)
         voting->busy = update->again = true;
     return 0;
 }
@@ -321,7 +314,7 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
         }
     if (rv == 0)
         rv = quorum_proposals_release_some(quorum, attached, update);
-    *ret_done = voting->kept_n == 0 && voting->releases == NULL;
+    *ret_done = voting->kept_n == 0 && voting->releases.n == 0;
     if (!*ret_done)
         update->again = true;
     return rv;

@@ -17,6 +17,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -61,22 +62,13 @@ static struct replica_id holder_of(const struct reload *reload, const struct gos
 static void send_ask(const struct reload *reload, const struct gossip_configuration *configuration,
                      struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    struct replica_vector target = {.n = 0};
     struct gossip_seats seats;
-    size_t asked = quorum_asked(configuration, &seats);
-    struct replica_id holder = holder_of(reload, &seats);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &reload->volume);
-    replica_pack_uint(&payload, reload->round);
+    const size_t asked = quorum_asked(configuration, &seats);
+    struct quorum_ask ask = {.round = reload->round, .holder = holder_of(reload, &seats)};
     if (reload->joined)
-        clip_to_claims(reload, &target);
-    replica_vector_pack(&payload, &target);
-    replica_pack_id(&payload, &holder);
-    for (size_t i = 0; i < asked; i++)
-        gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_ASK, &payload, false);
-    replica_buffer_close(&payload);
+        clip_to_claims(reload, &ask.target);
+    QUORUM_SEND_EACH(update, seats.stores, QUORUM_FIRST_SEATS(asked), QUORUM_ASK, &reload->volume,
+                     quorum_wire_ask, &ask, false);
 }
 
 /* Whether this step has sent so much that other reloads go on in the next one, which follows at once. */
@@ -283,45 +275,16 @@ static bool names_unknown(const struct gossip_quorum *quorum, const struct attac
     return false;
 }
 
-struct answer {
-    struct replica_id volume;
-    uint64_t round, epoch, phase;
-    struct replica_vector held, committed;
-    struct attached_word word; /* as it was said */
-    struct audit_fingerprint fingerprint;
-    bool has_fingerprint; /* an ack has none, nor has the answer of an earlier version */
-};
-
-static int read_answer(const struct gossip_message *message, struct answer *ret_answer)
-{
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, 32, &n);
-    replica_pack_read_id(&reader, &ret_answer->volume);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_answer->round);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_answer->epoch);
-    replica_pack_read_uint(&reader, UINT32_MAX, &ret_answer->phase);
-    replica_vector_read(&reader, &ret_answer->held);
-    replica_vector_read(&reader, &ret_answer->committed);
-    ret_answer->word = (struct attached_word){.epoch = ret_answer->epoch, .held = ret_answer->held};
-    if (n > 6)
-        replica_proof_read(&reader, &ret_answer->word.proof);
-    ret_answer->has_fingerprint = n > 8;
-    if (ret_answer->has_fingerprint)
-        (void)audit_read_fingerprint(&reader, &ret_answer->fingerprint);
-    return reader.failed || n < 6 ? REPLICA_E_MALFORMED : 0;
-}
-
 /* For each reload that asked in that round. */
 static int count_answer(struct gossip_quorum *quorum, const struct gossip_volume *volume, int seat,
-                        const struct answer *answer, struct gossip_time time, struct gossip_update *update)
+                        const struct quorum_held *answer, struct gossip_time time,
+                        struct gossip_update *update)
 {
     int rv = 0;
     for (size_t i = quorum->reloads_n; i > 0 && rv == 0; i--) {
         struct reload *reload = quorum->reloads[i - 1];
         if (reload->phase != RELOAD_ASKING || reload->round != answer->round ||
-            !replica_id_equal(&reload->volume, &answer->volume))
+            !replica_id_equal(&reload->volume, &volume->id))
             continue;
         /* The same answer in every round is no progress: one voter alone must not keep a reload waiting for
          * ever. */
@@ -341,12 +304,17 @@ int quorum_reader_receive_held(struct gossip_quorum *quorum, const struct gossip
     const struct replica_id *from = &event->message.from->store;
     const struct gossip_volume *volume;
     struct attached_volume *attached;
-    struct answer answer;
+    struct quorum_held answer = {0};
+    struct attached_word word; /* as it was said, before the vector is clipped */
+    struct replica_pack_reader reader;
+    struct replica_id id;
     int seat, rv;
-    if (read_answer(&event->message, &answer) != 0)
+    if (volume_message_open(&event->message, 6, QUORUM_FIELDS_MAX, &reader, &id) != 0 ||
+        REPLICA_READ(&reader, quorum_wire_held, &answer) != 0)
         return REPLICA_E_MALFORMED;
-    volume = gossip_control_volume(quorum->control, &answer.volume);
-    attached = attached_volume_find(quorum->table, &answer.volume);
+    word = (struct attached_word){answer.epoch, answer.held, answer.proof};
+    volume = gossip_control_volume(quorum->control, &id);
+    attached = attached_volume_find(quorum->table, &id);
     if (volume == NULL || attached == NULL)
         return 0;
     seat = quorum_seat(&volume->configuration, from);
@@ -362,8 +330,8 @@ int quorum_reader_receive_held(struct gossip_quorum *quorum, const struct gossip
             return REPLICA_E_MALFORMED;
     if (names_unknown(quorum, attached, &answer.held) && quorum_amnesia_doubt(attached, seat, update))
         return 0;
-    rv = quorum_count_note_held(quorum, attached, from, &answer.word, (enum gossip_phase)answer.phase,
-                                &answer.held, update);
+    rv = quorum_count_note_held(quorum, attached, from, &word, (enum gossip_phase)answer.phase, &answer.held,
+                                update);
     if (rv != 0 || ((answer.epoch != volume->configuration.epoch ||
                      answer.phase != (uint64_t)volume->configuration.phase) &&
                     !REPLICA_MUTANT(RELOAD_IN_ANY_PHASE)))
@@ -402,17 +370,10 @@ int quorum_reader_receive_refusal(struct gossip_quorum *quorum, const struct gos
     const struct gossip_volume *volume;
     struct replica_pack_reader reader;
     struct replica_id id;
-    uint64_t round;
-    int64_t code;
-    size_t n;
+    struct quorum_refused refused;
     int seat;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, 32, &n);
-    replica_pack_read_id(&reader, &id);
-    replica_pack_read_uint(&reader, UINT64_MAX, &round);
-    replica_pack_read_int(&reader, &code);
-    if (reader.failed || n < 3 ||
-        (code != REPLICA_E_DENIED && code != REPLICA_E_NOSPACE && code != REPLICA_E_IO))
+    if (volume_message_open(&event->message, 3, QUORUM_FIELDS_MAX, &reader, &id) != 0 ||
+        REPLICA_READ(&reader, quorum_wire_refused, &refused) != 0)
         return REPLICA_E_MALFORMED;
     volume = gossip_control_volume(quorum->control, &id);
     seat = volume == NULL ? -1 : quorum_seat(&volume->configuration, &event->message.from->store);
@@ -420,9 +381,9 @@ int quorum_reader_receive_refusal(struct gossip_quorum *quorum, const struct gos
         return volume == NULL ? 0 : REPLICA_E_DENIED;
     for (size_t i = quorum->reloads_n; i > 0; i--) {
         struct reload *reload = quorum->reloads[i - 1];
-        if (reload->phase == RELOAD_ASKING && reload->round == round &&
+        if (reload->phase == RELOAD_ASKING && reload->round == refused.round &&
             replica_id_equal(&reload->volume, &id))
-            count_refusal(quorum, reload, volume, seat, (int)code, update);
+            count_refusal(quorum, reload, volume, seat, (int)refused.code, update);
     }
     return 0;
 }

@@ -6,9 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MIB                ((uint64_t)1 << 20)
-#define HOLDERS_FIELDS     6
-#define HOLDERS_FIELDS_MAX 16 /* of a newer version */
+#define MIB ((uint64_t)1 << 20)
 
 struct gossip_space_status quorum_space_status(const struct gossip_quorum *quorum)
 {
@@ -27,38 +25,21 @@ struct gossip_space_status quorum_space_status(const struct gossip_quorum *quoru
     return status;
 }
 
-void gossip_space_pack_holders(struct replica_buffer *out, const struct gossip_space_holders *holders)
+/* An obstacle that only a newer version knows counts as none. */
+void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders)
 {
-    replica_pack_array(out, HOLDERS_FIELDS);
-    replica_pack_uint(out, holders->retained_bytes);
-    replica_pack_uint(out, holders->shown_bytes);
-    replica_pack_uint(out, holders->lost_bytes);
-    replica_pack_id(out, &holders->viewer);
-    replica_pack_uint(out, holders->obstacle);
-    replica_pack_id(out, &holders->obstacle_node);
-}
-
-int gossip_space_read_holders(struct replica_pack_reader *reader, struct gossip_space_holders *ret_holders)
-{
-    struct gossip_space_holders holders;
-    uint64_t obstacle;
-    size_t n;
-    replica_pack_read_array(reader, HOLDERS_FIELDS_MAX, &n);
-    replica_pack_read_uint(reader, UINT64_MAX, &holders.retained_bytes);
-    replica_pack_read_uint(reader, UINT64_MAX, &holders.shown_bytes);
-    replica_pack_read_uint(reader, UINT64_MAX, &holders.lost_bytes);
-    replica_pack_read_id(reader, &holders.viewer);
-    replica_pack_read_uint(reader, UINT64_MAX, &obstacle);
-    replica_pack_read_id(reader, &holders.obstacle_node);
-    for (size_t i = HOLDERS_FIELDS; i < n; i++)
-        replica_pack_skip(reader);
-    reader->failed = reader->failed || n < HOLDERS_FIELDS;
-    if (reader->failed)
-        return REPLICA_E_MALFORMED;
-    holders.obstacle =
-        obstacle < GOSSIP_SPACE_OBSTACLES ? (enum gossip_space_obstacle)obstacle : GOSSIP_SPACE_NO_OBSTACLE;
-    *ret_holders = holders;
-    return 0;
+    uint64_t obstacle = replica_codec_is_decoding(c) ? 0 : holders->obstacle;
+    replica_codec_begin(c);
+    replica_codec_uint(c, &holders->retained_bytes, UINT64_MAX);
+    replica_codec_uint(c, &holders->shown_bytes, UINT64_MAX);
+    replica_codec_uint(c, &holders->lost_bytes, UINT64_MAX);
+    replica_codec_id(c, &holders->viewer);
+    replica_codec_uint(c, &obstacle, UINT64_MAX);
+    if (replica_codec_is_decoding(c))
+        holders->obstacle = obstacle < GOSSIP_SPACE_OBSTACLES ? (enum gossip_space_obstacle)obstacle
+                                                              : GOSSIP_SPACE_NO_OBSTACLE;
+    replica_codec_id(c, &holders->obstacle_node);
+    replica_codec_end(c);
 }
 
 static unsigned long long mib(uint64_t bytes)

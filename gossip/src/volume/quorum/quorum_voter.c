@@ -138,13 +138,10 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     const struct gossip_volume *volume;
     struct attached_volume *attached;
     struct replica_id id;
-    size_t n;
+    const size_t fields_min =
+        event->message.type == QUORUM_ABANDON || event->message.type == QUORUM_RETURN ? 2 : 4;
     int rv;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, 32, &n);
-    replica_pack_read_id(&reader, &id);
-    if (reader.failed ||
-        n < (event->message.type == QUORUM_ABANDON || event->message.type == QUORUM_RETURN ? 2 : 4))
+    if (volume_message_open(&event->message, fields_min, QUORUM_FIELDS_MAX, &reader, &id) != 0)
         return REPLICA_E_MALFORMED;
     volume = gossip_control_volume(quorum->control, &id);
     if (volume != NULL && quorum->failed == REPLICA_E_NOSPACE)

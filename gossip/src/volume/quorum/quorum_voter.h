@@ -31,6 +31,7 @@
 
 #include "replica/limit.h"
 #include "volume/quorum/quorum_cover.h"
+#include "volume/quorum/quorum_wire.h"
 
 /* A proposal whose closure is being brought here for a writer. */
 struct prepare {
@@ -75,15 +76,6 @@ struct follower {
     struct replica_vector target;
 };
 
-/* A store's question what others have heard it say (quorum_amnesia.c). The answer hands it back, marked as it
- * came: so a store notices an answer to a question that it never asked, and that another node must be running
- * under its identity. */
-struct question {
-    uint64_t round; /* 0: nobody asked */
-    uint64_t wall_ms;
-    struct replica_proof proof;
-};
-
 struct kept;     /* quorum_proposals.c */
 struct release;  /* quorum_proposals.c */
 struct learning; /* quorum_learn.c */
@@ -93,7 +85,7 @@ struct attached_voting {
      * when writers are next asked whether they still want theirs */
     struct kept *kept;
     size_t kept_n, kept_capacity;
-    struct release *releases;
+    struct replica_list releases;
     uint64_t ask_at_ms;
 
     /* Closures that are being fetched; a ring of commit ids whose closure was complete here in that epoch */
@@ -260,8 +252,8 @@ bool quorum_amnesia_contradicts(const struct attached_volume *attached, const st
  * says something else; or NULL. */
 void quorum_amnesia_send_heard(const struct attached_volume *attached,
                                const struct gossip_configuration *configuration, const struct replica_id *to,
-                               const struct question *question, const struct replica_minted *contradicted,
-                               struct gossip_update *update);
+                               const struct quorum_question *question,
+                               const struct replica_minted *contradicted, struct gossip_update *update);
 int quorum_amnesia_receive_question(const struct gossip_quorum_event *event,
                                     struct replica_pack_reader *reader,
                                     const struct attached_volume *attached,

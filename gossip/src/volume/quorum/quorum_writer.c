@@ -255,16 +255,12 @@ int quorum_writer_message(struct gossip_quorum *quorum, const struct gossip_quor
                           struct gossip_update *update)
 {
     const struct gossip_volume *volume;
-    struct replica_pack_reader reader;
+    struct replica_pack_reader reader, ahead;
     struct replica_id volume_id, id;
     struct commit *commit;
-    size_t n;
-    int rv;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, 32, &n);
-    replica_pack_read_id(&reader, &volume_id);
-    replica_pack_read_id(&reader, &id);
-    if (reader.failed || n < 5)
+    int rv = volume_message_open(&event->message, 5, QUORUM_FIELDS_MAX, &reader, &volume_id);
+    ahead = reader; /* Both messages begin with the commit. */
+    if (rv != 0 || replica_pack_read_id(&ahead, &id) != 0)
         return REPLICA_E_MALFORMED;
     commit = find_commit_id(quorum, &id);
     volume = gossip_control_volume(quorum->control, &volume_id);

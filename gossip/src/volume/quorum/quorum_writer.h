@@ -13,7 +13,7 @@
 #define GOSSIP_SRC_QUORUM_WRITER_H
 
 #include "replica/rewind.h"
-#include "volume/quorum/quorum.h"
+#include "volume/quorum/quorum_wire.h"
 
 #define CALLERS_MAX 256 /* callers waiting for one view's commit */
 
@@ -231,9 +231,9 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
 int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *commit,
                                  struct gossip_update *update);
 
-/* quorum_writer_gone.c: what a seat says that it lacks, as the reader has it. */
+/* quorum_writer_gone.c: what a seat says that it lacks. */
 void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,
-                             struct replica_pack_reader *reader);
+                             const struct quorum_prepared *prepared);
 /* *ret_gone: nobody has the bytes of a file any more. The commit is thawed without it, and its callers
  * know. */
 int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,

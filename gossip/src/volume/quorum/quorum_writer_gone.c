@@ -36,23 +36,16 @@ static struct lacking *find_lacking(struct commit *commit, const struct replica_
 }
 
 void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,
-                             struct replica_pack_reader *reader)
+                             const struct quorum_prepared *prepared)
 {
     const gossip_seat_set bit = (gossip_seat_set)1 << seat;
-    size_t n = 0;
     assert(seat >= 0);
     assert(seat < GOSSIP_SEATS_MAX);
     for (size_t i = 0; i < commit->lacking_n; i++)
         commit->lacking[i].seats &= ~bit;
-    if (reader->offset == reader->size)
-        return; /* of an earlier version */
-    replica_pack_read_array(reader, QUORUM_LACKING_MAX, &n);
-    for (size_t i = 0; i < n && !reader->failed; i++) {
-        struct replica_content_id content;
-        struct lacking *lacking;
-        if (replica_pack_read_content_id(reader, &content) != 0 || is_supplied(quorum, commit, &content))
-            continue;
-        lacking = find_lacking(commit, &content);
+    for (size_t i = 0; i < prepared->lacking_n; i++) {
+        const struct replica_content_id *content = &prepared->lacking[i];
+        struct lacking *lacking = is_supplied(quorum, commit, content) ? NULL : find_lacking(commit, content);
         if (lacking != NULL)
             lacking->seats |= bit;
     }

@@ -13,17 +13,9 @@
 static void send_mint(const struct commit *commit, const struct replica_id *voter, uint64_t epoch,
                       bool durable, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
-    replica_pack_id(&payload, &commit->volume);
-    replica_pack_id(&payload, &commit->id);
-    replica_pack_uint(&payload, epoch);
-    replica_pack_uint(&payload, commit->config_phase);
-    replica_pack_uint(&payload, commit->stamp.hlc);
-    gossip_update_send(update, voter, GOSSIP_MODULE_QUORUM, QUORUM_MINT, &payload,
-                       durable && !REPLICA_MUTANT(MINT_BEFORE_STAMP_SYNCED));
-    replica_buffer_close(&payload);
+    const struct quorum_mint mint = {commit->id, epoch, commit->config_phase, commit->stamp.hlc};
+    QUORUM_SEND(update, voter, QUORUM_MINT, &commit->volume, quorum_wire_mint, &mint,
+                durable && !REPLICA_MUTANT(MINT_BEFORE_STAMP_SYNCED));
 }
 
 /* To others it leaves once the stamp is synced. To ourselves at once: the dot comes into the same log behind
@@ -134,24 +126,19 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
                                        struct replica_pack_reader *reader, struct commit *commit,
                                        const struct gossip_volume *volume, struct gossip_update *update)
 {
-    struct replica_vector held = {.n = 0};
-    struct replica_dot dot;
-    int64_t code;
-    replica_pack_read_int(reader, &code);
-    replica_pack_read_dot(reader, &dot);
-    if (!reader->failed && reader->offset < reader->size) /* earlier versions do not say it */
-        replica_vector_read(reader, &held);
-    if (reader->failed || (code == 0 && dot.seq == 0))
+    struct quorum_outcome outcome = {0};
+    if (REPLICA_READ(reader, quorum_wire_outcome, &outcome) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_configuration_has_seat(&volume->configuration, &event->message.from->store))
         return REPLICA_E_DENIED;
-    if (commit->phase != COMMIT_MINTING && (commit->phase != COMMIT_PREPARING || code != REPLICA_E_EXPIRED))
+    if (commit->phase != COMMIT_MINTING &&
+        (commit->phase != COMMIT_PREPARING || outcome.code != REPLICA_E_EXPIRED))
         return 0;
-    if (code == 0)
-        return quorum_writer_end_succeed(quorum, commit, &dot, &held, event->time, update);
-    if (code == REPLICA_E_STALE)
+    if (outcome.code == 0)
+        return quorum_writer_end_succeed(quorum, commit, &outcome.dot, &outcome.held, event->time, update);
+    if (outcome.code == REPLICA_E_STALE)
         return quorum_writer_prepare_start(quorum, commit, event, update);
-    if (code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
+    if (outcome.code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
                                       "the commit took so long that the volume's voters no longer accept it; "
                                       "nothing was committed: try again",

@@ -16,56 +16,46 @@
 #define NEW_VOLUME_RETRY_MS 20
 
 /* How many records of purges the commit's changes respect (replica/purge.h); nil if a purge would not change them. */
-static void pack_purges(const struct gossip_quorum *quorum, const struct commit *commit,
-                        struct replica_buffer *payload)
+static void set_purges(const struct gossip_quorum *quorum, const struct commit *commit,
+                       struct quorum_prepare *prepare)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
-    if (attached == NULL || commit->is_given || commit->role == COMMIT_MERGED ||
-        !replica_stamp_is_zero(&commit->stamp))
-        replica_pack_nil(payload);
-    else
-        replica_pack_uint(payload, replica_purge_state(attached->volume)->records_n);
+    prepare->has_purges =
+        attached != NULL && !commit->is_given && commit->role != COMMIT_MERGED && !prepare->has_stamp;
+    if (prepare->has_purges)
+        prepare->purges_n = replica_purge_state(attached->volume)->records_n;
 }
 
 void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commit *commit,
                                 const struct gossip_configuration *configuration,
                                 struct gossip_update *update)
 {
-    struct replica_buffer payload;
+    struct quorum_prepare prepare = {.epoch = commit->epoch,
+                                     .phase = commit->config_phase,
+                                     .role = commit->role,
+                                     .record = commit->proposal.data,
+                                     .record_n = commit->proposal.size,
+                                     .has_stamp = !replica_stamp_is_zero(&commit->stamp),
+                                     .origin = commit->origin};
+    gossip_seat_set unready = 0;
     struct gossip_seats seats;
     size_t asked = quorum_asked(configuration, &seats);
     assert(commit->proposal.size > 0);
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 8);
-    replica_pack_id(&payload, &commit->volume);
-    replica_pack_uint(&payload, commit->epoch);
-    replica_pack_uint(&payload, commit->config_phase);
-    replica_pack_bin(&payload, commit->proposal.data, commit->proposal.size);
-    replica_pack_uint(&payload, commit->role);
-    replica_pack_bool(&payload, !replica_stamp_is_zero(&commit->stamp));
-    replica_pack_id(&payload, &commit->origin);
-    pack_purges(quorum, commit, &payload);
+    set_purges(quorum, commit, &prepare);
     for (size_t i = 0; i < asked; i++)
-        if (!commit->answers[i].ready)
-            gossip_update_send(update, &seats.stores[i], GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, &payload,
-                               false);
-    replica_buffer_close(&payload);
+        unready |= (gossip_seat_set)!commit->answers[i].ready << i;
+    QUORUM_SEND_EACH(update, seats.stores, unready, QUORUM_PREPARE, &commit->volume, quorum_wire_prepare,
+                     &prepare, false);
 }
 
 void quorum_writer_prepare_send_abandon(const struct replica_id *volume, const struct replica_id *commit,
                                         const struct replica_id *voters, size_t n,
                                         struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_id(&payload, volume);
-    replica_pack_id(&payload, commit);
-    for (size_t i = 0; i < n; i++)
-        gossip_update_send(update, &voters[i], GOSSIP_MODULE_QUORUM, QUORUM_ABANDON, &payload, false);
-    replica_buffer_close(&payload);
+    QUORUM_SEND_EACH(update, voters, QUORUM_FIRST_SEATS(n), QUORUM_ABANDON, volume, replica_codec_id, commit,
+                     false);
 }
 
 void quorum_writer_prepare_abandon(const struct gossip_quorum *quorum, const struct commit *commit,
@@ -316,35 +306,8 @@ static void tell_progress(const struct commit *commit, const struct gossip_confi
     quorum_writer_tell_progress(commit, bytes, total, update);
 }
 
-/* What a voter says of the proposal. */
-struct prepared {
-    uint64_t epoch, phase, verdict, hlc, clock_ms, arrived;
-    int code;
-};
-
-static int read_prepared(struct replica_pack_reader *reader, struct prepared *ret_prepared)
-{
-    struct prepared *prepared = ret_prepared;
-    struct replica_dot dot; /* of what is known: a request to mint asks for it again */
-    uint64_t missing;
-    int64_t code;
-    replica_pack_read_uint(reader, UINT64_MAX, &prepared->epoch);
-    replica_pack_read_uint(reader, UINT32_MAX, &prepared->phase);
-    replica_pack_read_uint(reader, UINT32_MAX, &prepared->verdict);
-    replica_pack_read_int(reader, &code);
-    replica_pack_read_uint(reader, UINT64_MAX, &prepared->hlc);
-    replica_pack_read_uint(reader, (uint64_t)1 << 48, &prepared->clock_ms);
-    replica_pack_read_dot(reader, &dot);
-    replica_pack_read_uint(reader, UINT64_MAX, &missing);
-    replica_pack_read_uint(reader, UINT64_MAX, &prepared->arrived);
-    if (reader->failed || code > 0 || code < INT32_MIN)
-        return REPLICA_E_MALFORMED;
-    prepared->code = (int)code;
-    return 0;
-}
-
 /* *ret_again: it had said something before. */
-static void note_answer(struct commit *commit, int seat, const struct prepared *prepared,
+static void note_answer(struct commit *commit, int seat, const struct quorum_prepared *prepared,
                         struct gossip_time time, bool *ret_again)
 {
     struct commit_answer *answer = &commit->answers[seat];
@@ -364,10 +327,10 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
                                   const struct gossip_volume *volume, struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store;
-    struct prepared prepared;
+    struct quorum_prepared prepared = {0};
     bool again;
     int seat = quorum_seat(&volume->configuration, from);
-    if (read_prepared(reader, &prepared) != 0)
+    if (REPLICA_READ(reader, quorum_wire_prepared, &prepared) != 0)
         return REPLICA_E_MALFORMED;
     quorum_heard_of(volume, prepared.epoch, prepared.phase, from, update);
     if (seat < 0)
@@ -391,13 +354,9 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
         return 0;
     }
     note_answer(commit, seat, &prepared, event->time, &again);
-    quorum_writer_gone_note(quorum, commit, seat, reader);
-    if (reader->offset < reader->size) /* Earlier releases do not send this field. */
-        replica_pack_read_uint(reader, UINT64_MAX, &commit->answers[seat].history_bytes);
-    if (reader->offset < reader->size)
-        gossip_space_read_holders(reader, &commit->answers[seat].holders);
-    if (reader->failed)
-        return REPLICA_E_MALFORMED;
+    quorum_writer_gone_note(quorum, commit, seat, &prepared);
+    commit->answers[seat].history_bytes = prepared.history_bytes;
+    commit->answers[seat].holders = prepared.holders;
     if (again) /* what is ready at once needs no patience */
         tell_progress(commit, &volume->configuration, update);
     return weigh_answers(quorum, commit, volume, event, update);

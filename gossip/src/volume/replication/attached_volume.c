@@ -11,7 +11,9 @@
  * mark with what the volume held after it, and a sync turns the last mark that it covers into `durable`. */
 #include "volume/replication/attached_volume.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
+#include "replica/scan.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -50,17 +52,15 @@ void attached_volume_table_close(struct attached_volume_table *table,
     memset(table, 0, sizeof *table);
 }
 
+static int compare_with_attached(const void *volume, const void *item)
+{
+    return replica_id_compare(volume, &(*(struct attached_volume *const *)item)->id);
+}
+
 static size_t position(const struct attached_volume_table *table, const struct replica_id *volume)
 {
-    size_t low = 0, high = table->n;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (replica_id_compare(&table->items[middle]->id, volume) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return replica_array_lower_bound(table->items, table->n, sizeof(struct attached_volume *), volume,
+                                     compare_with_attached);
 }
 
 bool attached_volume_table_derives(const struct attached_volume_table *table, const struct replica_id *volume,
@@ -80,15 +80,9 @@ struct attached_volume *attached_volume_find(const struct attached_volume_table 
 
 static int insert(struct attached_volume_table *table, struct attached_volume *attached)
 {
-    size_t at = position(table, &attached->id);
-    int rv = replica_grow(&table->items, table->n, &table->capacity, sizeof(struct attached_volume *));
     assert(attached_volume_find(table, &attached->id) == NULL); /* two would write the same records */
-    if (rv != 0)
-        return rv;
-    memmove(table->items + at + 1, table->items + at, (table->n - at) * sizeof(struct attached_volume *));
-    table->items[at] = attached;
-    table->n++;
-    return 0;
+    return replica_array_insert(&table->items, &table->n, &table->capacity, sizeof(struct attached_volume *),
+                                position(table, &attached->id), &attached);
 }
 
 static int attach(struct attached_volume_table *table, const struct replica_id *volume,
@@ -166,8 +160,7 @@ void attached_volume_leave(struct attached_volume_table *table, struct attached_
     replica_kv_batch_delete(log, before.bytes, sizeof before.bytes);
     replica_kv_batch_put(log, key.bytes, sizeof key.bytes, "", 0);
     table->leaving = attached->id;
-    table->n--;
-    memmove(table->items + at, table->items + at + 1, (table->n - at) * sizeof(struct attached_volume *));
+    replica_array_remove(table->items, &table->n, sizeof(struct attached_volume *), at);
     destroy(attached, close_voting);
 }
 
@@ -183,18 +176,10 @@ void attached_volume_erased(struct attached_volume_table *table, struct replica_
 static int list_records(const struct attached_volume_table *table, char tag, size_t max,
                         struct replica_id *ret_volumes, size_t *ret_n)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(table->log, &cursor);
-    if (rv != 0)
-        return rv;
-    *ret_n = 0;
-    for (replica_kv_cursor_seek(cursor, &tag, 1);
-         *ret_n < max && replica_kv_cursor_within(cursor, &tag, 1, REPLICA_ID_SIZE, &key, &n);
-         replica_kv_cursor_next(cursor))
-        memcpy(ret_volumes[(*ret_n)++].bytes, key + 1, REPLICA_ID_SIZE);
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = REPLICA_SCAN(table->log, &tag, 1, .rest_min = REPLICA_ID_SIZE);
+    for (*ret_n = 0; *ret_n < max && replica_scan_next(&scan); ++*ret_n)
+        memcpy(ret_volumes[*ret_n].bytes, scan.rest, REPLICA_ID_SIZE);
+    return replica_scan_end(&scan);
 }
 
 int attached_volume_load(struct attached_volume_table *table)

@@ -39,31 +39,17 @@ struct audit_fingerprint audit_fingerprint_of(const struct replica_vector *appli
     return (struct audit_fingerprint){.vector = hash, .state = replica_u64_decode(totals->state_hash)};
 }
 
-static struct audit_fingerprint own_fingerprint(const struct attached_volume *attached)
+struct audit_fingerprint audit_own_fingerprint(const struct attached_volume *attached)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     return state->applied_seq == 0 ? (struct audit_fingerprint){.vector = 0}
                                    : audit_fingerprint_of(&state->applied, &state->totals);
 }
 
-void audit_pack_fingerprint(const struct attached_volume *attached, struct replica_buffer *out)
-{
-    const struct audit_fingerprint own = own_fingerprint(attached);
-    replica_pack_uint(out, own.vector);
-    replica_pack_uint(out, own.state);
-}
-
-int audit_read_fingerprint(struct replica_pack_reader *reader, struct audit_fingerprint *ret_fingerprint)
-{
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_fingerprint->vector);
-    replica_pack_read_uint(reader, UINT64_MAX, &ret_fingerprint->state);
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
-}
-
 /* This replica's state at that vector. False: it is not at that vector, and has not been lately. */
 static bool find_state(const struct attached_volume *attached, uint64_t vector, uint64_t *ret_state)
 {
-    struct audit_fingerprint own = own_fingerprint(attached);
+    struct audit_fingerprint own = audit_own_fingerprint(attached);
     for (size_t i = 0; i < AUDIT_RECENT && own.vector != vector; i++)
         own = attached->audit.recent[i];
     *ret_state = own.state;
@@ -110,7 +96,7 @@ static void compare_ahead(struct attached_volume *attached, size_t seat, struct 
 void audit_note_applied(struct attached_volume *attached, struct gossip_update *update)
 {
     struct attached_audit *audit = &attached->audit;
-    audit->recent[audit->recent_next] = own_fingerprint(attached);
+    audit->recent[audit->recent_next] = audit_own_fingerprint(attached);
     audit->recent_next = (audit->recent_next + 1) % AUDIT_RECENT;
     for (size_t seat = 0; seat < GOSSIP_SEATS_MAX && audit_applies(attached); seat++)
         if (audit->ahead[seat].vector != 0)
@@ -142,7 +128,7 @@ void audit_hear_fingerprint(const struct gossip_replication *replication, struct
     if (theirs != NULL) {
         audit->ahead[seat] = *theirs;
         compare_ahead(attached, (size_t)seat, update);
-    } else if (own_fingerprint(attached).vector != 0 &&
+    } else if (audit_own_fingerprint(attached).vector != 0 &&
                (audit->phase == AUDIT_ASKING || now_ms >= audit->probe_at_ms)) {
         audit->probed |= (gossip_seat_set)1 << seat;
         audit->probe_at_ms = now_ms + PROBE_MS;
@@ -184,7 +170,7 @@ void audit_hear_mismatch(const struct gossip_replication *replication, struct at
                          const struct replica_id *from, struct gossip_update *update)
 {
     const int seat = audited_seat(replication, attached, from);
-    if (seat < 0 || own_fingerprint(attached).vector == 0)
+    if (seat < 0 || audit_own_fingerprint(attached).vector == 0)
         return;
     note_contradiction(&attached->audit, (size_t)seat, update);
 }

@@ -63,9 +63,8 @@ bool audit_blocks_deltas(const struct attached_volume *attached);
 
 struct audit_fingerprint audit_fingerprint_of(const struct replica_vector *applied,
                                               const struct replica_totals *totals);
-/* Two items: this replica's fingerprint. */
-void audit_pack_fingerprint(const struct attached_volume *attached, struct replica_buffer *out);
-int audit_read_fingerprint(struct replica_pack_reader *reader, struct audit_fingerprint *ret_fingerprint);
+/* The fingerprint of this node's replica. */
+struct audit_fingerprint audit_own_fingerprint(const struct attached_volume *attached);
 /* Whether this replica had another state at that vector. */
 bool audit_contradicts(const struct attached_volume *attached, const struct audit_fingerprint *theirs);
 

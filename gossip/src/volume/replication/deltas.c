@@ -5,6 +5,7 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "volume/replication/image.h"
+#include "volume/replication/replication_wire.h"
 
 #include <assert.h>
 #include <string.h>
@@ -69,27 +70,6 @@ static bool missed_too_much(const struct gossip_replication *replication,
            replica_volume_state(attached->volume)->applied_seq > 0;
 }
 
-struct pull {
-    struct replica_id volume;
-    struct replica_vector have;
-    bool uncommitted, lost;
-};
-
-static int read_pull(const struct gossip_message *message, struct pull *ret_pull)
-{
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &ret_pull->volume);
-    replica_vector_read(&reader, &ret_pull->have);
-    replica_pack_read_bool(&reader, &ret_pull->uncommitted);
-    ret_pull->lost = false;
-    if (n > 3)
-        replica_pack_read_bool(&reader, &ret_pull->lost);
-    return replication_finish_fields(&reader, n, n > 3 ? 4 : 3);
-}
-
 /* An image names no signers, so only a volume's voter may offer one. */
 static bool should_offer_image(const struct gossip_replication *replication,
                                const struct attached_volume *attached, const struct pull *pull)
@@ -105,17 +85,10 @@ static void send_deltas(const struct attached_volume *attached, const struct rep
                         const struct replica_buffer *records, size_t count, bool more, bool durable,
                         struct gossip_update *update)
 {
-    struct replica_buffer payload;
+    const struct deltas deltas = {attached->id, replica_volume_state(attached->volume)->committed, more,
+                                  record_items_of(records, count)};
     assert(count <= DELTAS_MAX); /* the receiver takes a longer list for malformed */
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_vector_pack(&payload, &replica_volume_state(attached->volume)->committed);
-    replica_pack_bool(&payload, more);
-    replica_pack_array(&payload, count);
-    replica_buffer_append(&payload, records->data, records->size);
-    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, type, &payload, durable);
-    replica_buffer_close(&payload);
+    REPLICATION_SEND(update, to, type, &attached->id, replication_wire_deltas, &deltas, durable);
 }
 
 void deltas_push_records(const struct attached_volume *attached, const struct replica_id *to,
@@ -156,10 +129,10 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
 {
     const struct gossip_principal *from = event->message.from;
     struct attached_volume *attached;
-    struct pull pull;
+    struct pull pull = {0};
     bool readable;
     int rv;
-    if (read_pull(&event->message, &pull) != 0)
+    if (VOLUME_DECODE(&event->message, &pull.volume, replication_wire_pull, &pull) != 0)
         return REPLICA_E_MALFORMED;
     attached = attached_volume_find(replication->table, &pull.volume);
     if (attached == NULL)
@@ -303,46 +276,29 @@ static void pull_answered(struct gossip_replication *replication, struct attache
         pull_send(replication, attached, &event->message.from->store, event->time, update);
 }
 
-struct deltas {
-    struct replica_id volume;
-    struct replica_vector committed;
-    bool more;
-    size_t count;
-};
-
-/* Reads through all of it. ret_records: the reader at its first record. */
-static int read_deltas(const struct gossip_message *message, struct deltas *ret_deltas,
-                       struct replica_pack_reader *ret_records)
+/* A message counts only if all its records are minted deltas of its volume. */
+static bool are_sound(const struct deltas *deltas)
 {
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, message->payload, message->size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &ret_deltas->volume);
-    replica_vector_read(&reader, &ret_deltas->committed);
-    replica_pack_read_bool(&reader, &ret_deltas->more);
-    replica_pack_read_array(&reader, DELTAS_MAX, &ret_deltas->count);
-    *ret_records = reader;
-    for (size_t i = 0; i < ret_deltas->count && !reader.failed; i++) {
+    struct replica_pack_reader records = deltas->records.reader;
+    for (size_t i = 0; i < deltas->records.n; i++) {
         struct replica_delta delta;
         const uint8_t *record;
         size_t size;
-        if (replica_pack_read_bin(&reader, REPLICA_DELTA_SIZE_MAX, &record, &size) == 0 &&
-            (replica_delta_decode(record, size, &delta) != 0 || delta.dot.seq == 0 ||
-             !replica_id_equal(&delta.volume, &ret_deltas->volume)))
-            return REPLICA_E_MALFORMED;
+        if (replica_pack_read_bin(&records, REPLICA_DELTA_SIZE_MAX, &record, &size) != 0 ||
+            replica_delta_decode(record, size, &delta) != 0 || delta.dot.seq == 0 ||
+            !replica_id_equal(&delta.volume, &deltas->volume))
+            return false;
     }
-    return replication_finish_fields(&reader, n, 4);
+    return true;
 }
 
 static int store_deltas(struct gossip_replication *replication, struct attached_volume *attached,
-                        const struct deltas *deltas, struct replica_pack_reader *records,
-                        struct gossip_update *update)
+                        struct record_items records, struct gossip_update *update)
 {
-    for (size_t i = 0; i < deltas->count; i++) {
+    for (size_t i = 0; i < records.n; i++) {
         const uint8_t *record;
         size_t size;
-        int rv = replica_pack_read_bin(records, REPLICA_DELTA_SIZE_MAX, &record, &size);
+        int rv = replica_pack_read_bin(&records.reader, REPLICA_DELTA_SIZE_MAX, &record, &size);
         if (rv == 0)
             rv = deltas_store(replication, attached, record, size, update);
         if (rv != 0 && rv != REPLICA_E_EXISTS && rv != REPLICA_E_STALE && rv != REPLICA_E_EXPIRED)
@@ -356,13 +312,13 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
                    struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store, *hint = from;
-    struct replica_pack_reader records;
     struct replica_vector before;
     struct attached_volume *attached;
     struct deltas deltas;
     bool rose;
     int rv;
-    if (read_deltas(&event->message, &deltas, &records) != 0)
+    if (VOLUME_DECODE(&event->message, &deltas.volume, replication_wire_deltas, &deltas) != 0 ||
+        !are_sound(&deltas))
         return REPLICA_E_MALFORMED;
     attached = attached_volume_find(replication->table, &deltas.volume);
     if (attached == NULL)
@@ -377,7 +333,7 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
     if (audit_blocks_deltas(attached))
         return image_receive_nothing(replication, attached, event, &deltas.committed, update);
     before = replica_volume_state(attached->volume)->stored;
-    rv = store_deltas(replication, attached, &deltas, &records, update);
+    rv = store_deltas(replication, attached, deltas.records, update);
     if (rv == 0)
         rv = replica_volume_commit(attached->volume, &deltas.committed, &update->log, &rose);
     if (rv != 0)
@@ -387,7 +343,7 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
     replica_vector_join(&attached->target, &deltas.committed);
     if (event->message.type == MESSAGE_DELTAS) {
         if (replica_id_equal(&attached->source, from))
-            pull_answered(replication, attached, deltas.more && deltas.count > 0,
+            pull_answered(replication, attached, deltas.more && deltas.records.n > 0,
                           !replica_vector_equal(&before, &replica_volume_state(attached->volume)->stored),
                           event, update);
         hint = NULL; /* it gave what it had */

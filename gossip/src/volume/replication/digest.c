@@ -4,52 +4,47 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/replication/floor.h"
+#include "volume/replication/replication_wire.h"
 #include "volume/replication/trim.h"
 
 #include <assert.h>
 
-#define DIGEST_VOLUMES_MAX 128 /* in one message: with two vectors each, 290 KiB at most */
-
-static void pack_digest_volume(const struct attached_volume *attached, struct replica_buffer *out)
+static void pack_digest_volume(const struct attached_volume *attached, struct replica_buffer *volumes,
+                               struct replica_buffer *fingerprints)
 {
-    struct replica_vector stored;
-    replica_volume_stored(attached->volume, &stored);
-    replica_pack_id(out, &attached->id);
-    replica_vector_pack(out, &replica_volume_state(attached->volume)->committed);
-    replica_vector_pack(out, &stored);
+    struct digest_volume own = {.volume = attached->id,
+                                .committed = replica_volume_state(attached->volume)->committed,
+                                .fingerprint = audit_own_fingerprint(attached)};
+    replica_volume_stored(attached->volume, &own.stored);
+    REPLICA_ENCODE(volumes, replication_wire_digest_volume, &own);
+    REPLICA_ENCODE(fingerprints, replication_wire_fingerprint, &own.fingerprint);
 }
 
 /* Of as many volumes as find place, from the first one on. */
 static void send_digest(struct gossip_replication *replication, const struct replica_id *to, size_t first,
                         bool answer, struct gossip_update *update)
 {
-    struct replica_buffer payload, volumes, fingerprints;
+    struct replica_buffer payload = {0}, volumes = {0}, promise = {0}, fingerprints = {0};
+    struct digest digest = {.is_answer = answer};
     size_t n = 0;
     assert(first < replication->table->n);
-    replica_buffer_init(&volumes);
-    replica_buffer_init(&fingerprints);
     for (size_t i = 0; i < replication->table->n && n < DIGEST_VOLUMES_MAX; i++) {
         const struct attached_volume *attached =
             replication->table->items[(first + i) % replication->table->n];
         if (replication_is_told(replication, attached, to) && !attached->audit.unchecked) {
-            audit_pack_fingerprint(attached, &fingerprints);
-            pack_digest_volume(attached, &volumes);
+            pack_digest_volume(attached, &volumes, &fingerprints);
             n++;
         }
     }
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_bool(&payload, answer);
-    replica_pack_array(&payload, n * 3);
-    replica_buffer_append(&payload, volumes.data, volumes.size);
-    floor_pack_promise(replication, replication->table->items[first], to, &payload);
-    replica_pack_array(&payload, n * 2);
-    replica_buffer_append(&payload, fingerprints.data, fingerprints.size);
-    if (volumes.failed || fingerprints.failed)
-        update->failed = true;
-    else if (n > 0)
+    floor_pack_promise(replication, replication->table->items[first], to, &promise);
+    digest.volumes = record_items_of(&volumes, n * DIGEST_VOLUME_ITEMS);
+    digest.promise = record_items_of(&promise, promise.size > 0 ? DIGEST_PROMISE_ITEMS : 0);
+    digest.fingerprints = record_items_of(&fingerprints, n * DIGEST_FINGERPRINT_ITEMS);
+    REPLICA_ENCODE(&payload, replication_wire_digest, &digest);
+    if (n > 0)
         gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_DIGEST, &payload, true);
     replica_buffer_close(&fingerprints);
+    replica_buffer_close(&promise);
     replica_buffer_close(&volumes);
     replica_buffer_close(&payload);
 }
@@ -73,21 +68,6 @@ void digest_send_to(struct gossip_replication *replication, const struct replica
     if (replication->table->n > 0)
         send_digest(replication, to, gossip_random_below(&replication->random, replication->table->n), false,
                     update);
-}
-
-struct digest_volume {
-    struct replica_id volume;
-    struct replica_vector committed, stored;
-    struct audit_fingerprint fingerprint;
-    bool has_fingerprint; /* an earlier version sends none */
-};
-
-static int read_digest_volume(struct replica_pack_reader *reader, struct digest_volume *ret_volume)
-{
-    replica_pack_read_id(reader, &ret_volume->volume);
-    replica_vector_read(reader, &ret_volume->committed);
-    replica_vector_read(reader, &ret_volume->stored);
-    return reader->failed ? REPLICA_E_MALFORMED : 0;
 }
 
 /* Whether a cache may have another history than this seat. The seat's digest lets the cache find out. */
@@ -150,39 +130,25 @@ static int take_digest_volume(struct gossip_replication *replication,
 int digest_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
                    struct gossip_update *update)
 {
-    struct replica_pack_reader reader, volumes, promise, fingerprints;
+    struct digest digest = {0};
+    int rv = REPLICA_DECODE(event->message.payload, event->message.size, replication_wire_digest, &digest);
+    const size_t n = digest.volumes.n / DIGEST_VOLUME_ITEMS;
+    struct replica_pack_reader ahead = digest.volumes.reader;
     struct digest_volume theirs;
-    bool answer, behind = false;
-    size_t n, count, fingerprints_n = 0;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_bool(&reader, &answer);
-    replica_pack_read_array(&reader, DIGEST_VOLUMES_MAX * 3, &count);
-    volumes = reader;
-    for (size_t i = 0; i < count && !reader.failed; i += 3)
-        (void)read_digest_volume(&reader, &theirs);
-    promise = reader;
-    if (replication_finish_fields(&reader, n, 2) != 0 || count % 3 != 0)
-        return REPLICA_E_MALFORMED;
-    fingerprints = promise;
-    if (n > 3 && replica_pack_skip(&fingerprints) == 0)
-        (void)replica_pack_read_array(&fingerprints, DIGEST_VOLUMES_MAX * 2, &fingerprints_n);
-    if (n > 2) {
-        int rv = floor_receive_promise(replication, event->message.from, &promise, update);
-        if (rv != 0)
-            return rv;
+    bool behind = false;
+    for (size_t i = 0; rv == 0 && i < n; i++)
+        rv = REPLICA_READ(&ahead, replication_wire_digest_volume, &theirs);
+    if (rv == 0 && digest.promise.n > 0)
+        rv = floor_receive_promise(replication, event->message.from, &digest.promise.reader, update);
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        (void)REPLICA_READ(&digest.volumes.reader, replication_wire_digest_volume, &theirs);
+        theirs.has_fingerprint =
+            digest.fingerprints.n == n * DIGEST_FINGERPRINT_ITEMS &&
+            REPLICA_READ(&digest.fingerprints.reader, replication_wire_fingerprint, &theirs.fingerprint) == 0;
+        rv = take_digest_volume(replication, event, &theirs, &behind, update);
     }
-    for (size_t i = 0; i < count; i += 3) {
-        int rv = read_digest_volume(&volumes, &theirs);
-        theirs.has_fingerprint = fingerprints_n == count / 3 * 2 &&
-                                 audit_read_fingerprint(&fingerprints, &theirs.fingerprint) == 0;
-        if (rv == 0)
-            rv = take_digest_volume(replication, event, &theirs, &behind, update);
-        if (rv != 0)
-            return rv;
-    }
-    if (!answer && behind)
+    if (rv == 0 && !digest.is_answer && behind)
         send_digest(replication, &event->message.from->store,
                     gossip_random_below(&replication->random, replication->table->n), true, update);
-    return 0;
+    return rv;
 }

@@ -8,6 +8,7 @@
 
 #include "replica/error.h"
 #include "replica/history.h"
+#include "volume/replication/replication_wire.h"
 
 #include <assert.h>
 
@@ -28,18 +29,12 @@ void floor_pack_promise(const struct gossip_replication *replication, const stru
                         const struct replica_id *to, struct replica_buffer *out)
 {
     const struct gossip_configuration *configuration = replication_configuration(replication, attached);
-    struct attached_promise promise;
+    struct digest_promise own = {.volume = attached->id};
     if (configuration == NULL || !gossip_configuration_is_voter(configuration, &replication->self) ||
-        !replication_is_told(replication, attached, to)) {
-        replica_pack_array(out, 0);
+        !replication_is_told(replication, attached, to))
         return;
-    }
-    promise = own_promise(replication, attached, configuration);
-    replica_pack_array(out, 4);
-    replica_pack_id(out, &attached->id);
-    replica_pack_uint(out, promise.minting);
-    replica_pack_uint(out, promise.hlc);
-    replica_pack_uint(out, promise.seq);
+    own.promise = own_promise(replication, attached, configuration);
+    REPLICA_ENCODE(out, replication_wire_promise, &own);
 }
 
 static const struct attached_promise *find_promise(const struct attached_volume *attached,
@@ -96,27 +91,18 @@ static void find_floor(struct gossip_replication *replication, struct attached_v
 int floor_receive_promise(struct gossip_replication *replication, const struct gossip_principal *from,
                           struct replica_pack_reader *reader, struct gossip_update *update)
 {
-    struct attached_promise promise = {.store = from->store};
+    struct digest_promise theirs = {.promise.store = from->store};
     const struct gossip_configuration *configuration;
     struct attached_volume *attached;
-    struct replica_id volume;
-    size_t n;
-    replica_pack_read_array(reader, 16, &n);
-    if (reader->failed || n == 0)
-        return reader->failed ? REPLICA_E_MALFORMED : 0;
-    replica_pack_read_id(reader, &volume);
-    replica_pack_read_uint(reader, UINT64_MAX, &promise.minting);
-    replica_pack_read_uint(reader, UINT64_MAX - 1, &promise.hlc); /* the most would be no floor */
-    replica_pack_read_uint(reader, UINT64_MAX, &promise.seq);
-    if (reader->failed || n < 4)
+    if (REPLICA_READ(reader, replication_wire_promise, &theirs) != 0)
         return REPLICA_E_MALFORMED;
-    attached = attached_volume_find(replication->table, &volume);
+    attached = attached_volume_find(replication->table, &theirs.volume);
     configuration = attached == NULL ? NULL : replication_configuration(replication, attached);
     if (configuration == NULL || from->role != GOSSIP_ROLE_VOTER ||
         !gossip_configuration_is_voter(configuration, &from->store) ||
-        promise.minting != configuration->minting)
+        theirs.promise.minting != configuration->minting)
         return 0;
-    keep_promise(attached, &promise);
+    keep_promise(attached, &theirs.promise);
     find_floor(replication, attached, configuration, update);
     return 0;
 }

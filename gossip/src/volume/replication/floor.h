@@ -12,8 +12,8 @@
 void floor_promise(struct gossip_replication *replication, struct attached_volume *attached,
                    struct gossip_time time, struct gossip_update *update);
 
-/* The last field of a digest: [volume, minting epoch, hlc promised, dots minted] of a volume that this store
- * votes for and `to` is told of; else []. */
+/* For a digest: the items of the promise for a volume that this store
+ * votes for and `to` is told of; otherwise nothing. */
 void floor_pack_promise(const struct gossip_replication *replication, const struct attached_volume *attached,
                         const struct replica_id *to, struct replica_buffer *out);
 /* Errors: MALFORMED. */

@@ -21,6 +21,7 @@
 #include "replica/purge.h"
 #include "replica/rewind.h"
 #include "replica/spare.h"
+#include "volume/replication/replication_wire.h"
 #include "volume/replication/rescue.h"
 #include "volume/replication/trim.h"
 
@@ -87,19 +88,13 @@ void image_offer(const struct attached_volume *attached, const struct replica_id
                  struct gossip_update *update)
 {
     struct replica_image *image = malloc(sizeof *image);
-    struct replica_buffer payload;
     assert(replica_volume_state(attached->volume)->applied_seq > 0); /* there is no image of nothing */
     if (image == NULL) {
         update->failed = true;
         return;
     }
     replica_image_give_description(attached->volume, image);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_id(&payload, &attached->id);
-    replica_image_pack(&payload, image);
-    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_OFFER, &payload, true);
-    replica_buffer_close(&payload);
+    REPLICATION_SEND(update, to, MESSAGE_IMAGE_OFFER, &attached->id, replica_image_code, image, true);
     free(image);
 }
 
@@ -109,18 +104,12 @@ static void ask_for_part(struct gossip_replication *replication, struct attached
                          struct gossip_time time, struct gossip_update *update)
 {
     struct attached_image *image = attached->image;
-    struct replica_buffer payload;
+    const struct image_place place = {image->image.apply_seq, image->image.floor, image->position,
+                                      image->position_n};
     assert(image->phase == IMAGE_TAKING);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, image->image.apply_seq);
-    replica_pack_bin(&payload, image->position, image->position_n);
-    replica_pack_uint(&payload, image->image.floor);
     /* No part may come before the mark in the log is durable. */
-    gossip_update_send(update, &image->source, GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_PULL, &payload,
-                       image->position_n == 0);
-    replica_buffer_close(&payload);
+    REPLICATION_SEND(update, &image->source, MESSAGE_IMAGE_PULL, &attached->id, replication_wire_image_pull,
+                     &place, image->position_n == 0);
     image->deadline_ms = time.now_ms + pull_wait_ms(replication, attached);
     gossip_update_wake(update, image->deadline_ms);
 }
@@ -422,18 +411,16 @@ int image_receive_part(struct gossip_replication *replication, struct attached_v
                        struct gossip_update *update)
 {
     struct attached_image *image = attached->image;
-    const uint8_t *position;
-    size_t position_n;
-    uint64_t apply_seq;
-    replica_pack_read_uint(reader, UINT64_MAX, &apply_seq);
-    replica_pack_read_bin(reader, REPLICA_IMAGE_POSITION_MAX, &position, &position_n);
-    if (reader->failed)
+    struct image_place place;
+    if (REPLICA_READ(reader, replication_wire_image_part, &place) != 0)
         return REPLICA_E_MALFORMED;
     if (image == NULL || image->phase != IMAGE_TAKING ||
-        !replica_id_equal(&image->source, &event->message.from->store) || apply_seq != image->image.apply_seq)
+        !replica_id_equal(&image->source, &event->message.from->store) ||
+        place.apply_seq != image->image.apply_seq)
         return 0; /* late */
-    if (position_n != image->position_n ||
-        (position_n > 0 && memcmp(position, image->position, position_n) != 0)) { /* a duplicate */
+    if (place.position_n != image->position_n ||
+        (place.position_n > 0 &&
+         memcmp(place.position, image->position, place.position_n) != 0)) { /* a duplicate */
         if (pull_back_off(attached, &event->message))
             image->deadline_ms = event->time.now_ms + pull_wait_ms(replication, attached);
         return 0;
@@ -503,25 +490,21 @@ static bool is_there(const struct attached_volume *attached, uint64_t apply_seq,
 int image_serve(struct attached_volume *attached, const struct gossip_replication_event *event,
                 struct replica_pack_reader *reader, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    const uint8_t *position;
-    uint64_t apply_seq, floor;
-    size_t n;
+    struct replica_buffer payload = {0};
+    struct replica_codec message = {.out = &payload};
+    struct image_place place;
     int rv;
-    replica_pack_read_uint(reader, UINT64_MAX, &apply_seq);
-    replica_pack_read_bin(reader, REPLICA_IMAGE_POSITION_MAX, &position, &n);
-    replica_pack_read_uint(reader, UINT64_MAX, &floor);
-    if (reader->failed || apply_seq == 0)
+    if (REPLICA_READ(reader, replication_wire_image_pull, &place) != 0)
         return REPLICA_E_MALFORMED;
-    if (!is_there(attached, apply_seq, floor))
+    if (!is_there(attached, place.apply_seq, place.floor))
         return 0; /* the asker gives up and begins anew */
     attached->trim.giving_until_ms = event->time.now_ms + IMAGE_GIVING_MS;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_pack_uint(&payload, apply_seq);
-    replica_pack_bin(&payload, position, n);
-    rv = replica_image_give_part(attached->volume, apply_seq, position, n, &payload, &update->reads);
+    volume_message_begin(&message, &attached->id);
+    replication_wire_image_part(&message, &place);
+    replica_codec_count(&message, 1); /* the part */
+    replica_codec_end(&message);
+    rv = replica_image_give_part(attached->volume, place.apply_seq, place.position, place.position_n,
+                                 &payload, &update->reads);
     if (rv == 0)
         gossip_update_send(update, &event->message.from->store, GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_PART,
                            &payload, true);

@@ -2,6 +2,7 @@
 #include "volume/replication/replication.h"
 
 #include "volume/replication/image.h"
+#include "volume/replication/replication_wire.h"
 
 #include <assert.h>
 #include <string.h>
@@ -43,15 +44,8 @@ static void send_pull(const struct attached_volume *attached, const struct repli
                       const struct replica_vector *have, bool uncommitted, bool wants_image,
                       struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_id(&payload, &attached->id);
-    replica_vector_pack(&payload, have);
-    replica_pack_bool(&payload, uncommitted);
-    replica_pack_bool(&payload, wants_image);
-    gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_PULL, &payload, true);
-    replica_buffer_close(&payload);
+    const struct pull pull = {attached->id, *have, uncommitted, wants_image};
+    REPLICATION_SEND(update, to, MESSAGE_PULL, &attached->id, replication_wire_pull, &pull, true);
 }
 
 void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,

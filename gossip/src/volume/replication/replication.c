@@ -6,6 +6,7 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "volume/replication/image.h"
+#include "volume/replication/replication_wire.h"
 #include "volume/replication/trim.h"
 
 #include <string.h>
@@ -66,15 +67,6 @@ bool replication_admit(const struct gossip_replication *replication, const struc
     const bool is_permitted = replication_may_read(replication, volume, principal);
     *ret_code = is_permitted ? 0 : REPLICA_E_DENIED; /* An older node is not to blame for asking. */
     return gossip_access_check_metadata(replication->control, volume, &principal->store, is_permitted) == 0;
-}
-
-int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size_t known)
-{
-    if (reader->failed || n < known)
-        return REPLICA_E_MALFORMED;
-    for (size_t i = known; i < n; i++)
-        replica_pack_skip(reader);
-    return replica_pack_reader_finish(reader);
 }
 
 bool replication_take_vectors(const struct gossip_replication *replication, const struct replica_id *volume,
@@ -151,14 +143,9 @@ static int receive_image(struct gossip_replication *replication, const struct go
     struct replica_pack_reader reader;
     struct replica_id volume;
     struct attached_volume *attached;
-    size_t n;
     int rv;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &volume);
-    if (reader.failed || n < (event->message.type == MESSAGE_IMAGE_PART   ? 4u
-                              : event->message.type == MESSAGE_IMAGE_PULL ? 4u
-                                                                          : 2u))
+    if (volume_message_open(&event->message, event->message.type == MESSAGE_IMAGE_OFFER ? 2 : 4,
+                            VOLUME_MESSAGE_FIELDS_MAX, &reader, &volume) != 0)
         return REPLICA_E_MALFORMED;
     attached = attached_volume_find(replication->table, &volume);
     if (attached == NULL)

@@ -65,10 +65,6 @@ int deltas_store(struct gossip_replication *replication, struct attached_volume 
  *   IMAGE_…  instead of a long log: image.h
  *   SUBSCRIBE  asks for a PUSH of every commit: subscription.h */
 enum { MESSAGE_DIGEST = 1, MESSAGE_PULL = 2, MESSAGE_DELTAS = 3, MESSAGE_PUSH = 4 };
-#define REPLICATION_FIELDS_MAX 16 /* of a message of a newer version */
-/* Steps over the fields that a newer version appended. Nothing is applied before the whole message was read.
- * Errors: MALFORMED. */
-int replication_finish_fields(struct replica_pack_reader *reader, size_t n, size_t known);
 bool replication_may_read(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct gossip_principal *principal);
 /* Whether deltas may be sent to a reader without a request. The volume's safeguards may have changed since its last one. */

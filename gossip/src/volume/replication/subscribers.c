@@ -8,8 +8,10 @@
 #include "volume/replication/subscription.h"
 
 #include "gossip/access.h"
+#include "replica/array.h"
 #include "replica/error.h"
 #include "volume/replication/replication.h"
+#include "volume/replication/replication_wire.h"
 
 #include <string.h>
 
@@ -161,8 +163,9 @@ int subscribers_tick(struct gossip_replication *replication, uint64_t now_ms, st
     return rv;
 }
 
-static int compare(const struct subscriber *a, const struct subscriber *b)
+static int compare(const void *key, const void *item)
 {
+    const struct subscriber *a = key, *b = item;
     const int order = replica_id_compare(&a->volume, &b->volume);
     return order != 0 ? order : replica_id_compare(&a->store, &b->store);
 }
@@ -170,23 +173,14 @@ static int compare(const struct subscriber *a, const struct subscriber *b)
 /* Returns the entry with the volume and store of `new`, and adds `new` if there is none. NULL: the table is full. */
 static struct subscriber *find_or_add(struct subscribers *all, const struct subscriber *new)
 {
-    size_t low = 0, high = all->n;
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (compare(&all->items[middle], new) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (low < all->n && compare(&all->items[low], new) == 0)
-        return &all->items[low];
+    size_t at;
+    if (replica_array_find(all->items, all->n, sizeof *new, new, compare, &at))
+        return &all->items[at];
     if (all->n == SUBSCRIBERS_MAX ||
-        replica_grow(&all->items, all->n, &all->capacity, sizeof *all->items) != 0)
+        replica_array_insert(&all->items, &all->n, &all->capacity, sizeof *new, at, new) != 0)
         return NULL;
-    memmove(&all->items[low + 1], &all->items[low], (all->n++ - low) * sizeof *all->items);
-    all->items[low] = *new;
     restart_round(all);
-    return &all->items[low];
+    return &all->items[at];
 }
 
 int subscribers_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
@@ -195,13 +189,8 @@ int subscribers_receive(struct gossip_replication *replication, const struct gos
     struct subscriber new = {.store = event->message.from->store}, *subscriber;
     struct backlog backlog = {.attached = NULL};
     const struct attached_volume *attached;
-    struct replica_pack_reader reader;
-    size_t n;
     int rv;
-    replica_pack_reader_init(&reader, event->message.payload, event->message.size);
-    replica_pack_read_array(&reader, REPLICATION_FIELDS_MAX, &n);
-    replica_pack_read_id(&reader, &new.volume);
-    if (replication_finish_fields(&reader, n, 1) != 0)
+    if (VOLUME_DECODE(&event->message, &new.volume, replication_wire_subscribe, NULL) != 0)
         return REPLICA_E_MALFORMED;
     attached = find_served(replication, &new.volume);
     if (attached == NULL)

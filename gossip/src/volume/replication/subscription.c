@@ -6,6 +6,7 @@
 
 #include "replica/error.h"
 #include "volume/replication/replication.h"
+#include "volume/replication/replication_wire.h"
 
 #include <stdlib.h>
 
@@ -135,13 +136,8 @@ static void note_silence(struct subscription *subscription, const struct gossip_
 
 static void send_subscribe(const struct subscription *subscription, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
-    replica_pack_id(&payload, &subscription->volume);
-    gossip_update_send(update, &subscription->voter, GOSSIP_MODULE_REPLICATION, MESSAGE_SUBSCRIBE, &payload,
-                       false);
-    replica_buffer_close(&payload);
+    REPLICATION_SEND(update, &subscription->voter, MESSAGE_SUBSCRIBE, &subscription->volume,
+                     replication_wire_subscribe, subscription, false);
 }
 
 /* A voter needs no subscription, because it takes part in every commit. */

@@ -71,7 +71,7 @@ static void reply_freed(struct api_call *call)
         replica_pack_read_id(&reader, &voters[i].store);
         replica_pack_read_bool(&reader, &voters[i].has_answered);
         replica_pack_read_uint(&reader, UINT64_MAX, &voters[i].bytes);
-        gossip_space_read_holders(&reader, &voters[i].holders);
+        (void)REPLICA_READ(&reader, gossip_space_code_holders, &voters[i].holders);
         most = voters[i].bytes > most ? voters[i].bytes : most;
     }
     if (!is_success(call, voters, items / 4))

@@ -1,0 +1,72 @@
+#include "volume/replication/replication_wire.h"
+
+#include "replica/image.h"
+
+void replication_wire_pull(struct replica_codec *c, struct pull *pull)
+{
+    replica_codec_vector(c, &pull->have);
+    replica_codec_bool(c, &pull->uncommitted);
+    if (replica_codec_has_more(c, true))
+        replica_codec_bool(c, &pull->lost);
+}
+
+void replication_wire_deltas(struct replica_codec *c, struct deltas *deltas)
+{
+    replica_codec_vector(c, &deltas->committed);
+    replica_codec_bool(c, &deltas->more);
+    record_code_items(c, &deltas->records, DELTAS_MAX);
+}
+
+void replication_wire_image_part(struct replica_codec *c, struct image_place *part)
+{
+    replica_codec_uint(c, &part->apply_seq, UINT64_MAX);
+    replica_codec_bin(c, &part->position, &part->position_n, REPLICA_IMAGE_POSITION_MAX);
+}
+
+void replication_wire_image_pull(struct replica_codec *c, struct image_place *pull)
+{
+    replication_wire_image_part(c, pull);
+    replica_codec_uint(c, &pull->floor, UINT64_MAX);
+    replica_codec_require(c, pull->apply_seq != 0);
+}
+
+void replication_wire_subscribe(struct replica_codec *c, const void *nothing)
+{
+    (void)c;
+    (void)nothing;
+}
+
+void replication_wire_digest(struct replica_codec *c, struct digest *digest)
+{
+    replica_codec_begin(c);
+    replica_codec_require(c, c->levels[c->depth].n <= VOLUME_MESSAGE_FIELDS_MAX);
+    replica_codec_bool(c, &digest->is_answer);
+    record_code_items(c, &digest->volumes, DIGEST_VOLUMES_MAX * DIGEST_VOLUME_ITEMS);
+    replica_codec_require(c, digest->volumes.n % DIGEST_VOLUME_ITEMS == 0);
+    if (replica_codec_has_more(c, true))
+        record_code_items(c, &digest->promise, VOLUME_MESSAGE_FIELDS_MAX);
+    if (record_has_field_of(c, REPLICA_PACK_ARRAY, true))
+        record_code_items(c, &digest->fingerprints, GOSSIP_MESSAGE_SIZE_MAX);
+    replica_codec_end(c);
+}
+
+void replication_wire_digest_volume(struct replica_codec *c, struct digest_volume *volume)
+{
+    replica_codec_id(c, &volume->volume);
+    replica_codec_vector(c, &volume->committed);
+    replica_codec_vector(c, &volume->stored);
+}
+
+void replication_wire_promise(struct replica_codec *c, struct digest_promise *promise)
+{
+    replica_codec_id(c, &promise->volume);
+    replica_codec_uint(c, &promise->promise.minting, UINT64_MAX);
+    replica_codec_uint(c, &promise->promise.hlc, UINT64_MAX - 1); /* the most would be no floor */
+    replica_codec_uint(c, &promise->promise.seq, UINT64_MAX);
+}
+
+void replication_wire_fingerprint(struct replica_codec *c, struct audit_fingerprint *fingerprint)
+{
+    replica_codec_uint(c, &fingerprint->vector, UINT64_MAX);
+    replica_codec_uint(c, &fingerprint->state, UINT64_MAX);
+}

@@ -5,7 +5,7 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_data_key.h"
-#include "transfer/swarm_table.h"
+#include "replica/table.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -14,9 +14,9 @@
 #define OWN_TOKEN ((uint64_t)1 << 62)
 
 struct bucket_call {
-    struct swarm_node by_token; /* Its hash is the token. */
-    struct swarm_node by_context;
-    struct swarm_link due; /* linked once a request to the peer is answered, or has to be cancelled */
+    struct replica_slot by_token; /* Its hash is the token. */
+    struct replica_slot by_context;
+    struct replica_link due; /* linked once a request to the peer is answered, or has to be cancelled */
     bool is_order;
     bucket_done_fn *done; /* NULL: nobody waits */
     void *context;
@@ -27,8 +27,8 @@ struct bucket_call {
 
 /* Each part limits its own calls. */
 struct bucket_calls {
-    struct swarm_table by_token, by_context;
-    struct swarm_link due;
+    struct replica_table by_token, by_context;
+    struct replica_list due;
 };
 
 static uint64_t hash_context(const void *context)
@@ -40,16 +40,15 @@ static struct bucket_call *add_call(struct gossip_bucket *bucket, bool is_order,
                                     void *context)
 {
     struct bucket_call *call;
-    if (bucket->calls == NULL && (bucket->calls = calloc(1, sizeof *bucket->calls)) != NULL)
-        swarm_link_init(&bucket->calls->due);
+    if (bucket->calls == NULL)
+        bucket->calls = calloc(1, sizeof *bucket->calls);
     if (bucket->calls == NULL || (call = malloc(sizeof *call)) == NULL)
         return NULL;
     *call = (struct bucket_call){.is_order = is_order, .done = done, .context = context};
-    swarm_link_init(&call->due);
-    if (swarm_table_add(&bucket->calls->by_token, &call->by_token, OWN_TOKEN | ++bucket->next_token) == 0) {
-        if (swarm_table_add(&bucket->calls->by_context, &call->by_context, hash_context(context)) == 0)
+    if (replica_table_add(&bucket->calls->by_token, &call->by_token, OWN_TOKEN | ++bucket->next_token) == 0) {
+        if (replica_table_add(&bucket->calls->by_context, &call->by_context, hash_context(context)) == 0)
             return call;
-        swarm_table_remove(&bucket->calls->by_token, &call->by_token);
+        replica_table_remove(&bucket->calls->by_token, &call->by_token);
     }
     free(call);
     return NULL;
@@ -57,28 +56,27 @@ static struct bucket_call *add_call(struct gossip_bucket *bucket, bool is_order,
 
 static struct bucket_call *find_call(const struct gossip_bucket *bucket, uint64_t token)
 {
-    struct swarm_node *node =
-        bucket->calls == NULL ? NULL : swarm_table_chain(&bucket->calls->by_token, token);
-    while (node != NULL && node->hash != token)
-        node = node->next;
-    return node == NULL ? NULL : SWARM_ITEM(node, struct bucket_call, by_token);
+    if (bucket->calls == NULL)
+        return NULL;
+    return REPLICA_ITEM(replica_table_match(&bucket->calls->by_token, NULL, token), struct bucket_call,
+                        by_token);
 }
 
 /* The caller closes the payload. */
 static struct bucket_call take_call(struct gossip_bucket *bucket, struct bucket_call *call)
 {
     const struct bucket_call taken = *call;
-    swarm_link_remove(&call->due);
-    swarm_table_remove(&bucket->calls->by_token, &call->by_token);
-    swarm_table_remove(&bucket->calls->by_context, &call->by_context);
+    replica_list_remove(&bucket->calls->due, &call->due);
+    replica_table_remove(&bucket->calls->by_token, &call->by_token);
+    replica_table_remove(&bucket->calls->by_context, &call->by_context);
     free(call);
     return taken;
 }
 
 static void make_due(struct gossip_bucket *bucket, struct bucket_call *call)
 {
-    if (swarm_link_alone(&call->due))
-        swarm_link_append(&bucket->calls->due, &call->due);
+    if (!replica_list_is_linked(&call->due))
+        replica_list_append(&bucket->calls->due, &call->due);
     bucket->update->again = true;
 }
 
@@ -213,13 +211,13 @@ static int finish_request(struct gossip_bucket *bucket, const struct bucket_call
 int bucket_call_deliver(struct gossip_bucket *bucket)
 {
     int rv = 0;
-    while (rv == 0 && bucket->calls != NULL && !swarm_link_alone(&bucket->calls->due)) {
+    while (rv == 0 && bucket->calls != NULL && bucket->calls->due.n > 0) {
         struct bucket_call call;
         if (bucket->update->reads >= GOSSIP_STEP_READS_MAX) {
             bucket->update->again = true;
             break;
         }
-        call = take_call(bucket, SWARM_ITEM(bucket->calls->due.next, struct bucket_call, due));
+        call = take_call(bucket, REPLICA_ITEM(bucket->calls->due.first, struct bucket_call, due));
         if (!call.is_answered)
             rv = bucket->request(
                 bucket->request_context,
@@ -234,18 +232,17 @@ int bucket_call_deliver(struct gossip_bucket *bucket)
 /* A request is cancelled in the next timer step, because this may be called from within another module. */
 void bucket_call_forget(struct gossip_bucket *bucket, const void *context)
 {
-    struct swarm_node *node =
-        bucket->calls == NULL ? NULL : swarm_table_chain(&bucket->calls->by_context, hash_context(context));
-    for (; node != NULL; node = node->next) {
-        struct bucket_call *call = SWARM_ITEM(node, struct bucket_call, by_context);
-        if (call->done == NULL || call->context != context)
-            continue;
-        call->done = NULL;
-        if (bucket->update != NULL && call->is_order)
-            cancel_order(bucket, call->by_token.hash);
-        else if (bucket->update != NULL)
-            make_due(bucket, call);
-    }
+    if (bucket->calls != NULL)
+        REPLICA_TABLE_MATCHES (struct bucket_call, call, &bucket->calls->by_context, by_context,
+                               hash_context(context)) {
+            if (call->done == NULL || call->context != context)
+                continue;
+            call->done = NULL;
+            if (bucket->update != NULL && call->is_order)
+                cancel_order(bucket, call->by_token.hash);
+            else if (bucket->update != NULL)
+                make_due(bucket, call);
+        }
     bucket_remote_forget(bucket, context);
 }
 
@@ -253,14 +250,11 @@ void bucket_call_close(struct gossip_bucket *bucket)
 {
     if (bucket->calls == NULL)
         return;
-    for (size_t i = 0; i < bucket->calls->by_token.buckets_n; i++)
-        for (struct swarm_node *node = bucket->calls->by_token.buckets[i], *next; node != NULL; node = next) {
-            struct bucket_call *call = SWARM_ITEM(node, struct bucket_call, by_token);
-            next = node->next;
-            replica_buffer_close(&call->payload);
-            free(call);
-        }
-    swarm_table_close(&bucket->calls->by_token);
-    swarm_table_close(&bucket->calls->by_context);
+    REPLICA_TABLE_EACH (struct bucket_call, call, &bucket->calls->by_token, by_token) {
+        replica_buffer_close(&call->payload);
+        free(call);
+    }
+    replica_table_close(&bucket->calls->by_token);
+    replica_table_close(&bucket->calls->by_context);
     free(bucket->calls);
 }

@@ -480,7 +480,7 @@ bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch); /* present */
 void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                          struct gossip_update *update);
-/* swarm_table.c: volumes by number. Errors: NOSPACE, NOMEM. */
+/* The number that stands for a volume in fetches and holders. Errors: NOSPACE, NOMEM. */
 int swarm_fetch_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
                               uint16_t *ret_number);
 void swarm_fetch_on_unwant(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,

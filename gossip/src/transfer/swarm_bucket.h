@@ -4,9 +4,9 @@
 
 #include "gossip/control.h"
 #include "replica/catalog.h"
+#include "replica/list.h"
 #include "replica/volume.h"
 #include "runtime/bucket_answer.h"
-#include "transfer/swarm_table.h"
 
 /* Locations */
 
@@ -49,8 +49,8 @@ struct bucket_download {
     void *context;
     /* Private: */
     struct bucket_reader *reader;
-    struct swarm_link waiting; /* for a URL */
-    bool may_renew;            /* Its URL came from the cache, and may have been revoked. */
+    struct replica_link waiting; /* for a URL */
+    bool may_renew;              /* Its URL came from the cache, and may have been revoked. */
 };
 
 /* Leases */

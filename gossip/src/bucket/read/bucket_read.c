@@ -23,7 +23,7 @@ struct url {
 
 /* A READ_URLS call. */
 struct batch {
-    struct swarm_link link;
+    struct replica_link link;
     struct bucket_reader *reader;
     struct replica_id volume, objects[BUCKET_READ_URLS_MAX];
     size_t n;
@@ -35,7 +35,7 @@ struct bucket_reader {
     struct gossip_bucket *bucket;
     struct url urls[URLS_MAX];
     size_t next_url; /* the oldest */
-    struct swarm_link batches, waiting;
+    struct replica_list batches, waiting;
 };
 
 int bucket_read_new(struct gossip_bucket *bucket, struct bucket_reader **ret_reader)
@@ -44,8 +44,6 @@ int bucket_read_new(struct gossip_bucket *bucket, struct bucket_reader **ret_rea
     if (reader == NULL)
         return REPLICA_E_NOMEM;
     reader->bucket = bucket;
-    swarm_link_init(&reader->batches);
-    swarm_link_init(&reader->waiting);
     *ret_reader = reader;
     return 0;
 }
@@ -55,10 +53,8 @@ void bucket_read_destroy(struct bucket_reader **reader)
     struct bucket_reader *gone = *reader;
     if (gone == NULL)
         return;
-    for (struct swarm_link *link = gone->batches.next, *next; link != &gone->batches; link = next) {
-        next = link->next;
-        free(SWARM_ITEM(link, struct batch, link));
-    }
+    REPLICA_LIST_EACH (struct batch, batch, &gone->batches, link)
+        free(batch);
     for (size_t i = 0; i < URLS_MAX; i++)
         replica_buffer_close(&gone->urls[i].text);
     free(gone);
@@ -162,12 +158,11 @@ static int wait_for_url(struct bucket_download *download)
     struct bucket_reader *reader = download->reader;
     struct batch *chosen = NULL;
     download->may_renew = false;
-    for (struct swarm_link *link = reader->batches.next; link != &reader->batches; link = link->next) {
-        struct batch *batch = SWARM_ITEM(link, struct batch, link);
+    REPLICA_LIST_EACH (struct batch, batch, &reader->batches, link) {
         if (!replica_id_equal(&batch->volume, &download->volume))
             continue;
         if (has_object(batch, &download->object)) {
-            swarm_link_append(&reader->waiting, &download->waiting);
+            replica_list_append(&reader->waiting, &download->waiting);
             return 0;
         }
         if (!batch->is_sent && batch->n < BUCKET_READ_URLS_MAX)
@@ -178,10 +173,10 @@ static int wait_for_url(struct bucket_download *download)
         if (chosen == NULL)
             return REPLICA_E_NOMEM;
         *chosen = (struct batch){.reader = reader, .volume = download->volume};
-        swarm_link_append(&reader->batches, &chosen->link);
+        replica_list_append(&reader->batches, &chosen->link);
     }
     chosen->objects[chosen->n++] = download->object;
-    swarm_link_append(&reader->waiting, &download->waiting);
+    replica_list_append(&reader->waiting, &download->waiting);
     return 0;
 }
 
@@ -232,23 +227,20 @@ static int resume_waiting(const struct batch *batch, const struct replica_id *ob
     const struct gossip_volume *entry = gossip_control_volume(reader->bucket->control, &batch->volume);
     const struct url *url = signature->code == 0 ? add_url(batch, object, signature) : NULL;
     char cause[BUCKET_REASON_MAX / 2] = "the volume no longer exists";
-    struct swarm_link resumed;
+    struct replica_list resumed = {0};
     int rv = signature->code == 0 && url == NULL ? REPLICA_E_NOMEM : 0;
     if (signature->code != 0)
         snprintf(cause, sizeof cause, "%.*s", (int)signature->size, (const char *)signature->text);
-    swarm_link_init(&resumed);
-    for (struct swarm_link *link = reader->waiting.next, *next; link != &reader->waiting; link = next) {
-        const struct bucket_download *download = SWARM_ITEM(link, struct bucket_download, waiting);
-        next = link->next;
+    REPLICA_LIST_EACH (struct bucket_download, download, &reader->waiting, waiting) {
         if (replica_id_equal(&download->object, object) &&
             replica_id_equal(&download->volume, &batch->volume)) {
-            swarm_link_remove(link);
-            swarm_link_append(&resumed, link);
+            replica_list_remove(&reader->waiting, &download->waiting);
+            replica_list_append(&resumed, &download->waiting);
         }
     }
-    while (rv == 0 && !swarm_link_alone(&resumed)) {
-        struct bucket_download *download = SWARM_ITEM(resumed.next, struct bucket_download, waiting);
-        swarm_link_remove(&download->waiting);
+    while (rv == 0 && resumed.n > 0) {
+        struct bucket_download *download =
+            REPLICA_ITEM(replica_list_pop(&resumed), struct bucket_download, waiting);
         rv = url != NULL && entry != NULL
                  ? send_order(download, entry, url)
                  : fail(download, signature->code != 0 ? signature->code : REPLICA_E_NOTFOUND, cause);
@@ -263,7 +255,7 @@ static int on_urls(struct gossip_bucket *bucket, void *context, const struct buc
     size_t n;
     int rv = 0;
     (void)bucket;
-    swarm_link_remove(&batch->link);
+    replica_list_remove(&batch->reader->batches, &batch->link);
     replica_pack_reader_init(&reader, answer->data, answer->size);
     replica_pack_read_array(&reader, batch->n, &n);
     for (size_t i = 0; rv == 0 && i < batch->n; i++) {
@@ -300,9 +292,8 @@ static int send_batch(struct batch *batch)
 int bucket_read_flush(struct bucket_reader *reader)
 {
     int rv = 0;
-    for (struct swarm_link *link = reader->batches.next; rv == 0 && link != &reader->batches;
-         link = link->next)
-        if (!SWARM_ITEM(link, struct batch, link)->is_sent)
-            rv = send_batch(SWARM_ITEM(link, struct batch, link));
+    REPLICA_LIST_EACH (struct batch, batch, &reader->batches, link)
+        if (rv == 0 && !batch->is_sent)
+            rv = send_batch(batch);
     return rv;
 }

@@ -43,7 +43,7 @@ extern const struct bucket_part bucket_read_urls_part;
 
 /* What a voter keeps for the readers of a volume. */
 struct bucket_reads {
-    struct swarm_link signings;
+    struct replica_list signings;
     struct bucket_lease *leases; /* bucket_lease.c; NULL before the first */
 };
 /* NULL: there is no memory. */

@@ -18,7 +18,8 @@ struct item {
 
 /* A request whose URLs the shell is signing. */
 struct signing {
-    struct swarm_link link;
+    struct replica_link link;
+    struct bucket_reads *reads;
     struct bucket_caller caller;
     struct item items[BUCKET_READ_URLS_MAX];
     size_t n, pending;
@@ -26,14 +27,14 @@ struct signing {
 
 struct bucket_reads *bucket_read_urls_state(struct bucket_volume *volume)
 {
-    if (volume->reads == NULL && (volume->reads = calloc(1, sizeof *volume->reads)) != NULL)
-        swarm_link_init(&volume->reads->signings);
+    if (volume->reads == NULL)
+        volume->reads = calloc(1, sizeof *volume->reads);
     return volume->reads;
 }
 
 static void free_signing(struct signing *signing)
 {
-    swarm_link_remove(&signing->link);
+    replica_list_remove(&signing->reads->signings, &signing->link);
     for (size_t i = 0; i < signing->n; i++)
         replica_buffer_close(&signing->items[i].packed);
     free(signing);
@@ -136,7 +137,8 @@ int bucket_read_urls_serve(struct gossip_bucket *bucket, struct bucket_volume *v
         return REPLICA_E_NOMEM;
     signing->caller = *caller;
     signing->n = n;
-    swarm_link_append(&reads->signings, &signing->link);
+    signing->reads = reads;
+    replica_list_append(&reads->signings, &signing->link);
     for (size_t i = 0; rv == 0 && i < n; i++) {
         signing->items[i].signing = signing;
         rv = sign(bucket, volume, &objects[i], &signing->items[i]);
@@ -151,9 +153,7 @@ static void close_reads(struct gossip_bucket *bucket, struct bucket_volume *volu
     struct bucket_reads *reads = volume->reads;
     if (reads == NULL)
         return;
-    for (struct swarm_link *link = reads->signings.next, *next; link != &reads->signings; link = next) {
-        struct signing *signing = SWARM_ITEM(link, struct signing, link);
-        next = link->next;
+    REPLICA_LIST_EACH (struct signing, signing, &reads->signings, link) {
         for (size_t i = 0; i < signing->n; i++)
             bucket_call_forget(bucket, &signing->items[i]);
         bucket_remote_fail(bucket, &signing->caller, REPLICA_E_UNAVAILABLE,

@@ -16,8 +16,8 @@
 #include "bucket/gc/bucket_collect.h"
 #include "bucket/write/bucket_confirm.h"
 #include "replica/mutant.h"
+#include "replica/table.h"
 #include "retention/retention.h"
-#include "transfer/swarm_table.h"
 
 #include <stdlib.h>
 
@@ -51,7 +51,7 @@ enum stage_phase {
 };
 
 struct item {
-    struct swarm_node node; /* in `uploading`, if it has an owner */
+    struct replica_slot node; /* in `uploading`, if it has an owner */
     struct stage *owner;
     struct replica_content_id content, previous;
     bool is_claimed_by_others;
@@ -85,7 +85,7 @@ struct stage {
 };
 
 struct written {
-    struct swarm_node node; /* Its hash stands for the content. */
+    struct replica_slot node; /* Its hash stands for the content. */
     struct written *newer;
     uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
     bool is_scanned;      /* since it was last written, so it needs no further confirmation */
@@ -93,9 +93,9 @@ struct written {
 
 struct bucket_stages {
     struct stage *first;
-    struct swarm_table uploading; /* items */
-    uint64_t releases;            /* how often items have left that table */
-    struct swarm_table written;
+    struct replica_table uploading; /* items */
+    uint64_t releases;              /* how often items have left that table */
+    struct replica_table written;
     struct written *oldest, *newest;
     /* The uploads of the current generation, whose locations this node may not have applied yet. */
     struct replica_vector unapplied;
@@ -125,16 +125,14 @@ static struct bucket_stages *open_stages(struct bucket_volume *volume)
 static struct written *find_written(const struct bucket_stages *stages,
                                     const struct replica_content_id *content)
 {
-    struct swarm_node *node = swarm_table_chain(&stages->written, hash_content(content));
-    while (node != NULL && node->hash != hash_content(content))
-        node = node->next;
-    return node == NULL ? NULL : SWARM_ITEM(node, struct written, node);
+    return REPLICA_ITEM(replica_table_match(&stages->written, NULL, hash_content(content)), struct written,
+                        node);
 }
 
 static void forget_oldest(struct bucket_stages *stages)
 {
     struct written *oldest = stages->oldest;
-    swarm_table_remove(&stages->written, &oldest->node);
+    replica_table_remove(&stages->written, &oldest->node);
     stages->oldest = oldest->newer;
     free(oldest);
 }
@@ -148,7 +146,7 @@ int bucket_stage_note_written(struct bucket_volume *volume, const struct replica
         return 0;
     }
     written = stages == NULL ? NULL : calloc(1, sizeof *written);
-    if (written == NULL || swarm_table_add(&stages->written, &written->node, hash_content(content)) != 0) {
+    if (written == NULL || replica_table_add(&stages->written, &written->node, hash_content(content)) != 0) {
         free(written);
         return REPLICA_E_NOMEM;
     }
@@ -164,10 +162,9 @@ int bucket_stage_note_written(struct bucket_volume *volume, const struct replica
 static struct stage *find_uploader(const struct bucket_stages *stages,
                                    const struct replica_content_id *content)
 {
-    for (struct swarm_node *node = swarm_table_chain(&stages->uploading, hash_content(content)); node != NULL;
-         node = node->next)
-        if (replica_content_id_equal(&SWARM_ITEM(node, struct item, node)->content, content))
-            return SWARM_ITEM(node, struct item, node)->owner;
+    REPLICA_TABLE_MATCHES (struct item, item, &stages->uploading, node, hash_content(content))
+        if (replica_content_id_equal(&item->content, content))
+            return item->owner;
     return NULL;
 }
 
@@ -200,7 +197,7 @@ static void release_items(struct gossip_bucket *bucket, struct stage *stage, boo
         if (written != NULL)
             written->uploaded_in = stages->generation;
         if (item->owner != NULL)
-            swarm_table_remove(&stages->uploading, &item->node);
+            replica_table_remove(&stages->uploading, &item->node);
         item->owner = NULL;
         item->is_planned = false;
         if (stays)
@@ -414,7 +411,7 @@ static int fetch_ids(struct gossip_bucket *bucket, struct stage *stage, uint32_t
 
 static int begin_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)
 {
-    if (swarm_table_add(&stage->volume->stages->uploading, &item->node, hash_content(&item->content)) != 0)
+    if (replica_table_add(&stage->volume->stages->uploading, &item->node, hash_content(&item->content)) != 0)
         return REPLICA_E_NOMEM;
     item->owner = stage;
     stage->spans_before = stage->plan.spans_n;
@@ -738,8 +735,8 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
         remove_stage(bucket, stages->first);
     while (stages->oldest != NULL)
         forget_oldest(stages);
-    swarm_table_close(&stages->uploading);
-    swarm_table_close(&stages->written);
+    replica_table_close(&stages->uploading);
+    replica_table_close(&stages->written);
     free(stages);
     volume->stages = NULL;
 }

@@ -26,6 +26,14 @@ struct gossip_space_holders {
 };
 void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders);
 
+/* The answer to GOSSIP_PEER_FREE_HISTORY is an array of these structs, which may be unaligned. */
+struct gossip_space_voter {
+    struct replica_id store;
+    bool has_answered;
+    uint64_t bytes; /* that it has freed */
+    struct gossip_space_holders holders;
+};
+
 struct gossip_space_status {
     /* Times since the start that file data of a commit did not fit on this node. A retry counts again. */
     uint64_t refusals;

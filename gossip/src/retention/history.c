@@ -232,14 +232,12 @@ static int adopt_horizon(struct gossip_retention *retention, const struct histor
 
 static void answer_caller(const struct history_request *request, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4 * request->seats.n);
+    struct replica_buffer payload = {0};
     for (size_t i = 0; i < request->seats.n; i++) {
-        replica_pack_id(&payload, &request->seats.stores[i]);
-        replica_pack_bool(&payload, answer_of(request, i)->is_final);
-        replica_pack_uint(&payload, answer_of(request, i)->freed);
-        REPLICA_ENCODE(&payload, gossip_space_code_holders, &answer_of(request, i)->holders);
+        const struct history_answer *answer = answer_of(request, i);
+        const struct gossip_space_voter voter = {request->seats.stores[i], answer->is_final, answer->freed,
+                                                 answer->holders};
+        replica_buffer_append(&payload, &voter, sizeof voter);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);
     replica_buffer_close(&payload);

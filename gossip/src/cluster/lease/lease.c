@@ -1,6 +1,6 @@
 /* Both sides of the lease protocol. A call goes through the volume's voters in their order, and ends at this node's own table:
  *
- *   choose an arbiter ──▸ ask it for up to SWITCH_MS  ──answer──▸ copy to the other voters ──▸ done
+ *   choose an arbiter ──▸ ask it for up to SWITCH_MS ──answer──▸ copy to the other voters ──▸ done
  *          ▴                       │
  *          └────────silence────────┘ */
 #include "gossip/lease.h"

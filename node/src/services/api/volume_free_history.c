@@ -3,12 +3,7 @@
 
 #include "gossip/space.h"
 
-struct voter {
-    struct replica_id store;
-    bool has_answered;
-    uint64_t bytes;
-    struct gossip_space_holders holders;
-};
+#include <assert.h>
 
 static void pack_node(struct api_call *call, struct api_pack *out, const char *key, bool is_known,
                       const struct replica_id *store)
@@ -17,7 +12,7 @@ static void pack_node(struct api_call *call, struct api_pack *out, const char *k
         api_pack_store_name(out, key, gossip_peer_member(api_peer(call)), store);
 }
 
-static void pack_voter(struct api_call *call, struct api_pack *out, const struct voter *voter)
+static void pack_voter(struct api_call *call, struct api_pack *out, const struct gossip_space_voter *voter)
 {
     api_pack_map(out, NULL);
     pack_node(call, out, "node", true, &voter->store);
@@ -30,7 +25,7 @@ static void pack_voter(struct api_call *call, struct api_pack *out, const struct
 }
 
 /* False: the call has been answered. */
-static bool is_success(struct api_call *call, const struct voter *voters, size_t n)
+static bool is_success(struct api_call *call, const struct gossip_space_voter *voters, size_t n)
 {
     bool has_answer = false;
     for (size_t i = 0; i < n; i++) {
@@ -60,25 +55,18 @@ static bool is_success(struct api_call *call, const struct voter *voters, size_t
 
 static void reply_freed(struct api_call *call)
 {
-    struct voter voters[GOSSIP_SEATS_MAX];
-    struct replica_pack_reader reader;
+    struct gossip_space_voter voters[GOSSIP_SEATS_MAX];
+    const size_t n = call->answer_n / sizeof *voters;
     uint64_t most = 0;
-    size_t items;
-    replica_pack_reader_init(&reader, call->answer, call->answer_n);
-    replica_pack_read_array(&reader, 4 * GOSSIP_SEATS_MAX, &items);
-    for (size_t i = 0; i < items / 4; i++) {
-        voters[i] = (struct voter){.bytes = 0};
-        replica_pack_read_id(&reader, &voters[i].store);
-        replica_pack_read_bool(&reader, &voters[i].has_answered);
-        replica_pack_read_uint(&reader, UINT64_MAX, &voters[i].bytes);
-        (void)REPLICA_READ(&reader, gossip_space_code_holders, &voters[i].holders);
+    assert(call->answer_n <= sizeof voters);
+    memcpy(voters, call->answer, call->answer_n);
+    for (size_t i = 0; i < n; i++)
         most = voters[i].bytes > most ? voters[i].bytes : most;
-    }
-    if (!is_success(call, voters, items / 4))
+    if (!is_success(call, voters, n))
         return;
     api_pack_uint(&call->result, "bytes", most);
     api_pack_list(&call->result, "voters");
-    for (size_t i = 0; i < items / 4; i++)
+    for (size_t i = 0; i < n; i++)
         pack_voter(call, &call->result, &voters[i]);
     api_pack_end(&call->result);
     api_call_reply(call);

@@ -63,7 +63,7 @@ static void check_rewrite(struct node_mount *mount)
         abort();
     assert(next->inodes.n == mount->inodes.n && next->inodes.names_n == mount->inodes.names_n);
     assert(next->handles.n == mount->handles.n && next->sources.n == mount->sources.n);
-    assert(next->inodes.writable_n == mount->inodes.writable_n);
+    assert(next->inodes.writable.n == mount->inodes.writable.n);
     assert(next->locks.n == mount->locks.n && next->requests.n == mount->requests.n);
     mounts_let_go(next);
 }

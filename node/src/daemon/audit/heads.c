@@ -3,6 +3,7 @@
 #include "gossip/member.h"
 #include "replica/error.h"
 #include "replica/pack.h"
+#include "replica/scan.h"
 
 #include <stdio.h>
 
@@ -62,61 +63,51 @@ static void store_chain(const struct replica_id *store, const struct chain *chai
     replica_kv_batch_put(batch, key.bytes, CHAIN_KEY_SIZE, value, CHAIN_SIZE + name_size);
 }
 
-/* Returns false after the last head of the store in `from`. */
-static bool read_head(const struct replica_kv_cursor *cursor, const struct key *from, const uint8_t **ret_key,
-                      const uint8_t **ret_value)
+/* The heads of one store, or all chains, from that key on. */
+static struct replica_scan scan_from(struct replica_kv *kv, const struct key *from)
 {
-    size_t n;
-    if (!replica_kv_cursor_within(cursor, from->bytes, CHAIN_KEY_SIZE, 8, ret_key, &n))
-        return false;
-    replica_kv_cursor_value(cursor, ret_value, &n);
-    return n >= HEAD_VALUE_SIZE;
+    const bool is_head = from->bytes[0] == PREFIX_HEAD;
+    return (struct replica_scan)REPLICA_SCAN(kv, from->bytes, is_head ? CHAIN_KEY_SIZE : 1,
+                                             .rest_min = is_head ? 8 : REPLICA_ID_SIZE, .from = from->bytes,
+                                             .from_n = sizeof *from);
 }
 
-static int expire_chain(struct replica_kv_cursor *cursor, const struct replica_id *store, uint64_t before_ms,
+static int expire_chain(struct replica_kv *kv, const struct replica_id *store, uint64_t before_ms,
                         struct replica_kv_batch *batch)
 {
     const struct key chain_key = make_key(PREFIX_CHAIN, store, 0);
     const size_t count = batch->count;
-    const uint8_t *key, *value;
     struct chain chain;
-    const int rv = load_chain(cursor->kv, store, &chain);
+    const int rv = load_chain(kv, store, &chain);
     const struct key from = make_key(PREFIX_HEAD, store, chain.expired_seq + 1);
+    struct replica_scan scan = scan_from(kv, &from);
     if (rv != 0)
         return rv;
-    replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
-    while (batch->count < AUDIT_HEADS_PAGE && read_head(cursor, &from, &key, &value) &&
-           replica_u64_decode(value + REPLICA_HASH_SIZE) < before_ms) {
-        chain.expired_seq = replica_u64_decode(key + CHAIN_KEY_SIZE);
-        replica_kv_batch_delete(batch, key, sizeof from);
-        replica_kv_cursor_next(cursor);
+    while (batch->count < AUDIT_HEADS_PAGE && replica_scan_next(&scan) && scan.value_n >= HEAD_VALUE_SIZE &&
+           replica_u64_decode(scan.value + REPLICA_HASH_SIZE) < before_ms) {
+        chain.expired_seq = replica_u64_decode(scan.rest);
+        replica_kv_batch_delete(batch, scan.key, sizeof from);
     }
     if (chain.expired_seq == chain.seq)
         replica_kv_batch_delete(batch, chain_key.bytes, CHAIN_KEY_SIZE);
     else if (batch->count > count)
         store_chain(store, &chain, batch);
-    return 0;
+    return replica_scan_end(&scan);
 }
 
 int audit_heads_expire(struct replica_kv *kv, uint64_t before_ms, struct replica_id *position,
                        struct replica_kv_batch *batch)
 {
-    struct replica_kv_cursor *cursor;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    for (int i = 0; i < CHAINS_PER_EXPIRY && batch->count < AUDIT_HEADS_PAGE && rv == 0; i++) {
-        const struct key from = make_key(PREFIX_CHAIN, position, 0);
-        const uint8_t *key;
-        size_t n;
+    const struct key from = make_key(PREFIX_CHAIN, position, 0);
+    struct replica_scan scan = scan_from(kv, &from);
+    for (int i = 0; i < CHAINS_PER_EXPIRY && batch->count < AUDIT_HEADS_PAGE && scan.rv == 0; i++) {
         *position = (struct replica_id){{0}};
-        replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
-        if (!replica_kv_cursor_within(cursor, from.bytes, 1, REPLICA_ID_SIZE, &key, &n))
+        if (!replica_scan_next(&scan))
             break;
-        memcpy(position->bytes, key + 1, REPLICA_ID_SIZE);
-        rv = expire_chain(cursor, position, before_ms, batch);
+        memcpy(position->bytes, scan.rest, REPLICA_ID_SIZE);
+        scan.rv = expire_chain(kv, position, before_ms, batch);
     }
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }
 
 int audit_heads_add(struct replica_kv *kv, const struct audit_heads_entry *entry,
@@ -156,32 +147,26 @@ int audit_heads_pack_page(struct replica_kv *kv, const struct replica_id *store,
 {
     const struct key from = make_key(PREFIX_HEAD, store, after + 1);
     uint8_t page[AUDIT_HEADS_PAGE][AUDIT_HEAD_SIZE];
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key, *value;
+    struct replica_scan scan = scan_from(kv, &from);
     struct chain chain;
     size_t n = 0;
     int rv = load_chain(kv, store, &chain);
-    if (rv != 0 || (rv = replica_kv_cursor_open(kv, &cursor)) != 0)
+    if (rv != 0)
         return rv;
-    replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
-    for (; n < AUDIT_HEADS_PAGE && read_head(cursor, &from, &key, &value); n++) {
-        memcpy(page[n], key + CHAIN_KEY_SIZE, 8);
-        memcpy(page[n] + 8, value, HEAD_VALUE_SIZE);
-        replica_kv_cursor_next(cursor);
+    for (; n < AUDIT_HEADS_PAGE && replica_scan_next(&scan) && scan.value_n >= HEAD_VALUE_SIZE; n++) {
+        memcpy(page[n], scan.rest, 8);
+        memcpy(page[n] + 8, scan.value, HEAD_VALUE_SIZE);
     }
     replica_pack_map(out, 3);
     pack_number(out, "seq", chain.seq);
     pack_number(out, "keep_days", keep_days);
     replica_pack_cstr(out, "heads");
     replica_pack_bin(out, page, n * AUDIT_HEAD_SIZE);
-    return replica_kv_cursor_close(&cursor);
+    return replica_scan_end(&scan);
 }
 
-static int pack_chain(const struct replica_kv_cursor *cursor, const uint8_t *key, struct replica_buffer *out)
+static int pack_chain(const uint8_t *key, const uint8_t *value, size_t n, struct replica_buffer *out)
 {
-    const uint8_t *value;
-    size_t n;
-    replica_kv_cursor_value(cursor, &value, &n);
     if (n < CHAIN_SIZE)
         return REPLICA_E_CORRUPT;
     replica_pack_map(out, 4);
@@ -199,23 +184,14 @@ int audit_heads_pack_nodes(struct replica_kv *kv, const struct replica_id *after
     const struct key from =
         make_key(PREFIX_CHAIN, after, 0); /* It is longer than the key of `after`, and so follows it. */
     struct replica_buffer items = {0};
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n = 0, size;
-    int rv = replica_kv_cursor_open(kv, &cursor);
-    if (rv != 0)
-        return rv;
-    replica_kv_cursor_seek(cursor, from.bytes, sizeof from);
-    for (; rv == 0 && n < AUDIT_HEADS_PAGE &&
-           replica_kv_cursor_within(cursor, from.bytes, 1, REPLICA_ID_SIZE, &key, &size);
-         n++) {
-        rv = pack_chain(cursor, key, &items);
-        replica_kv_cursor_next(cursor);
-    }
+    struct replica_scan scan = scan_from(kv, &from);
+    size_t n = 0;
+    for (; n < AUDIT_HEADS_PAGE && replica_scan_next(&scan); n++)
+        scan.rv = pack_chain(scan.key, scan.value, scan.value_n, &items);
     replica_pack_map(out, 1);
     replica_pack_cstr(out, "nodes");
     replica_pack_array(out, n);
     replica_buffer_append(out, items.data, items.size);
     replica_buffer_close(&items);
-    return replica_kv_cursor_end(&cursor, rv);
+    return replica_scan_end(&scan);
 }

@@ -8,6 +8,7 @@
 #include "platform/config/config.h"
 #include "platform/process/loop.h"
 #include "platform/process/workers.h"
+#include "replica/list.h"
 
 struct node;
 struct node_assembly; /* node_service.h */
@@ -193,7 +194,8 @@ struct node_space_waiter {
     void *context;
 
     /* private */
-    struct node_space_waiter *next, **at;
+    struct replica_link link;
+    struct replica_list *list;
     struct node_space_wait wait;
     uint64_t least_lacking, least_lacking_ms; /* The fewest bytes that were lacking so far, and when. */
     unsigned attempts;

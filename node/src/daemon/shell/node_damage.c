@@ -6,6 +6,7 @@
 
 #include "gossip/cache.h"
 #include "replica/contents_files.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -16,7 +17,7 @@
 #define WHERE_TEXT  192
 
 struct node_damage {
-    struct node_damage *next;
+    struct replica_link link;
     struct replica_content_id content;
     char where[WHERE_TEXT];
 };
@@ -48,13 +49,12 @@ static void say(const struct node *node, const struct node_damage *damage)
              node->config->data);
 }
 
-static struct node_damage *take_all(struct node_damages *damages)
+static struct replica_list take_all(struct node_damages *damages)
 {
-    struct node_damage *all;
+    struct replica_list all;
     pthread_mutex_lock(&damages->mutex);
-    all = damages->first;
-    damages->first = NULL;
-    damages->last = &damages->first;
+    all = damages->found;
+    damages->found = (struct replica_list){0};
     damages->posted = false;
     pthread_mutex_unlock(&damages->mutex);
     return all;
@@ -63,15 +63,13 @@ static struct node_damage *take_all(struct node_damages *damages)
 static void handle(void *context)
 {
     struct node *node = context;
-    struct node_damage *damage = take_all(&node->damages);
-    while (damage != NULL) {
-        struct node_damage *next = damage->next;
+    const struct replica_list all = take_all(&node->damages);
+    REPLICA_LIST_EACH (struct node_damage, damage, &all, link) {
         say(node, damage);
         node->damages.count++;
         if (node->peer != NULL)
             tell_peer(node, &damage->content);
         free(damage);
-        damage = next;
     }
     if (node->heal != NULL && !node->ending)
         heal_at(node, node_now_ms() + HEAL_MS);
@@ -87,8 +85,7 @@ void node_damage_found(void *context, const struct replica_content_id *content, 
     damage->content = *content;
     snprintf(damage->where, sizeof damage->where, "%s", where);
     pthread_mutex_lock(&damages->mutex);
-    *damages->last = damage;
-    damages->last = &damage->next;
+    replica_list_append(&damages->found, &damage->link);
     if (!damages->posted) {
         damages->posted = true;
         damages->post = (struct node_post){.call = handle, .context = node};
@@ -141,7 +138,6 @@ void node_damage_look(struct node *node)
 void node_damage_init(struct node *node)
 {
     pthread_mutex_init(&node->damages.mutex, NULL);
-    node->damages.last = &node->damages.first;
 }
 
 int node_damage_start(struct node *node)
@@ -162,12 +158,8 @@ int node_damage_start(struct node *node)
 
 void node_damage_close(struct node *node)
 {
-    struct node_damage *damage = take_all(&node->damages);
-    while (damage != NULL) {
-        struct node_damage *next = damage->next;
+    REPLICA_LIST_EACH (struct node_damage, damage, &node->damages.found, link)
         free(damage);
-        damage = next;
-    }
     node_loop_timer_destroy(&node->heal);
     pthread_mutex_destroy(&node->damages.mutex);
 }

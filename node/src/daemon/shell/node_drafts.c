@@ -14,9 +14,11 @@
 #include "daemon/shell/node_internal.h"
 
 #include "daemon/shell/node_wipe.h"
+#include "replica/array.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "replica/scan.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -85,16 +87,8 @@ static int was_synced(const struct node *node, uint64_t draft, bool *ret_synced)
  * of no use. */
 static int forget_notes(const struct node *node, struct replica_kv_batch *batch)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(node->store->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, "b", 1); replica_kv_cursor_within(cursor, "b", 1, 8, &key, &n);
-         replica_kv_cursor_next(cursor))
-        replica_kv_batch_delete(batch, key, n);
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = REPLICA_SCAN(node->store->log, "b", 1, .rest_min = 8);
+    return replica_scan_delete(&scan, batch);
 }
 
 static int write_boot(struct node *node, bool in_order, uint64_t first)
@@ -232,18 +226,13 @@ static int go_back(const struct node *node, uint64_t draft, struct replica_kv_ba
 
 static int go_back_to_syncs(const struct node *node)
 {
-    struct replica_kv_cursor *cursor;
+    struct replica_scan scan = REPLICA_SCAN(node->store->log, "b", 1, .rest_min = 8);
     struct replica_kv_batch batch;
-    const uint8_t *key;
-    size_t n;
-    int rv = replica_kv_cursor_open(node->store->log, &cursor);
-    if (rv != 0)
-        return rv;
+    int rv;
     replica_kv_batch_init(&batch);
-    for (replica_kv_cursor_seek(cursor, "b", 1);
-         rv == 0 && replica_kv_cursor_within(cursor, "b", 1, 8, &key, &n); replica_kv_cursor_next(cursor))
-        rv = go_back(node, replica_u64_decode(key + 1), &batch);
-    rv = replica_kv_cursor_end(&cursor, rv);
+    while (replica_scan_next(&scan))
+        scan.rv = go_back(node, replica_u64_decode(scan.rest), &batch);
+    rv = replica_scan_end(&scan);
     if (rv == 0)
         rv = replica_kv_write(node->store->log, &batch);
     replica_kv_batch_close(&batch);
@@ -280,12 +269,6 @@ static int set_lost_aside(struct node *node, struct drafts *drafts)
     return rv;
 }
 
-static int compare_numbers(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
-}
-
 /* Lists of drafts are arrays of uint64_t in a buffer. */
 
 static size_t count_numbers(const struct replica_buffer *list)
@@ -301,13 +284,13 @@ static const uint64_t *numbers_of(const struct replica_buffer *list)
 static void sort_numbers(struct replica_buffer *list)
 {
     if (list->size > 0)
-        qsort(list->data, count_numbers(list), sizeof(uint64_t), compare_numbers);
+        qsort(list->data, count_numbers(list), sizeof(uint64_t), replica_array_by_u64);
 }
 
 static bool has_number(const struct replica_buffer *sorted, uint64_t number)
 {
     return sorted->size > 0 &&
-           bsearch(&number, sorted->data, count_numbers(sorted), sizeof number, compare_numbers) != NULL;
+           bsearch(&number, sorted->data, count_numbers(sorted), sizeof number, replica_array_by_u64) != NULL;
 }
 
 /* The drafts that views name, and those that are open in restored mounts. */

@@ -42,12 +42,12 @@
 #include "platform/process/http.h"
 #include "platform/process/log.h"
 #include "platform/process/resources.h"
+#include "replica/list.h"
+#include "replica/table.h"
 
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-
-#define NODE_REQUEST_BUCKETS 1024 /* of open requests by token; a power of two */
 
 /* A message of a peer, or of ourselves, on its way to a step. One allocation, payload behind it. */
 struct node_message {
@@ -75,7 +75,7 @@ struct node_inbox {
 
 /* A local request: first in the queue, then open until its final answer. */
 struct node_open_request {
-    struct node_open_request *next; /* in its bucket */
+    struct replica_slot slot; /* Tokens are consecutive, so each is its own hash. */
     uint64_t token;
     enum gossip_peer_request_kind kind;
     struct replica_id view; /* of a commit */
@@ -87,16 +87,15 @@ struct node_open_request {
     bool is_rank; /* of a group commit */
 };
 struct node_queued_request {
-    struct node_queued_request *next;
+    struct replica_link link;
     struct node *node;
     struct gossip_peer_request request;
 };
 
 /* Contents found damaged, not handled yet. Filled by any thread, emptied by the loop. */
-struct node_damage;
 struct node_damages {
     pthread_mutex_t mutex; /* everything below */
-    struct node_damage *first, **last;
+    struct replica_list found;
     uint64_t count; /* handled since the start; loop only */
     bool posted;
     struct node_post post;
@@ -143,7 +142,7 @@ struct node_voters {
 
 /* What waits for a limit's leave, in order. */
 struct node_limited {
-    struct node_limited *next;
+    struct replica_link link;
     uint64_t due_ms;
     void (*call)(void *context); /* on the loop */
     void *context;
@@ -151,13 +150,13 @@ struct node_limited {
 struct node_limit {
     struct node_bucket *bucket; /* NULL: no limit */
     struct node_timer *timer;
-    struct node_limited *first, **last;
+    struct replica_list waiting;
 };
 
 struct node_uploads {
     size_t n, resends_n;
-    struct upload *admitted; /* Uploads and resends that hold a place, oldest first. */
-    struct upload *waiting;  /* Uploads whose frame waits for room in a send queue, oldest first. */
+    struct replica_list admitted; /* Uploads and resends that hold a place, oldest first. */
+    struct replica_list waiting;  /* Uploads whose frame waits for room in a send queue, oldest first. */
     struct node_timer *timer, *expiry_timer;
     uint64_t expiry_ms;   /* When expiry_timer fires; 0: it is not set. */
     uint64_t lifetime_ms; /* After this time, an upload begins no further piece. */
@@ -203,13 +202,13 @@ struct node_usage {
 };
 
 struct node_make_space {
-    struct node_space_waiter *waiters; /* the newest first */
-    struct node_timer *timer;          /* of the next round */
-    bool is_busy;                      /* A round is due or under way. */
+    struct replica_list waiters; /* the newest first */
+    struct node_timer *timer;    /* of the next round */
+    bool is_busy;                /* A round is due or under way. */
 };
 
 struct node_uncommitted {
-    struct node_uncommitted_part *parts;
+    struct replica_list parts;
     uint64_t stored;    /* the bytes of all parts */
     uint64_t expected;  /* bytes that are being stored */
     uint64_t allowance; /* The limit is higher by so many bytes. */
@@ -276,14 +275,14 @@ struct node {
     struct node_post again;
     struct node_timer *wake, *quiet;
     uint64_t wake_at_ms;
-    struct gossip_outbox outbox; /* what leaves once its batch is durable */
-    struct settle *settling;     /* drafts that are becoming contents */
+    struct gossip_outbox outbox;  /* what leaves once its batch is durable */
+    struct replica_list settling; /* drafts that are becoming contents */
 
     /* requests */
     uint64_t next_token;
-    struct node_open_request *open[NODE_REQUEST_BUCKETS];
+    struct replica_table open;
     size_t commits_open;
-    struct node_queued_request *queue, **queue_last;
+    struct replica_list queue;
     bool queue_posted;
     struct node_post queue_post;
 
@@ -328,8 +327,8 @@ struct node {
 
     struct node_http *metrics; /* NULL: not asked for */
     struct node_outcomes commits, reloads;
-    struct node_lost *lost; /* node_lost.c */
-    uint64_t lost_total;    /* paths with a lost version, since the start */
+    struct replica_list lost; /* node_lost.c */
+    uint64_t lost_total;      /* paths with a lost version, since the start */
 
     struct node_timer *every_second; /* node_purge.c */
     struct {

@@ -10,15 +10,14 @@
 
 static void run_due(struct node_limit *limit, uint64_t now_ms)
 {
-    while (limit->first != NULL && limit->first->due_ms <= now_ms) {
-        struct node_limited *item = limit->first;
-        limit->first = item->next;
-        if (limit->first == NULL)
-            limit->last = &limit->first;
+    struct node_limited *item;
+    while ((item = REPLICA_ITEM(limit->waiting.first, struct node_limited, link)) != NULL &&
+           item->due_ms <= now_ms) {
+        replica_list_remove(&limit->waiting, &item->link);
         item->call(item->context);
     }
-    if (limit->first != NULL)
-        node_loop_timer_set(limit->timer, limit->first->due_ms);
+    if (item != NULL)
+        node_loop_timer_set(limit->timer, item->due_ms);
 }
 
 static void on_timer(void *context)
@@ -28,7 +27,6 @@ static void on_timer(void *context)
 
 static int start_limit(struct node *node, struct node_limit *limit, uint64_t rate)
 {
-    limit->last = &limit->first;
     if (rate == 0)
         return 0;
     limit->bucket = node_bucket_new(rate);
@@ -44,8 +42,7 @@ int node_limit_start(struct node *node)
 
 static void end_limit(struct node_limit *limit)
 {
-    if (limit->first != NULL)
-        run_due(limit, UINT64_MAX);
+    run_due(limit, UINT64_MAX);
     node_loop_timer_destroy(&limit->timer);
     node_bucket_destroy(&limit->bucket);
 }
@@ -59,14 +56,13 @@ void node_limit_close(struct node *node)
 void node_limit_pass(struct node_limit *limit, size_t n, struct node_limited *item)
 {
     uint64_t wait_us = limit->bucket == NULL ? 0 : node_bucket_take(limit->bucket, n);
-    if (wait_us == 0 && limit->first == NULL) {
+    if (wait_us == 0 && limit->waiting.n == 0) {
         item->call(item->context);
         return;
     }
     assert(limit->bucket != NULL); /* without a limit nothing waits */
-    item->next = NULL;
+    item->link = (struct replica_link){0};
     item->due_ms = node_now_ms() + wait_us / 1000;
-    *limit->last = item;
-    limit->last = &item->next;
-    node_loop_timer_set(limit->timer, limit->first->due_ms);
+    replica_list_append(&limit->waiting, &item->link);
+    node_loop_timer_set(limit->timer, REPLICA_ITEM(limit->waiting.first, struct node_limited, link)->due_ms);
 }

@@ -5,6 +5,8 @@
  * for the view until an explicit commit reports them. A restart forgets them; the log keeps them. */
 #include "daemon/shell/node_internal.h"
 
+#include "replica/list.h"
+
 #include <stdlib.h>
 
 #define PATHS_MAX                                                                                            \
@@ -12,49 +14,41 @@
 #define LOGGED_MAX 10 /* paths of one commit that get a log line */
 
 struct node_lost {
-    struct node_lost *next;
+    struct replica_link link;
     struct replica_id view;
     struct replica_id commit;    /* the last one noted: each of its callers gets the same answer */
     struct replica_buffer paths; /* MessagePack strings, as an answer needs them */
     size_t paths_n;
 };
 
-static struct node_lost **find_lost(struct node *node, const struct replica_id *view)
+static struct node_lost *find_lost(struct node *node, const struct replica_id *view)
 {
-    struct node_lost **at = &node->lost;
-    while (*at != NULL && !replica_id_equal(&(*at)->view, view))
-        at = &(*at)->next;
-    return at;
+    REPLICA_LIST_EACH (struct node_lost, lost, &node->lost, link)
+        if (replica_id_equal(&lost->view, view))
+            return lost;
+    return NULL;
 }
 
-static void remove_lost(struct node_lost **at)
+static void remove_lost(struct node *node, struct node_lost *lost)
 {
-    struct node_lost *lost = *at;
-    *at = lost->next;
+    replica_list_remove(&node->lost, &lost->link);
     replica_buffer_close(&lost->paths);
     free(lost);
-}
-
-static void remove_closed_views(struct node *node)
-{
-    for (struct node_lost **at = &node->lost; *at != NULL;)
-        if (replica_view_find(gossip_peer_views(node->peer), &(*at)->view) == NULL)
-            remove_lost(at);
-        else
-            at = &(*at)->next;
 }
 
 /* NULL: out of memory. */
 static struct node_lost *add_lost(struct node *node, const struct replica_id *view)
 {
-    struct node_lost **at;
-    remove_closed_views(node);
-    at = find_lost(node, view);
-    if (*at == NULL && (*at = calloc(1, sizeof **at)) != NULL) {
-        (*at)->view = *view;
-        replica_buffer_init(&(*at)->paths);
+    struct node_lost *lost;
+    REPLICA_LIST_EACH (struct node_lost, old, &node->lost, link)
+        if (replica_view_find(gossip_peer_views(node->peer), &old->view) == NULL)
+            remove_lost(node, old);
+    lost = find_lost(node, view);
+    if (lost == NULL && (lost = calloc(1, sizeof *lost)) != NULL) {
+        lost->view = *view;
+        replica_list_append(&node->lost, &lost->link);
     }
-    return *at;
+    return lost;
 }
 
 static void remember_path(struct node_lost *lost, struct replica_path path)
@@ -118,7 +112,7 @@ void node_lost_note(struct node *node, const struct replica_id *view, const uint
 
 bool node_lost_report(struct node *node, const struct replica_id *view, struct replica_buffer *out)
 {
-    struct node_lost *lost = *find_lost(node, view);
+    struct node_lost *lost = find_lost(node, view);
     if (lost == NULL || lost->paths_n == 0)
         return false;
     replica_pack_array(out, lost->paths_n);
@@ -130,7 +124,7 @@ bool node_lost_report(struct node *node, const struct replica_id *view, struct r
 
 size_t node_lost_unreported(struct node *node, const struct replica_id *view, struct replica_path *ret_first)
 {
-    const struct node_lost *lost = *find_lost(node, view);
+    const struct node_lost *lost = find_lost(node, view);
     struct replica_pack_reader reader;
     if (lost == NULL || lost->paths_n == 0)
         return 0;
@@ -141,6 +135,6 @@ size_t node_lost_unreported(struct node *node, const struct replica_id *view, st
 
 void node_lost_close(struct node *node)
 {
-    while (node->lost != NULL)
-        remove_lost(&node->lost);
+    REPLICA_LIST_EACH (struct node_lost, lost, &node->lost, link)
+        remove_lost(node, lost);
 }

@@ -51,22 +51,14 @@ static bool is_hopeless(const struct node *node, const struct node_space_waiter 
 
 void node_make_space_cancel(struct node_space_waiter *waiter)
 {
-    if (waiter->at == NULL)
-        return;
-    *waiter->at = waiter->next;
-    if (waiter->next != NULL)
-        waiter->next->at = waiter->at;
-    waiter->at = NULL;
+    if (replica_list_is_linked(&waiter->link))
+        replica_list_remove(waiter->list, &waiter->link);
 }
 
-static void link_waiter(struct node_space_waiter **list, struct node_space_waiter *waiter)
+static void link_waiter(struct replica_list *list, struct node_space_waiter *waiter)
 {
-    assert(waiter->at == NULL);
-    waiter->next = *list;
-    waiter->at = list;
-    if (*list != NULL)
-        (*list)->at = &waiter->next;
-    *list = waiter;
+    waiter->list = list;
+    replica_list_prepend(list, &waiter->link);
 }
 
 static void schedule_round(struct node *node, uint32_t delay_ms)
@@ -82,7 +74,7 @@ static void on_evicted(void *context, int code, const uint8_t *result, size_t n,
     (void)n;
     if (!final)
         return;
-    for (struct node_space_waiter *waiter = node->make_space.waiters; waiter != NULL; waiter = waiter->next) {
+    REPLICA_LIST_EACH (struct node_space_waiter, waiter, &node->make_space.waiters, link) {
         const uint32_t timeout_ms = waiter->timeout_ms > 0 ? waiter->timeout_ms : NODE_SPACE_TIMEOUT_MS;
         if (!waiter->is_asked)
             continue;
@@ -143,12 +135,13 @@ static int outcome(struct node *node, struct node_space_waiter *waiter, const st
  * restores the order in which they came. */
 static void end_waiters(struct node *node, const struct node_usage *usage)
 {
-    struct node_space_waiter *round = NULL, *waiter;
-    while ((waiter = node->make_space.waiters) != NULL) {
+    struct replica_list round = {0};
+    struct node_space_waiter *waiter;
+    while ((waiter = REPLICA_ITEM(node->make_space.waiters.first, struct node_space_waiter, link)) != NULL) {
         node_make_space_cancel(waiter);
         link_waiter(&round, waiter);
     }
-    while ((waiter = round) != NULL) {
+    while ((waiter = REPLICA_ITEM(round.first, struct node_space_waiter, link)) != NULL) {
         const int code = outcome(node, waiter, usage);
         node_make_space_cancel(waiter);
         if (code == REPLICA_E_AGAIN)
@@ -167,13 +160,13 @@ static void run_round(void *context)
         return;
     usage = node_space_usage(node);
     end_waiters(node, &usage);
-    for (struct node_space_waiter *waiter = node->make_space.waiters; waiter != NULL; waiter = waiter->next) {
+    REPLICA_LIST_EACH (struct node_space_waiter, waiter, &node->make_space.waiters, link) {
         const uint64_t bytes = lacking_bytes(waiter, &usage, usage.headroom);
         waiter->is_asked = bytes > 0;
         request.bytes = max_u64(request.bytes, bytes);
         request.is_write = request.is_write || (bytes > 0 && !waiter->is_read);
     }
-    if (node->make_space.waiters == NULL) {
+    if (node->make_space.waiters.n == 0) {
         node->make_space.is_busy = false;
     } else if (request.bytes > 0) {
         node_request(node, &request, on_evicted, node);
@@ -212,7 +205,7 @@ void node_make_space_end(struct node *node)
 {
     struct node_space_waiter *waiter;
     assert(node->ending);
-    while ((waiter = node->make_space.waiters) != NULL) {
+    while ((waiter = REPLICA_ITEM(node->make_space.waiters.first, struct node_space_waiter, link)) != NULL) {
         node_make_space_cancel(waiter);
         waiter->done(waiter, REPLICA_E_CANCELLED);
     }
@@ -220,6 +213,6 @@ void node_make_space_end(struct node *node)
 
 void node_make_space_close(struct node *node)
 {
-    assert(node->make_space.waiters == NULL);
+    assert(node->make_space.waiters.n == 0);
     node_loop_timer_destroy(&node->make_space.timer);
 }

@@ -20,25 +20,16 @@
 
 #define REQUESTS_PER_TURN 32 /* steps for callers before messages and timers get their turn */
 
-static struct node_open_request **bucket_of(struct node *node, uint64_t token)
+/* Returns NULL if the request is not open. */
+static struct node_open_request *find_open(struct node *node, uint64_t token)
 {
-    return &node->open[token & (NODE_REQUEST_BUCKETS - 1)];
+    return REPLICA_ITEM(replica_table_match(&node->open, NULL, token), struct node_open_request, slot);
 }
 
-/* Where the open request of that token hangs; points to NULL if there is none. */
-static struct node_open_request **find_open(struct node *node, uint64_t token)
+static void forget(struct node *node, struct node_open_request *gone)
 {
-    struct node_open_request **at = bucket_of(node, token);
-    while (*at != NULL && (*at)->token != token)
-        at = &(*at)->next;
-    return at;
-}
-
-static void forget(struct node *node, struct node_open_request **at)
-{
-    struct node_open_request *gone = *at;
     assert(gone->kind != GOSSIP_PEER_COMMIT || node->commits_open > 0);
-    *at = gone->next;
+    replica_table_remove(&node->open, &gone->slot);
     if (gone->kind == GOSSIP_PEER_COMMIT)
         node->commits_open--;
     free(gone);
@@ -46,14 +37,12 @@ static void forget(struct node *node, struct node_open_request **at)
 
 static void step_one(struct node *node)
 {
-    struct node_queued_request *queued = node->queue;
+    struct node_queued_request *queued =
+        REPLICA_ITEM(replica_list_pop(&node->queue), struct node_queued_request, link);
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST, .request = &queued->request};
-    struct node_open_request *open = *find_open(node, queued->request.token);
+    struct node_open_request *open = find_open(node, queued->request.token);
     if (open != NULL)
         open->stepped = true;
-    node->queue = queued->next;
-    if (node->queue == NULL)
-        node->queue_last = &node->queue;
     node_step(node, &event);
     if (node->failed != 0)
         node_request_fail_all(node); /* one that would have to wait */
@@ -75,27 +64,24 @@ static void run_queue(void *context)
     node->queue_posted = false;
     if (node->ending || node->fatal != 0)
         return;
-    for (int i = 0; i < REQUESTS_PER_TURN && node->queue != NULL; i++)
+    for (int i = 0; i < REQUESTS_PER_TURN && node->queue.n > 0; i++)
         step_one(node);
-    if (node->queue != NULL)
+    if (node->queue.n > 0)
         post_queue(node);
 }
 
 void node_request_init(struct node *node)
 {
-    node->queue_last = &node->queue;
     node->queue_post = (struct node_post){.call = run_queue, .context = node};
 }
 
 /* Of those that were made before `last`. Fetches are ended by the files that they are for. NULL: there is
  * none. */
-static struct node_open_request **find_unanswered(struct node *node, uint64_t last)
+static struct node_open_request *find_unanswered(struct node *node, uint64_t last)
 {
-    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
-        for (struct node_open_request **at = &node->open[i]; *at != NULL; at = &(*at)->next)
-            if ((*at)->token <= last && (*at)->kind != GOSSIP_PEER_FETCH &&
-                (*at)->kind != GOSSIP_PEER_MAKE_SPACE)
-                return at;
+    REPLICA_TABLE_EACH (struct node_open_request, open, &node->open, slot)
+        if (open->token <= last && open->kind != GOSSIP_PEER_FETCH && open->kind != GOSSIP_PEER_MAKE_SPACE)
+            return open;
     return NULL;
 }
 
@@ -104,13 +90,13 @@ static struct node_open_request **find_unanswered(struct node *node, uint64_t la
 void node_request_end(struct node *node)
 {
     const uint64_t last = node->next_token;
-    struct node_open_request **at;
+    struct node_open_request *open;
     assert(node->ending);
-    while ((at = find_unanswered(node, last)) != NULL) {
-        const struct node_open_request request = **at;
+    while ((open = find_unanswered(node, last)) != NULL) {
+        const struct node_open_request request = *open;
         const bool may_have_happened =
             request.stepped && (request.kind == GOSSIP_PEER_COMMIT || request.kind == GOSSIP_PEER_CONTROL);
-        forget(node, at);
+        forget(node, open);
         request.answer(request.context, may_have_happened ? REPLICA_E_INDETERMINATE : REPLICA_E_CANCELLED,
                        NULL, 0, true);
     }
@@ -119,21 +105,18 @@ void node_request_end(struct node *node)
 void node_request_close(struct node *node)
 {
     assert(node->ending); /* else callers would wait for ever */
-    while (node->queue != NULL) {
-        struct node_queued_request *gone = node->queue;
-        node->queue = gone->next;
+    REPLICA_LIST_EACH (struct node_queued_request, gone, &node->queue, link) {
+        replica_list_remove(&node->queue, &gone->link);
         free(gone);
     }
-    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
-        while (node->open[i] != NULL)
-            forget(node, &node->open[i]);
+    REPLICA_TABLE_EACH (struct node_open_request, open, &node->open, slot)
+        forget(node, open);
+    replica_table_close(&node->open);
 }
 
 static void enqueue(struct node *node, struct node_queued_request *queued)
 {
-    queued->next = NULL;
-    *node->queue_last = queued;
-    node->queue_last = &queued->next;
+    replica_list_append(&node->queue, &queued->link);
     post_queue(node);
 }
 
@@ -142,7 +125,7 @@ static void enqueue_flushed(void *context)
 {
     struct node_queued_request *queued = context;
     assert(node_loop_is_here(queued->node->loop));
-    if (*find_open(queued->node, queued->request.token) != NULL)
+    if (find_open(queued->node, queued->request.token) != NULL)
         enqueue(queued->node, queued);
     else
         free(queued); /* its caller has gone */
@@ -207,18 +190,16 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
 {
     struct node_open_request *open = malloc(sizeof *open);
     struct node_queued_request *queued = malloc(sizeof *queued);
-    struct node_open_request **bucket;
     uint64_t token = ++node->next_token;
     assert(node_loop_is_here(node->loop));
     assert(answer != NULL);
-    if (open == NULL || queued == NULL) {
+    if (open == NULL || queued == NULL || replica_table_add(&node->open, &open->slot, token) != 0) {
         free(open);
         free(queued);
         refuse_later(node, answer, context);
         return token;
     }
-    bucket = bucket_of(node, token);
-    *open = (struct node_open_request){.next = *bucket,
+    *open = (struct node_open_request){.slot = open->slot,
                                        .token = token,
                                        .kind = request->kind,
                                        .is_part = request->stays || request->up_to != NULL,
@@ -227,9 +208,9 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
                                        .began_us = node_now_us(),
                                        .answer = answer,
                                        .context = context};
-    *bucket = open;
     if (request->kind == GOSSIP_PEER_COMMIT)
         node->commits_open++;
+    queued->link = (struct replica_link){0};
     queued->node = node;
     queued->request = *request;
     queued->request.token = token;
@@ -256,19 +237,16 @@ void node_request_now(struct node *node, const struct gossip_peer_request *reque
 
 bool node_request_is_open(struct node *node, uint64_t token)
 {
-    return *find_open(node, token) != NULL;
+    return find_open(node, token) != NULL;
 }
 
 /* A request that is still in the queue can simply be taken out of it. */
 static bool drop_queued(struct node *node, uint64_t token)
 {
-    for (struct node_queued_request **at = &node->queue; *at != NULL; at = &(*at)->next)
-        if ((*at)->request.token == token && (*at)->request.kind != GOSSIP_PEER_CANCEL) {
-            struct node_queued_request *gone = *at;
-            *at = gone->next;
-            if (*at == NULL)
-                node->queue_last = at;
-            free(gone);
+    REPLICA_LIST_EACH (struct node_queued_request, queued, &node->queue, link)
+        if (queued->request.token == token && queued->request.kind != GOSSIP_PEER_CANCEL) {
+            replica_list_remove(&node->queue, &queued->link);
+            free(queued);
             return true;
         }
     return false;
@@ -276,12 +254,12 @@ static bool drop_queued(struct node *node, uint64_t token)
 
 void node_request_cancel(struct node *node, uint64_t token)
 {
-    struct node_open_request **at = find_open(node, token);
+    struct node_open_request *open = find_open(node, token);
     struct node_queued_request *queued;
     assert(node_loop_is_here(node->loop));
-    if (*at == NULL)
+    if (open == NULL)
         return;
-    forget(node, at);
+    forget(node, open);
     if (drop_queued(node, token) || node->ending)
         return;
     queued = malloc(sizeof *queued);
@@ -306,21 +284,21 @@ static void count(struct node *node, const struct node_open_request *open, int c
 void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
                          size_t n)
 {
-    struct node_open_request **at = find_open(node, answer->token);
+    struct node_open_request *open = find_open(node, answer->token);
     node_answer_fn call;
     void *context;
     int code = answer->code;
-    if (*at == NULL) /* its caller has gone */
+    if (open == NULL) /* its caller has gone */
         return;
-    call = (*at)->answer;
-    context = (*at)->context;
-    if ((*at)->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)
+    call = open->answer;
+    context = open->context;
+    if (open->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)
         code = node->failed; /* The edit's own batch may be the one that could not be written. */
     if (answer->final) {
-        const struct replica_id view = (*at)->view;
-        const bool has_committed = (*at)->kind == GOSSIP_PEER_COMMIT && code == 0;
-        count(node, *at, code);
-        forget(node, at);
+        const struct replica_id view = open->view;
+        const bool has_committed = open->kind == GOSSIP_PEER_COMMIT && code == 0;
+        count(node, open, code);
+        forget(node, open);
         if (has_committed) {
             NODE_SERVICES_EACH (node, committed)
                 service->hooks->committed(self, &view, result, n);
@@ -360,7 +338,7 @@ static void say_lost(struct node *node, uint64_t token, int code, bool final)
 
 void node_request_lost(struct node *node, uint64_t token, int code, bool final)
 {
-    const struct node_open_request *open = *find_open(node, token);
+    const struct node_open_request *open = find_open(node, token);
     if (open == NULL)
         return;
     if ((open->kind == GOSSIP_PEER_COMMIT || open->kind == GOSSIP_PEER_CONTROL) &&
@@ -394,9 +372,9 @@ static int outcome_of(struct node *node, const struct node_open_request *open)
     }
 }
 
-static bool fail_one(struct node *node, size_t bucket)
+static bool fail_one(struct node *node)
 {
-    for (struct node_open_request *open = node->open[bucket]; open != NULL; open = open->next) {
+    REPLICA_TABLE_EACH (struct node_open_request, open, &node->open, slot) {
         int code = open->stepped ? outcome_of(node, open) : 0;
         if (code == 0)
             continue;
@@ -409,9 +387,8 @@ static bool fail_one(struct node *node, size_t bucket)
 void node_request_fail_all(struct node *node)
 {
     assert(node->failed != 0);
-    for (size_t i = 0; i < NODE_REQUEST_BUCKETS; i++)
-        while (fail_one(node, i)) {
-        }
+    while (fail_one(node)) {
+    }
 }
 
 void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size)

@@ -16,6 +16,7 @@
 #include "replica/contents_files.h"
 #include "replica/entry.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -30,8 +31,8 @@ struct settle {
     struct node_job job;
     struct node *node;
     struct gossip_settle order;
-    struct settle *next, *previous; /* of the node: those under way */
-    _Atomic uint64_t read;          /* bytes so far */
+    struct replica_link link; /* of the node: those under way */
+    _Atomic uint64_t read;    /* bytes so far */
     struct replica_blob blob;
     uint64_t size, data_bytes;
     int64_t mtime_ns;
@@ -198,12 +199,7 @@ static void report(struct settle *settle)
             service->hooks->settled(self, &event.view, event.draft, &event.blob);
     }
     node_step(node, &event);
-    if (settle->previous != NULL)
-        settle->previous->next = settle->next;
-    else
-        node->settling = settle->next;
-    if (settle->next != NULL)
-        settle->next->previous = settle->previous;
+    replica_list_remove(&node->settling, &settle->link);
     free(settle);
 }
 
@@ -224,8 +220,7 @@ void node_settle(struct node *node, const struct gossip_settle *order)
         node_step_stop(node, REPLICA_E_NOMEM);
         return;
     }
-    *settle = (struct settle){
-        .job = {.run = run_settle, .done = settled}, .node = node, .order = *order, .next = node->settling};
+    *settle = (struct settle){.job = {.run = run_settle, .done = settled}, .node = node, .order = *order};
     if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
         node_uncommitted_expect(node, &settle->expected, settle->size);
     if (view != NULL) {
@@ -233,9 +228,7 @@ void node_settle(struct node *node, const struct gossip_settle *order)
             .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
         settle->may_derive = may_derive(node, &settle->derivation.volume, settle->size);
     }
-    if (node->settling != NULL)
-        node->settling->previous = settle;
-    node->settling = settle;
+    replica_list_append(&node->settling, &settle->link);
     node_workers_submit(node->workers, &settle->job);
 }
 
@@ -243,7 +236,7 @@ uint64_t node_settle_bytes(const struct node *node, const struct replica_id *vie
 {
     uint64_t bytes = 0;
     assert(node_loop_is_here(node->loop));
-    for (const struct settle *settle = node->settling; settle != NULL; settle = settle->next)
+    REPLICA_LIST_EACH (const struct settle, settle, &node->settling, link)
         if (replica_id_equal(&settle->order.view, view))
             bytes += atomic_load(&settle->read);
     return bytes;

@@ -12,6 +12,7 @@
 
 #include "gossip/cache.h"
 #include "replica/contents_store.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -21,7 +22,7 @@
 
 /* What one generation of a view has stored. */
 struct node_uncommitted_part {
-    struct node_uncommitted_part *next;
+    struct replica_link link;
     struct replica_id view;
     uint64_t generation, bytes;
 };
@@ -59,20 +60,20 @@ static const struct replica_view_info *find_view(struct node *node, const struct
 void node_uncommitted_add(struct node *node, const struct replica_id *view, bool is_frozen, uint64_t bytes)
 {
     const struct replica_view_info *info = find_view(node, view);
-    struct node_uncommitted_part *part = node->uncommitted.parts;
+    struct node_uncommitted_part *part = NULL;
     uint64_t generation;
     if (info == NULL || bytes == 0)
         return;
     generation = info->generation - is_frozen;
-    while (part != NULL && (part->generation != generation || !replica_id_equal(&part->view, view)))
-        part = part->next;
+    REPLICA_LIST_EACH (struct node_uncommitted_part, known, &node->uncommitted.parts, link)
+        if (known->generation == generation && replica_id_equal(&known->view, view))
+            part = known;
     if (part == NULL) {
         part = malloc(sizeof *part);
         if (part == NULL)
             return; /* The bytes count toward the limit. */
-        *part = (struct node_uncommitted_part){
-            .next = node->uncommitted.parts, .view = *view, .generation = generation};
-        node->uncommitted.parts = part;
+        *part = (struct node_uncommitted_part){.view = *view, .generation = generation};
+        replica_list_append(&node->uncommitted.parts, &part->link);
     }
     part->bytes += bytes;
     node->uncommitted.stored += bytes;
@@ -92,25 +93,17 @@ static bool is_over(struct node *node, const struct node_uncommitted_part *part,
 
 void node_uncommitted_check(struct node *node, const struct replica_id *committed)
 {
-    struct node_uncommitted_part **at = &node->uncommitted.parts;
-    while (*at != NULL) {
-        struct node_uncommitted_part *part = *at;
-        if (!is_over(node, part, committed)) {
-            at = &part->next;
-            continue;
+    REPLICA_LIST_EACH (struct node_uncommitted_part, part, &node->uncommitted.parts, link)
+        if (is_over(node, part, committed)) {
+            node->uncommitted.stored -= part->bytes;
+            replica_list_remove(&node->uncommitted.parts, &part->link);
+            free(part);
         }
-        node->uncommitted.stored -= part->bytes;
-        *at = part->next;
-        free(part);
-    }
     update_limit(node);
 }
 
 void node_uncommitted_close(struct node *node)
 {
-    while (node->uncommitted.parts != NULL) {
-        struct node_uncommitted_part *part = node->uncommitted.parts;
-        node->uncommitted.parts = part->next;
+    REPLICA_LIST_EACH (struct node_uncommitted_part, part, &node->uncommitted.parts, link)
         free(part);
-    }
 }

@@ -15,6 +15,7 @@
 #include "replica/contents_derived.h"
 #include "replica/contents_files.h"
 #include "replica/contents_reader.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -49,7 +50,7 @@ struct upload {
     struct replica_contents_hold *hold; /* Keeps the run from being punched while it is sent from its file. */
     uint8_t *frame;                     /* data channel: read, but not queued yet */
     size_t size;                        /* of the piece in the frame */
-    struct upload *next_admitted, *next_waiting;
+    struct replica_link admitted, waiting;
     uint32_t slot_parts; /* Small contents share a place. */
     uint64_t expires_ms;
     uint64_t stalled_ms; /* When the wait for the queue ends in an error. */
@@ -164,19 +165,18 @@ void node_uploads_recheck(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE
 static bool admit(struct upload *upload)
 {
     struct node_uploads *uploads = &upload->node->uploads;
-    struct upload **end = &uploads->admitted;
     const size_t all =
         (size_t)(upload->is_resend ? RESENDS_MAX : GOSSIP_UPLOADS_MAX) * GOSSIP_SWARM_SLOT_PARTS;
     size_t taken = 0, held = 0;
-    for (; *end != NULL; end = &(*end)->next_admitted)
-        if ((*end)->is_resend == upload->is_resend) {
-            taken += (*end)->slot_parts;
-            held += replica_id_equal(&(*end)->order.to, &upload->order.to) ? (*end)->slot_parts : 0;
+    REPLICA_LIST_EACH (struct upload, other, &uploads->admitted, admitted)
+        if (other->is_resend == upload->is_resend) {
+            taken += other->slot_parts;
+            held += replica_id_equal(&other->order.to, &upload->order.to) ? other->slot_parts : 0;
         }
     if (held + SHARE_FACTOR * taken >= SHARE_FACTOR * all)
         return false;
     upload->expires_ms = node_now_ms() + uploads->lifetime_ms;
-    *end = upload;
+    replica_list_append(&uploads->admitted, &upload->admitted);
     if (uploads->expiry_ms == 0 && !upload->node->ending) {
         uploads->expiry_ms = upload->expires_ms;
         node_loop_timer_set(uploads->expiry_timer, uploads->expiry_ms);
@@ -186,11 +186,7 @@ static bool admit(struct upload *upload)
 
 static void release_place(struct upload *upload)
 {
-    struct upload **at = &upload->node->uploads.admitted;
-    while (*at != NULL && *at != upload)
-        at = &(*at)->next_admitted;
-    if (*at != NULL)
-        *at = upload->next_admitted;
+    replica_list_remove(&upload->node->uploads.admitted, &upload->admitted);
 }
 
 static bool has_expired(const struct upload *upload)
@@ -202,13 +198,16 @@ static void expire_uploads(void *context)
 {
     struct node *node = context;
     const uint64_t now_ms = node_now_ms();
-    struct upload *upload = node->uploads.admitted;
-    for (; upload != NULL && upload->expires_ms <= now_ms; upload = upload->next_admitted)
+    node->uploads.expiry_ms = 0;
+    REPLICA_LIST_EACH (struct upload, upload, &node->uploads.admitted, admitted) {
+        if (upload->expires_ms > now_ms) {
+            node->uploads.expiry_ms = upload->expires_ms;
+            node_loop_timer_set(node->uploads.expiry_timer, upload->expires_ms);
+            return;
+        }
         if (!has_expired(upload))
             node_transport_recall(node->transport, &upload->parcel);
-    node->uploads.expiry_ms = upload == NULL ? 0 : upload->expires_ms;
-    if (upload != NULL)
-        node_loop_timer_set(node->uploads.expiry_timer, upload->expires_ms);
+    }
 }
 
 /* The end of an upload */
@@ -339,13 +338,9 @@ static int queue_frame(struct upload *upload)
 static void wait_for_room(struct upload *upload)
 {
     struct node_uploads *uploads = &upload->node->uploads;
-    struct upload **end = &uploads->waiting;
-    if (uploads->waiting == NULL)
+    if (uploads->waiting.n == 0)
         node_loop_timer_set(uploads->timer, node_now_ms() + CHECK_MS);
-    while (*end != NULL)
-        end = &(*end)->next_waiting;
-    upload->next_waiting = NULL;
-    *end = upload;
+    replica_list_append(&uploads->waiting, &upload->waiting);
 }
 
 static void send_frame(struct upload *upload)
@@ -371,12 +366,8 @@ static void send_frame(struct upload *upload)
 static void check_waiting(void *context)
 {
     struct node *node = context;
-    struct upload *upload = node->uploads.waiting, *next;
-    node->uploads.waiting = NULL;
-    for (; upload != NULL; upload = next) {
-        next = upload->next_waiting;
-        send_frame(upload);
-    }
+    for (size_t n = node->uploads.waiting.n; n > 0; n--) /* An upload may wait again. */
+        send_frame(REPLICA_ITEM(replica_list_pop(&node->uploads.waiting), struct upload, waiting));
 }
 
 static void limit_passed(void *context)

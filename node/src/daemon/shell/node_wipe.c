@@ -4,6 +4,7 @@
 #include "daemon/shell/node_internal.h"
 #include "replica/contents_wipe.h"
 #include "replica/error.h"
+#include "replica/scan.h"
 
 #include <stdlib.h>
 
@@ -37,12 +38,9 @@ void node_wipe_label_draft(struct replica_kv_batch *log, uint64_t draft, const s
     replica_buffer_close(&value);
 }
 
-static bool is_label_purged(const struct node_wipe_request *request, const struct replica_kv_cursor *cursor)
+static bool is_label_purged(const struct node_wipe_request *request, const uint8_t *value, size_t n)
 {
     struct replica_id volume;
-    const uint8_t *value;
-    size_t n;
-    replica_kv_cursor_value(cursor, &value, &n);
     if (n < REPLICA_ID_SIZE || request->is_purged == NULL)
         return false;
     memcpy(volume.bytes, value, REPLICA_ID_SIZE);
@@ -53,17 +51,11 @@ static bool is_label_purged(const struct node_wipe_request *request, const struc
 
 static int select_drafts(struct node_wipe *wipe)
 {
-    struct replica_kv_cursor *cursor;
-    const uint8_t *key;
-    size_t n;
-    const int rv = replica_kv_cursor_open(wipe->node->store->log, &cursor);
-    if (rv != 0)
-        return rv;
-    for (replica_kv_cursor_seek(cursor, LABEL_PREFIX, 1);
-         replica_kv_cursor_within(cursor, LABEL_PREFIX, 1, 8, &key, &n); replica_kv_cursor_next(cursor))
-        if (is_label_purged(&wipe->request, cursor))
-            replica_kv_batch_delete(&wipe->labels, key, n);
-    return replica_kv_cursor_close(&cursor);
+    struct replica_scan scan = REPLICA_SCAN(wipe->node->store->log, LABEL_PREFIX, 1, .rest_min = 8);
+    while (replica_scan_next(&scan))
+        if (is_label_purged(&wipe->request, scan.value, scan.value_n))
+            replica_kv_batch_delete(&wipe->labels, scan.key, scan.key_n);
+    return replica_scan_end(&scan);
 }
 
 static int remove_draft(void *contents, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)

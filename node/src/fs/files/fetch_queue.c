@@ -3,6 +3,7 @@
 #include "daemon/shell/node.h"
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@
 
 struct request {
     struct node_fetch_queue *queue;
-    struct request *next, **at;
+    struct replica_link link;
     struct replica_content_id content;
     uint64_t token, asked_ms;
     uint64_t present_bytes;
@@ -39,7 +40,7 @@ struct node_fetch_queue {
     struct node *node;
     struct node_fetch_queue_options options;
     struct node_fetch_queue_status status;
-    struct request *requests;
+    struct replica_list requests;
     uint64_t weight, window;
     bool is_full;
     uint64_t fastest_ms;
@@ -77,9 +78,7 @@ static void finish(struct request *request, int code, const uint8_t *reason, siz
                                              .reason = reason,
                                              .reason_n = reason_n};
     assert(queue->status.in_flight > 0);
-    *request->at = request->next;
-    if (request->next != NULL)
-        request->next->at = request->at;
+    replica_list_remove(&queue->requests, &request->link);
     queue->status.in_flight--;
     queue->status.present_bytes -= request->present_bytes;
     queue->weight -= weight_of(request);
@@ -177,16 +176,10 @@ int node_fetch_queue_add(struct node_fetch_queue *queue, const struct replica_co
     struct request *request = malloc(sizeof *request + path.size + 1);
     if (request == NULL)
         return REPLICA_E_NOMEM;
-    *request = (struct request){.queue = queue,
-                                .next = queue->requests,
-                                .at = &queue->requests,
-                                .content = *content,
-                                .path_size = path.size};
+    *request = (struct request){.queue = queue, .content = *content, .path_size = path.size};
     memcpy(request->path, path.text, path.size);
     request->path[path.size] = '\0';
-    if (queue->requests != NULL)
-        queue->requests->at = &request->next;
-    queue->requests = request;
+    replica_list_prepend(&queue->requests, &request->link);
     queue->status.in_flight++;
     queue->weight += weight_of(request);
     queue->is_full = queue->is_full || queue->weight >= queue->window;
@@ -224,9 +217,7 @@ void node_fetch_queue_destroy(struct node_fetch_queue **queue)
     struct node_fetch_queue *gone = *queue;
     if (gone == NULL)
         return;
-    while (gone->requests != NULL) {
-        struct request *request = gone->requests;
-        gone->requests = request->next;
+    REPLICA_LIST_EACH (struct request, request, &gone->requests, link) {
         node_request_cancel(gone->node, request->token);
         free(request);
     }

@@ -7,16 +7,17 @@
 
 #include "daemon/shell/node.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/view_generation.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 struct file_group {
-    struct file_group *next;
+    struct replica_link link;
     struct replica_id view;
     uint64_t generation;
-    struct node_file *files;
+    struct replica_list files;
 };
 
 /* Changes */
@@ -78,26 +79,22 @@ int node_file_set_mtime(struct node_file *file, int64_t mtime_ns)
 static struct file_group *find_group(struct node_files *files, const struct replica_id *view,
                                      uint64_t generation)
 {
-    struct file_group *group = files->groups;
-    while (group != NULL && (group->generation != generation || !replica_id_equal(&group->view, view)))
-        group = group->next;
-    if (group != NULL)
-        return group;
+    struct file_group *group;
+    REPLICA_LIST_EACH (struct file_group, known, &files->groups, link)
+        if (known->generation == generation && replica_id_equal(&known->view, view))
+            return known;
     group = malloc(sizeof *group);
     if (group == NULL)
         return NULL;
-    *group = (struct file_group){.next = files->groups, .view = *view, .generation = generation};
-    files->groups = group;
+    *group = (struct file_group){.view = *view, .generation = generation};
+    replica_list_prepend(&files->groups, &group->link);
     return group;
 }
 
 void file_groups_close(struct node_files *files)
 {
-    while (files->groups != NULL) {
-        struct file_group *gone = files->groups;
-        files->groups = gone->next;
-        free(gone);
-    }
+    REPLICA_LIST_EACH (struct file_group, group, &files->groups, link)
+        free(group);
 }
 
 /* Lock held. */
@@ -105,9 +102,7 @@ static void remove_from_group(struct node_file *file)
 {
     if (file->group == NULL)
         return;
-    *file->at = file->next;
-    if (file->next != NULL)
-        file->next->at = file->at;
+    replica_list_remove(&file->group->files, &file->link);
     file->group = NULL;
 }
 
@@ -121,11 +116,7 @@ int file_join(struct node_file *file, uint64_t generation)
     group = find_group(files, &file->origin.view, generation);
     if (group != NULL) {
         file->group = group;
-        file->next = group->files;
-        file->at = &group->files;
-        if (group->files != NULL)
-            group->files->at = &file->next;
-        group->files = file;
+        replica_list_prepend(&group->files, &file->link);
     }
     pthread_mutex_unlock(&files->lock);
     if (group == NULL)
@@ -144,8 +135,8 @@ void file_unjoin(struct node_file *file)
 /* Lock held. Nobody waits here for writes that are under way: the hashing of the drafts does. */
 static void freeze(struct file_group *group)
 {
-    while (group->files != NULL) {
-        struct node_file *file = group->files;
+    while (group->files.n > 0) {
+        struct node_file *file = REPLICA_ITEM(group->files.first, struct node_file, link);
         assert(file->group == group && file->version->source == FILE_DRAFT);
         replica_draft_freeze(file->version->draft);
         atomic_store(&file->writing, false);
@@ -162,18 +153,14 @@ static bool is_frozen(struct replica_views *views, const struct file_group *grou
 void node_files_stepped(struct node_files *files)
 {
     struct replica_views *views = gossip_peer_views(node_get_peer(files->node));
-    struct file_group **at = &files->groups;
-    if (files->groups == NULL) /* only the loop makes them */
+    if (files->groups.n == 0) /* only the loop makes them */
         return;
     pthread_mutex_lock(&files->lock);
-    while (*at != NULL) {
-        struct file_group *group = *at;
-        if (group->files != NULL && !is_frozen(views, group)) {
-            at = &group->next;
+    REPLICA_LIST_EACH (struct file_group, group, &files->groups, link) {
+        if (group->files.n > 0 && !is_frozen(views, group))
             continue;
-        }
         freeze(group);
-        *at = group->next;
+        replica_list_remove(&files->groups, &group->link);
         free(group);
     }
     pthread_mutex_unlock(&files->lock);

@@ -13,6 +13,7 @@
 #include "daemon/shell/node.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -30,8 +31,8 @@ struct file_begin {
     bool is_fetched;                       /* the parts of the base that the change needs */
     struct node_file_beginning *beginning; /* NULL: it was cancelled */
     struct node_file *file;
-    struct file_begin *next;          /* waits for this one */
-    struct file_begin *below, **here; /* of all */
+    struct replica_link link;
+    struct replica_link among_all; /* of all */
     enum begin_state state;
     struct file_version *base;
     struct replica_draft *draft; /* new, not the file's yet */
@@ -65,9 +66,8 @@ static void drop_draft(struct file_begin *begin)
 
 static void free_begin(struct file_begin *begin)
 {
-    *begin->here = begin->below;
-    if (begin->below != NULL)
-        begin->below->here = begin->here;
+    replica_list_remove(&begin->file->begins, &begin->link);
+    replica_list_remove(&begin->file->files->begins, &begin->among_all);
     drop_draft(begin);
     files_version_release(begin->base);
     node_files_release(&begin->file);
@@ -78,10 +78,7 @@ static void finish(struct file_begin *begin, int code)
 {
     struct node_file_beginning *beginning = begin->beginning;
     struct node_file *file = begin->file;
-    struct file_begin *next = begin->next;
-    file->begins = next;
-    if (next == NULL)
-        file->begins_end = &file->begins;
+    struct file_begin *next = REPLICA_ITEM(begin->link.next, struct file_begin, link);
     node_files_keep(file); /* while the next one is looked at */
     free_begin(begin);
     if (beginning != NULL) {
@@ -175,7 +172,7 @@ static int take_draft(struct file_begin *begin)
     const struct replica_view *view = view_of(file);
     const bool unnamed = begin->is_unlinked;
     struct file_version *before, *version;
-    assert(begin->draft != NULL && file->begins == begin);
+    assert(begin->draft != NULL && file->begins.first == &begin->link);
     version = files_version_of_draft(file->files, begin->draft, unnamed);
     if (version == NULL && !unnamed)
         replica_draft_close(&begin->draft); /* the view names it: its file stays */
@@ -335,14 +332,9 @@ static void begin_on_loop(void *context)
 {
     struct file_begin *begin = context;
     struct node_files *files = begin->file->files;
-    bool first = begin->file->begins == NULL;
-    begin->below = files->begins;
-    begin->here = &files->begins;
-    if (files->begins != NULL)
-        files->begins->here = &begin->below;
-    files->begins = begin;
-    *begin->file->begins_end = begin;
-    begin->file->begins_end = &begin->next;
+    bool first = begin->file->begins.n == 0;
+    replica_list_prepend(&files->begins, &begin->among_all);
+    replica_list_append(&begin->file->begins, &begin->link);
     if (first)
         look(begin);
 }
@@ -389,11 +381,10 @@ void node_file_begin_cancel(struct node_file_beginning *beginning)
 /* The loop has ended: no answer comes any more. */
 void file_begin_close(struct node_files *files)
 {
-    while (files->begins != NULL) {
-        struct file_begin *begin = files->begins;
+    while (files->begins.n > 0) {
+        struct file_begin *begin = REPLICA_ITEM(files->begins.first, struct file_begin, among_all);
         struct node_file_beginning *beginning = begin->beginning;
         file_base_cancel(&begin->fetch);
-        begin->file->begins = NULL;
         free_begin(begin);
         if (beginning != NULL) {
             beginning->begin = NULL;

@@ -20,6 +20,7 @@
 #include "platform/process/log.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -44,7 +45,7 @@ enum fetch_state {
 
 struct node_file_fetch {
     struct node_job job; /* VERIFYING, SEALING */
-    struct node_file_fetch *next;
+    struct replica_link link;
     struct node_file_fetching *fetching; /* NULL: it was cancelled, and ends when its job does */
     struct node_file *file;
     struct file_version *version;      /* what the file was when this began */
@@ -70,10 +71,7 @@ static void go_on(struct node_file_fetch *fetch);
 
 static void remove_fetch(struct node_file_fetch *fetch)
 {
-    struct node_file_fetch **at = &fetch->file->files->fetches;
-    while (*at != fetch)
-        at = &(*at)->next;
-    *at = fetch->next;
+    replica_list_remove(&fetch->file->files->fetches, &fetch->link);
     node_make_space_cancel(&fetch->space_waiter);
     files_version_release(fetch->version);
     replica_buffer_close(&fetch->reason);
@@ -500,10 +498,10 @@ static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
 /* The callbacks of one may end others and begin new ones, so the list is searched anew after each. */
 static struct node_file_fetch *next_in_round(const struct node_files *files)
 {
-    struct node_file_fetch *fetch = files->fetches;
-    while (fetch != NULL && fetch->round == files->round)
-        fetch = fetch->next;
-    return fetch;
+    REPLICA_LIST_EACH (struct node_file_fetch, fetch, &files->fetches, link)
+        if (fetch->round != files->round)
+            return fetch;
+    return NULL;
 }
 
 void file_fetch_look(void *context)
@@ -517,8 +515,8 @@ void file_fetch_look(void *context)
         fetch->round = files->round;
         look_one(fetch, now_ms);
     }
-    for (fetch = files->fetches; fetch != NULL; fetch = fetch->next)
-        wake(files, fetch->state == FETCH_WAITING ? fetch->at_ms : now_ms + LOOK_MS);
+    REPLICA_LIST_EACH (struct node_file_fetch, left, &files->fetches, link)
+        wake(files, left->state == FETCH_WAITING ? left->at_ms : now_ms + LOOK_MS);
 }
 
 /* Beginning and end */
@@ -549,8 +547,7 @@ void node_file_fetch(struct node_file_fetching *fetching)
     fetch->round = files->round;
     fetch->progress_ms = node_now_ms();
     fetch->received = received_bytes(fetch);
-    fetch->next = files->fetches;
-    files->fetches = fetch;
+    replica_list_prepend(&files->fetches, &fetch->link);
     fetching->fetch = fetch;
     fetch->post = (struct node_post){.call = begin_fetch, .context = fetch};
     node_loop_post(files->loop, &fetch->post);
@@ -573,9 +570,10 @@ void node_file_fetch_cancel(struct node_file_fetching *fetching)
 
 void file_fetch_close(struct node_files *files)
 {
-    while (files->fetches != NULL)
-        if (files->fetches->fetching != NULL)
-            finish(files->fetches, REPLICA_E_CANCELLED);
+    struct node_file_fetch *fetch;
+    while ((fetch = REPLICA_ITEM(files->fetches.first, struct node_file_fetch, link)) != NULL)
+        if (fetch->fetching != NULL)
+            finish(fetch, REPLICA_E_CANCELLED);
         else
-            remove_fetch(files->fetches);
+            remove_fetch(fetch);
 }

@@ -96,7 +96,7 @@ bool node_file_grow(struct node_file *file, struct node_file *longer)
 {
     struct file_version *before, *version;
     assert(node_loop_is_here(file->files->loop));
-    if (file->begins != NULL || atomic_load(&file->writing))
+    if (file->begins.n > 0 || atomic_load(&file->writing))
         return false;
     version = files_version(longer);
     pthread_mutex_lock(&file->lock);

@@ -109,7 +109,6 @@ static struct node_file *new_file(struct node_files *files, const struct node_fi
     file->files = files;
     file->origin = *origin;
     file->version = version;
-    file->begins_end = &file->begins;
     atomic_init(&file->references, 1);
     pthread_mutex_init(&file->lock, NULL);
     return file;
@@ -174,7 +173,7 @@ void node_files_release(struct node_file **file)
     assert(before > 0); /* else it was freed already */
     if (before > 1)
         return;
-    assert(gone->begins == NULL); /* each of these keeps the file */
+    assert(gone->begins.n == 0); /* each of these keeps the file */
     file_unjoin(gone);
     files_version_release(gone->version);
     pthread_mutex_destroy(&gone->lock);

@@ -23,6 +23,7 @@
 #include "platform/process/workers.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_reader.h"
+#include "replica/list.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -46,14 +47,14 @@ struct node_files {
     struct node *node; /* the loop's, but for what never changes */
     struct node_loop *loop;
     struct replica_contents *contents;
-    pthread_mutex_t lock;      /* the next one, and what hangs from it */
-    struct file_group *groups; /* files that are being written, by their view */
+    pthread_mutex_t lock;       /* the next one, and what hangs from it */
+    struct replica_list groups; /* files that are being written, by their view */
     struct file_uses uses;
     /* Loop only */
     pthread_t backlog_threads[FILE_HASHERS_MAX + 1];
     unsigned backlog_threads_n;
-    struct file_begin *begins;
-    struct node_file_fetch *fetches;
+    struct replica_list begins;
+    struct replica_list fetches;
     struct prefetch *prefetch; /* NULL: it is switched off */
     struct node_timer *timer;  /* of the fetches */
     uint64_t look_at_ms;       /* when it is set to */
@@ -99,12 +100,12 @@ struct node_file {
     atomic_bool writing;
     struct file_group
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
-    struct node_file *next, **at;
-    struct file_begin *begins, **begins_end; /* loop only; the first is under way */
-    _Atomic uint64_t read_to;                /* where the last read ended: who goes on there reads in order */
-    _Atomic uint64_t missed;                 /* a bit for the offset of each read that waits for data */
-    bool has_jumped;                         /* Loop only. A read that missed was not in order. */
-    atomic_bool ahead;                       /* bytes are being fetched ahead of him */
+    struct replica_link link;
+    struct replica_list begins; /* loop only; the first is under way */
+    _Atomic uint64_t read_to;   /* where the last read ended: who goes on there reads in order */
+    _Atomic uint64_t missed;    /* a bit for the offset of each read that waits for data */
+    bool has_jumped;            /* Loop only. A read that missed was not in order. */
+    atomic_bool ahead;          /* bytes are being fetched ahead of him */
 };
 
 /* files.c */

@@ -22,7 +22,7 @@ void mount_anchor_update(struct node_mount *mount, struct replica_buffer *number
     struct replica_buffer anchors;
     struct replica_path path;
     replica_buffer_init(&anchors);
-    for (const struct node_mount *inner = mount->mounts->first; inner != NULL; inner = inner->next)
+    REPLICA_LIST_EACH (const struct node_mount, inner, &mount->mounts->all, link)
         if (is_inside(inner, mount, &path))
             mount_inodes_cached_path(&mount->inodes, path, &anchors);
     mount_inodes_cached_anchor(&mount->inodes, &mount->anchors, &anchors);

@@ -463,17 +463,15 @@ static bool has_joined(const struct node_mount *mount, const void *context)
 
 bool node_mounts_give_up(struct node_mounts *mounts, const void *context)
 {
-    struct node_mount *mount = mounts->first;
-    while (mount != NULL && !has_joined(mount, context))
-        mount = mount->next;
-    if (mount != NULL) { /* it is made all the same */
-        mount->joined = (struct mount_asker){0};
-        return true;
+    struct node_mount *mount = NULL;
+    REPLICA_LIST_EACH (struct node_mount, other, &mounts->all, link) {
+        if (has_joined(other, context)) {
+            other->joined = (struct mount_asker){0};
+            return true;
+        }
+        if (other->state == MOUNT_OPENING && other->asker.done != NULL && other->asker.context == context)
+            mount = other;
     }
-    mount = mounts->first;
-    while (mount != NULL &&
-           (mount->state != MOUNT_OPENING || mount->asker.done == NULL || mount->asker.context != context))
-        mount = mount->next;
     if (mount == NULL)
         return false;
     mount->asker = (struct mount_asker){0};

@@ -2,6 +2,7 @@
  * share the next one. */
 #include "fs/mount/cache.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -36,23 +37,14 @@ double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct 
 static bool add_linked(struct replica_buffer *linked, uint64_t number)
 {
     const size_t n = linked->size / sizeof number;
-    size_t low = 0, high = n;
+    size_t index;
     uint8_t *at;
-    while (low < high) {
-        const size_t middle = (low + high) / 2;
-        uint64_t found;
-        memcpy(&found, linked->data + middle * sizeof found, sizeof found);
-        if (found == number)
-            return true;
-        if (found < number)
-            low = middle + 1;
-        else
-            high = middle;
-    }
+    if (replica_array_find(linked->data, n, sizeof number, &number, replica_array_by_u64, &index))
+        return true;
     if (n == LINKED_MAX || replica_buffer_append(linked, &number, sizeof number) != 0)
         return false;
-    at = linked->data + low * sizeof number;
-    memmove(at + sizeof number, at, (n - low) * sizeof number);
+    at = linked->data + index * sizeof number;
+    memmove(at + sizeof number, at, (n - index) * sizeof number);
     memcpy(at, &number, sizeof number);
     return true;
 }
@@ -95,31 +87,22 @@ bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,
     struct node_mount *mount = mounts == NULL ? NULL : mounts_find_view(mounts, view);
     if (mount == NULL || !mount->cache.is_running)
         return false;
-    waiter->at = has_pending(&mount->cache) ? &mount->cache.pending_waiters : &mount->cache.running_waiters;
-    waiter->next = *waiter->at;
-    if (waiter->next != NULL)
-        waiter->next->at = &waiter->next;
-    *waiter->at = waiter;
+    waiter->list = has_pending(&mount->cache) ? &mount->cache.pending_waiters : &mount->cache.running_waiters;
+    replica_list_prepend(waiter->list, &waiter->link);
     return true;
 }
 
 void node_mounts_wait_cancel(struct node_mounts_waiter *waiter)
 {
-    if (waiter->at == NULL)
-        return;
-    *waiter->at = waiter->next;
-    if (waiter->next != NULL)
-        waiter->next->at = waiter->at;
-    waiter->at = NULL;
+    if (replica_list_is_linked(&waiter->link))
+        replica_list_remove(waiter->list, &waiter->link);
 }
 
-static void wake_waiters(struct node_mounts_waiter **list)
+static void wake_waiters(struct replica_list *list)
 {
-    while (*list != NULL) {
-        struct node_mounts_waiter *waiter = *list;
-        node_mounts_wait_cancel(waiter);
+    struct node_mounts_waiter *waiter;
+    while ((waiter = REPLICA_ITEM(replica_list_pop(list), struct node_mounts_waiter, link)) != NULL)
         waiter->done(waiter->context);
-    }
 }
 
 /* Invalidations */
@@ -138,7 +121,7 @@ static void run_pending(struct node_mount *mount)
 {
     struct mount_cache *cache = &mount->cache;
     int rv = REPLICA_E_CANCELLED;
-    assert(cache->running_waiters == NULL);
+    assert(cache->running_waiters.n == 0);
     if (has_pending(cache))
         rv = mount_invalidate(mount, cache->is_everything ? NULL : &cache->pending, false, on_invalidated,
                               mount);
@@ -151,9 +134,9 @@ static void run_pending(struct node_mount *mount)
         return;
     }
     cache->running_waiters = cache->pending_waiters;
-    cache->pending_waiters = NULL;
-    if (cache->running_waiters != NULL)
-        cache->running_waiters->at = &cache->running_waiters;
+    cache->pending_waiters = (struct replica_list){0};
+    REPLICA_LIST_EACH (struct node_mounts_waiter, waiter, &cache->running_waiters, link)
+        waiter->list = &cache->running_waiters;
 }
 
 void mount_cache_begin_change(struct node_mount *mount)

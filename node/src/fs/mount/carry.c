@@ -26,6 +26,7 @@
 #include "platform/process/log.h"
 #include "platform/process/thread.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/view_sub.h"
 
 #include <assert.h>
@@ -40,12 +41,12 @@
 #define RESENT_WITHIN_MS 60000 /* The kernel resends before it sends anything else, so this is ample. */
 
 struct carried {
-    struct carried *next;
+    struct replica_link link;
     struct mountd_held held;
     bool has_holder;
 };
 
-static struct carried *carried; /* between two nodes of this process; main thread only */
+static struct replica_list carried; /* between two nodes of this process; main thread only */
 
 /* Handing over */
 
@@ -87,8 +88,7 @@ bool mount_carry(struct node_mount *mount)
     next->held.fuse = fuse;
     next->held.state_n = MOUNT_JOURNAL_FILES;
     next->has_holder = atomic_exchange(&mount->has_holder, false);
-    next->next = carried;
-    carried = next;
+    replica_list_prepend(&carried, &next->link);
     return true;
 }
 
@@ -102,14 +102,14 @@ static void *run_guard(void *context)
 {
     struct pollfd stop = {.fd = guard.stop, .events = POLLIN};
     while (poll(&stop, 1, GUARD_MS) != 1)
-        for (const struct carried *mount = carried; mount != NULL; mount = mount->next)
+        REPLICA_LIST_EACH (struct carried, mount, &carried, link)
             mountd_stuck_release(mount->held.fuse, getpid());
     return context;
 }
 
 void mount_carry_guard_begin(void)
 {
-    guard.stop = carried == NULL ? -1 : eventfd(0, EFD_CLOEXEC);
+    guard.stop = carried.n == 0 ? -1 : eventfd(0, EFD_CLOEXEC);
     if (guard.stop < 0 || node_thread_start("mount-guard", run_guard, NULL, &guard.thread) == 0)
         return;
     close(guard.stop);
@@ -227,9 +227,8 @@ static void take_over(struct node_mounts *mounts, const struct mountd_held *held
 void mount_carry_restore(struct node_mounts *mounts)
 {
     struct mountd_held held;
-    while (carried != NULL) {
-        struct carried *taken = carried;
-        carried = taken->next;
+    REPLICA_LIST_EACH (struct carried, taken, &carried, link) {
+        replica_list_remove(&carried, &taken->link);
         take_over(mounts, &taken->held, taken->has_holder);
         free(taken);
     }
@@ -275,9 +274,8 @@ static int wait_for_map(struct node_mount *mount)
 
 void mount_carry_resume(struct node_mounts *mounts)
 {
-    for (struct node_mount *mount = mounts->first, *next; mount != NULL; mount = next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         int rv;
-        next = mount->next;
         if (mount->resumed_ms != 0 && node_now_ms() > mount->resumed_ms + RESENT_WITHIN_MS)
             mount_requests_expire(mount);
         if (mount->state != MOUNT_LIVE || mount->picture != NULL)

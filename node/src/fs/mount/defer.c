@@ -27,7 +27,7 @@ void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info
 
 static bool has_active_writer(const struct mount_inodes *inodes, uint64_t now_ms)
 {
-    for (const struct mount_inode *inode = inodes->writable; inode != NULL; inode = inode->next_writable) {
+    REPLICA_LIST_EACH (const struct mount_inode, inode, &inodes->writable, among_writable) {
         const uint64_t written_ms = atomic_load(&inode->written_ms);
         if (written_ms != 0 && written_ms + QUIET_MS > now_ms && !atomic_load(&inode->is_published))
             return true;
@@ -38,7 +38,7 @@ static bool has_active_writer(const struct mount_inodes *inodes, uint64_t now_ms
 /* A file that is open but unchanged is not part of the commit, so its writer is still waited for later. */
 static void mark_published(struct mount_inodes *inodes)
 {
-    for (struct mount_inode *inode = inodes->writable; inode != NULL; inode = inode->next_writable)
+    REPLICA_LIST_EACH (struct mount_inode, inode, &inodes->writable, among_writable)
         if (inode->found.draft)
             atomic_store(&inode->is_published, true);
 }
@@ -51,7 +51,7 @@ bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view
     if (mount == NULL)
         return false;
     if (mount->is_restored && mount->resumed_ms == 0) /* The kernel cannot send its dirty pages yet. */
-        return mount->inodes.writable_n > 0;
+        return mount->inodes.writable.n > 0;
     if (mount->deferred_ms == 0)
         mount->deferred_ms = now_ms;
     pthread_mutex_lock(&mount->inodes.lock);

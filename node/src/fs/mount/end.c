@@ -203,7 +203,7 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, const stru
 /* Programs with open files could go on writing into a detached mount, behind the node's last commit. */
 static void cut_off_detached(struct node_mounts *mounts)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         if (mount->state == MOUNT_DETACHED)
             mount_session_end(mount);
 }
@@ -224,22 +224,20 @@ static void on_left(void *context, int code, const char *message)
 void node_mounts_keep(struct node_mounts *mounts)
 {
     mounts->keeps = true;
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         if (mount->state == MOUNT_LIVE && !mount->options.read_only)
             mount_barrier_drain(mount);
 }
 
 void node_mounts_leave(struct node_mounts *mounts, void (*left)(void *context), void *context)
 {
-    struct node_mount *next;
     mount_carry_resume(mounts); /* The signal may have come before the first tick. */
     mount_remembered_write(mounts);
     mounts->leaving = true;
     mounts->left = left;
     mounts->left_context = context;
     mounts->to_leave = 1; /* this function's own: none of them is the last before all have begun */
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = next) {
-        next = mount->next;
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         if (mount->state != MOUNT_LIVE || mounts->keeps)
             continue;
         mounts->to_leave++;
@@ -261,7 +259,7 @@ void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *conte
     mounts->left = done;
     mounts->left_context = context;
     mounts->to_leave = 1; /* this function's own */
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         if (mount->state == MOUNT_LIVE)
             mounts->to_leave += node_mounts_flush(mounts, &mount->origin.view, on_written_back, mounts);
     on_written_back(mounts);
@@ -283,7 +281,7 @@ void node_mounts_stop(struct node_mounts *mounts)
     const bool is_in_process = node_is_to_reopen(mounts->node) || !mounts->has_run;
     const bool is_followed = mounts->keeps || !mounts->leaving;
     mounts->is_stopped = true;
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         if (mount->state == MOUNT_OPENING) /* a worker may be at it; node_mounts_destroy ends it */
             continue;
         mount_follow_stop(mount);

@@ -46,14 +46,8 @@ void mount_file_count_open(struct mount_inodes *inodes, struct mount_inode *inod
     inode->opens++;
     inode->users++;
     inode->writers += writer;
-    if (!writer || inode->writers > 1)
-        return;
-    inode->next_writable = inodes->writable;
-    inode->at_writable = &inodes->writable;
-    if (inodes->writable != NULL)
-        inodes->writable->at_writable = &inode->next_writable;
-    inodes->writable = inode;
-    inodes->writable_n++;
+    if (writer && inode->writers == 1)
+        replica_list_prepend(&inodes->writable, &inode->among_writable);
 }
 
 static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inode)
@@ -61,10 +55,7 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     assert(node_lock_is_held(&inodes->lock));
     if (--inode->writers > 0)
         return;
-    *inode->at_writable = inode->next_writable;
-    if (inode->next_writable != NULL)
-        inode->next_writable->at_writable = inode->at_writable;
-    inodes->writable_n--;
+    replica_list_remove(&inodes->writable, &inode->among_writable);
     atomic_store(&inode->written_ms, 0);
 }
 

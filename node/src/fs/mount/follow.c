@@ -213,8 +213,9 @@ void mount_follow_run(void *context)
     struct node_mounts *mounts = context;
     const uint64_t now_ms = node_now_ms();
     mounts->follow_at_ms = UINT64_MAX;
-    for (struct node_mount *mount = mounts->first; mount != NULL && !mounts->is_stopped; mount = mount->next)
-        if (mount->options.follow != NODE_MOUNT_FOLLOW_OFF && mount->state == MOUNT_LIVE)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
+        if (!mounts->is_stopped && mount->options.follow != NODE_MOUNT_FOLLOW_OFF &&
+            mount->state == MOUNT_LIVE)
             advance(mount, now_ms);
 }
 

@@ -6,6 +6,7 @@
 #include "fs/files/file_grow.h"
 #include "platform/process/lock.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -24,7 +25,8 @@ struct bytes {
 
 /* The lock of inodes guards the list. The other fields belong to the one reload that is being prepared. */
 struct mount_tail {
-    struct mount_tail *next, **at; /* `at` is NULL once the file has been replaced, and will never grow. */
+    struct replica_list *list;
+    struct replica_link link; /* It is unlinked once the file has been replaced, and will never grow. */
     struct mount_inode *inode;
     uint64_t snapshot; /* with which it was last compared */
     struct bytes bytes;
@@ -91,7 +93,8 @@ void mount_grow_track(struct node_mount *mount, struct mount_inode *inode, const
     struct mount_tail *tail = mount->options.follow == NODE_MOUNT_FOLLOW_OFF ? NULL : malloc(sizeof *tail);
     if (tail == NULL)
         return;
-    *tail = (struct mount_tail){.inode = inode,
+    *tail = (struct mount_tail){.list = &mount->tails,
+                                .inode = inode,
                                 .snapshot = snapshot,
                                 .bytes = {.kind = REPLICA_BLOB_DRAFT},
                                 .path = copy_path(mount, inode)};
@@ -99,11 +102,8 @@ void mount_grow_track(struct node_mount *mount, struct mount_inode *inode, const
         tail->bytes = bytes_of(entry);
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode->tail == NULL) {
-        tail->at = &mount->tails;
-        tail->next = mount->tails;
-        if (tail->next != NULL)
-            tail->next->at = &tail->next;
-        mount->tails = inode->tail = tail;
+        replica_list_prepend(&mount->tails, &tail->link);
+        inode->tail = tail;
         tail = NULL;
     }
     pthread_mutex_unlock(&mount->inodes.lock);
@@ -114,12 +114,7 @@ void mount_grow_track(struct node_mount *mount, struct mount_inode *inode, const
 
 static void unlist(struct mount_tail *tail)
 {
-    if (tail->at == NULL)
-        return;
-    *tail->at = tail->next;
-    if (tail->next != NULL)
-        tail->next->at = tail->at;
-    tail->at = NULL;
+    replica_list_remove(tail->list, &tail->link);
 }
 
 void mount_grow_untrack(struct mount_inode *inode)
@@ -147,12 +142,12 @@ void mount_grow_close(struct node_mount *mount)
 
 bool mount_grow_is_due(struct node_mount *mount)
 {
-    const struct mount_tail *tail;
+    bool is_due = false;
     pthread_mutex_lock(&mount->inodes.lock);
-    for (tail = mount->tails; tail != NULL && tail->snapshot == mount->snapshot;)
-        tail = tail->next;
+    REPLICA_LIST_EACH (struct mount_tail, tail, &mount->tails, link)
+        is_due |= tail->snapshot != mount->snapshot;
     pthread_mutex_unlock(&mount->inodes.lock);
-    return tail != NULL;
+    return is_due;
 }
 
 /* Proving, on a worker */
@@ -286,12 +281,12 @@ static void on_proved(struct node_job *job)
 /* Lock of inodes held. Each file counts one more open, so that it and its tail last until the reload ends. */
 static struct mount_growth *hold_tails(const struct node_mount *mount)
 {
-    struct mount_growth *growth;
-    size_t n = 0;
-    for (const struct mount_tail *tail = mount->tails; tail != NULL; tail = tail->next)
-        n++;
-    growth = n == 0 ? NULL : calloc(1, sizeof *growth + n * sizeof growth->candidates[0]);
-    for (const struct mount_tail *tail = mount->tails; growth != NULL && tail != NULL; tail = tail->next) {
+    const size_t n = mount->tails.n;
+    struct mount_growth *growth =
+        n == 0 ? NULL : calloc(1, sizeof *growth + n * sizeof growth->candidates[0]);
+    if (growth == NULL)
+        return NULL;
+    REPLICA_LIST_EACH (struct mount_tail, tail, &mount->tails, link) {
         tail->inode->opens++;
         tail->inode->users++;
         growth->candidates[growth->n++].inode = tail->inode;

@@ -12,7 +12,8 @@
 #include <string.h>
 
 struct mount_source {
-    struct mount_index_entry entry; /* Its key is the draft's number, or 0. */
+    struct replica_slot slot;
+    uint64_t id; /* the draft's number, or 0 */
     struct mount_inode *inode;
     size_t handles;
     struct replica_blob blob; /* Its data points to `bytes`. */
@@ -21,10 +22,33 @@ struct mount_source {
 
 /* The tables; the lock is held */
 
-static void save_source(void *context, void *object)
+static struct mount_handle *find_handle(const struct node_mount *mount, uint64_t id)
 {
-    struct node_mount *mount = context;
-    const struct mount_source *source = object;
+    REPLICA_TABLE_MATCHES (struct mount_handle, handle, &mount->handles, slot,
+                           replica_table_hash(0, &id, sizeof id))
+        if (handle->id == id)
+            return handle;
+    return NULL;
+}
+
+static struct mount_source *find_source(const struct node_mount *mount, uint64_t id)
+{
+    REPLICA_TABLE_MATCHES (struct mount_source, source, &mount->sources, slot,
+                           replica_table_hash(0, &id, sizeof id))
+        if (source->id == id)
+            return source;
+    return NULL;
+}
+
+/* Sources without a draft are never looked up, and must not all share one chain. */
+static int add_source(struct node_mount *mount, struct mount_source *source)
+{
+    const uint64_t key = source->id != 0 ? source->id : source->inode->number;
+    return replica_table_add(&mount->sources, &source->slot, replica_table_hash(0, &key, sizeof key));
+}
+
+static void save_source(struct node_mount *mount, const struct mount_source *source)
+{
     const struct record_source record = {.inode = source->inode->number,
                                          .draft = source->blob.draft,
                                          .content = source->blob.content,
@@ -41,8 +65,9 @@ static void set_source(struct node_mount *mount, struct mount_source *source, co
     source->blob.size = blob->kind == REPLICA_BLOB_INLINE ? blob->size : 0;
     if (source->blob.size > 0)
         memcpy(source->bytes, blob->data, blob->size);
-    mount_index_remove(&mount->sources, &source->entry);
-    mount_index_add(&mount->sources, &source->entry, blob->kind == REPLICA_BLOB_DRAFT ? blob->draft : 0);
+    replica_table_remove(&mount->sources, &source->slot);
+    source->id = blob->kind == REPLICA_BLOB_DRAFT ? blob->draft : 0;
+    (void)add_source(mount, source); /* Only the first addition to a table can fail. */
     save_source(mount, source);
 }
 
@@ -53,7 +78,7 @@ void mount_handles_read_source(struct node_mount *mount, const struct mount_inod
     if (inode->source == NULL || inode->file == NULL)
         return;
     node_file_source_get(inode->file, bytes, &blob);
-    if (blob.kind != REPLICA_BLOB_DRAFT || blob.draft != inode->source->entry.key)
+    if (blob.kind != REPLICA_BLOB_DRAFT || blob.draft != inode->source->id)
         set_source(mount, inode->source, &blob);
 }
 
@@ -65,7 +90,11 @@ static int use_source(struct node_mount *mount, struct mount_inode *inode)
         if (inode->source == NULL)
             return REPLICA_E_NOMEM;
         *inode->source = (struct mount_source){.inode = inode, .blob = {.kind = REPLICA_BLOB_DRAFT}};
-        mount_index_add(&mount->sources, &inode->source->entry, 0);
+        if (add_source(mount, inode->source) != 0) {
+            free(inode->source);
+            inode->source = NULL;
+            return REPLICA_E_NOMEM;
+        }
     }
     inode->source->handles++;
     return 0;
@@ -73,16 +102,14 @@ static int use_source(struct node_mount *mount, struct mount_inode *inode)
 
 static void save_position(struct node_mount *mount, const struct mount_handle *handle)
 {
-    mount_journal_append(&mount->inodes.journal, RECORD_POSITION, &handle->entry.key,
-                         sizeof handle->entry.key, handle->position.data, handle->position.size);
+    mount_journal_append(&mount->inodes.journal, RECORD_POSITION, &handle->id, sizeof handle->id,
+                         handle->position.data, handle->position.size);
 }
 
-static void save_handle(void *context, void *object)
+static void save_handle(struct node_mount *mount, const struct mount_handle *handle)
 {
-    struct node_mount *mount = context;
-    const struct mount_handle *handle = object;
     const struct record_open record = {
-        .handle = handle->entry.key, .inode = handle->inode->number, .is_writer = handle->is_writer};
+        .handle = handle->id, .inode = handle->inode->number, .is_writer = handle->is_writer};
     mount_journal_append(&mount->inodes.journal, RECORD_OPEN, &record, sizeof record, NULL, 0);
     if (handle->position.size > 0)
         save_position(mount, handle);
@@ -93,32 +120,36 @@ static int add_handle(struct node_mount *mount, uint64_t id, struct mount_inode 
 {
     const bool is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     struct mount_handle *handle;
-    if (mount_index_find(&mount->handles, id) != NULL)
+    if (find_handle(mount, id) != NULL)
         return REPLICA_E_EXISTS;
     handle = malloc(sizeof *handle);
-    if (handle == NULL || (!is_directory && use_source(mount, inode) != 0)) {
+    if (handle == NULL ||
+        replica_table_add(&mount->handles, &handle->slot, replica_table_hash(0, &id, sizeof id)) != 0) {
         free(handle);
         return REPLICA_E_NOMEM;
     }
-    *handle = (struct mount_handle){.inode = inode, .is_directory = is_directory, .is_writer = is_writer};
-    mount_index_add(&mount->handles, &handle->entry, id);
+    if (!is_directory && use_source(mount, inode) != 0) {
+        replica_table_remove(&mount->handles, &handle->slot);
+        free(handle);
+        return REPLICA_E_NOMEM;
+    }
+    *handle = (struct mount_handle){
+        .slot = handle->slot, .id = id, .inode = inode, .is_directory = is_directory, .is_writer = is_writer};
     save_handle(mount, handle);
     if (!is_directory && inode->source->handles == 1)
         mount_handles_read_source(mount, inode);
     return 0;
 }
 
-static void remove_handle(void *context, void *object)
+static void remove_handle(struct node_mount *mount, struct mount_handle *handle)
 {
-    struct node_mount *mount = context;
-    struct mount_handle *handle = object;
     struct mount_inode *inode = handle->inode;
     if (!handle->is_directory && --inode->source->handles == 0) {
-        mount_index_remove(&mount->sources, &inode->source->entry);
+        replica_table_remove(&mount->sources, &inode->source->slot);
         free(inode->source);
         inode->source = NULL;
     }
-    mount_index_remove(&mount->handles, &handle->entry);
+    replica_table_remove(&mount->handles, &handle->slot);
     mount_directory_free_listing(handle->listing);
     replica_buffer_close(&handle->position);
     free(handle);
@@ -151,7 +182,7 @@ struct mount_handle *mount_handles_find(struct node_mount *mount, uint64_t id)
 {
     struct mount_handle *handle;
     pthread_mutex_lock(&mount->inodes.lock);
-    handle = mount_index_find(&mount->handles, id);
+    handle = find_handle(mount, id);
     pthread_mutex_unlock(&mount->inodes.lock);
     return handle;
 }
@@ -174,7 +205,10 @@ void mount_handles_close(struct node_mount *mount, uint64_t id)
 
 void mount_handles_free_all(struct node_mount *mount)
 {
-    mount_index_each(&mount->handles, remove_handle, mount);
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        remove_handle(mount, handle);
+    replica_table_close(&mount->handles);
+    replica_table_close(&mount->sources);
 }
 
 void mount_handles_set_position(struct node_mount *mount, struct mount_handle *handle,
@@ -200,23 +234,18 @@ void mount_handles_settled(struct node_mount *mount, uint64_t draft, const struc
 {
     struct mount_source *source;
     pthread_mutex_lock(&mount->inodes.lock);
-    while ((source = mount_index_find(&mount->sources, draft)) != NULL)
+    while ((source = find_source(mount, draft)) != NULL)
         set_source(mount, source, blob);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-static void list_draft(void *drafts, void *object)
-{
-    const struct mount_source *source = object;
-    if (source->entry.key != 0)
-        (void)replica_buffer_append(drafts, &source->entry.key, sizeof source->entry.key);
-}
-
 void node_mounts_list_drafts(struct node_mounts *mounts, struct replica_buffer *drafts)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         pthread_mutex_lock(&mount->inodes.lock);
-        mount_index_each(&mount->sources, list_draft, drafts);
+        REPLICA_TABLE_EACH (struct mount_source, source, &mount->sources, slot)
+            if (source->id != 0)
+                (void)replica_buffer_append(drafts, &source->id, sizeof source->id);
         pthread_mutex_unlock(&mount->inodes.lock);
         mount_state_commit(mount); /* The caller may delete a draft that an earlier record names. */
     }
@@ -241,10 +270,8 @@ static int open_source(struct node_mount *mount, const struct mount_source *sour
 }
 
 /* The view comes first: the last node may have died between naming a new draft and saving it as the source. */
-static void reopen_file(void *context, void *object)
+static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
 {
-    struct node_mount *mount = context;
-    struct mount_inode *inode = ((struct mount_handle *)object)->inode;
     struct replica_version version;
     int rv;
     if (inode->source == NULL || inode->file != NULL)
@@ -270,28 +297,25 @@ static void reopen_file(void *context, void *object)
 
 void mount_handles_reopen(struct node_mount *mount)
 {
-    mount_index_each(&mount->handles, reopen_file, mount);
-}
-
-static void disown_file(void *context, void *object)
-{
-    const struct mount_source *source = object;
-    (void)context;
-    if (source->inode->file != NULL)
-        node_file_source_disown(source->inode->file);
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        reopen_file(mount, handle->inode);
 }
 
 void mount_handles_disown(struct node_mount *mount)
 {
     pthread_mutex_lock(&mount->inodes.lock);
-    mount_index_each(&mount->sources, disown_file, NULL);
+    REPLICA_TABLE_EACH (struct mount_source, source, &mount->sources, slot)
+        if (source->inode->file != NULL)
+            node_file_source_disown(source->inode->file);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 void mount_handles_write_all(struct node_mount *mount)
 {
-    mount_index_each(&mount->handles, save_handle, mount);
-    mount_index_each(&mount->sources, save_source, mount);
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        save_handle(mount, handle);
+    REPLICA_TABLE_EACH (struct mount_source, source, &mount->sources, slot)
+        save_source(mount, source);
 }
 
 static int restore_open(struct node_mount *mount, struct mount_record *from)
@@ -334,8 +358,7 @@ int mount_handles_restore(struct node_mount *mount, struct mount_record *record)
         return restore_open(mount, record);
     if (record->kind == RECORD_SOURCE)
         return restore_source(mount, record);
-    if (!mount_journal_shift(record, &id, sizeof id) ||
-        (handle = mount_index_find(&mount->handles, id)) == NULL)
+    if (!mount_journal_shift(record, &id, sizeof id) || (handle = find_handle(mount, id)) == NULL)
         return REPLICA_E_CORRUPT;
     if (record->kind == RECORD_POSITION) {
         replica_buffer_clear(&handle->position);
@@ -348,32 +371,20 @@ int mount_handles_restore(struct node_mount *mount, struct mount_record *record)
     return 0;
 }
 
-static void check_kind(void *context, void *object)
-{
-    const struct mount_handle *handle = object;
-    int *rv = context;
-    if (handle->is_directory != (handle->inode->found.kind == REPLICA_KIND_DIRECTORY))
-        *rv = REPLICA_E_CORRUPT;
-}
-
 /* A later record can replace an inode, but an open file never becomes a directory, or the reverse. */
 int mount_handles_check_restored(struct node_mount *mount)
 {
-    int rv = 0;
-    mount_index_each(&mount->handles, check_kind, &rv);
-    return rv;
-}
-
-static void count_handle(void *inodes, void *object)
-{
-    const struct mount_handle *handle = object;
-    if (handle->is_directory)
-        handle->inode->users++;
-    else
-        mount_file_count_open(inodes, handle->inode, handle->is_writer);
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        if (handle->is_directory != (handle->inode->found.kind == REPLICA_KIND_DIRECTORY))
+            return REPLICA_E_CORRUPT;
+    return 0;
 }
 
 void mount_handles_count_restored(struct node_mount *mount)
 {
-    mount_index_each(&mount->handles, count_handle, &mount->inodes);
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        if (handle->is_directory)
+            handle->inode->users++;
+        else
+            mount_file_count_open(&mount->inodes, handle->inode, handle->is_writer);
 }

@@ -13,7 +13,8 @@
 #include "fs/mount/inside.h"
 
 struct mount_handle {
-    struct mount_index_entry entry;
+    struct replica_slot slot;
+    uint64_t id;
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;

@@ -189,10 +189,10 @@ int mount_inodes_hold_writable(struct mount_inodes *inodes, struct mount_writabl
 {
     pthread_mutex_lock(&inodes->lock);
     *ret_files =
-        (struct mount_writable){.inodes = calloc(inodes->writable_n + 1, sizeof(struct mount_inode *))};
-    for (struct mount_inode *inode = inodes->writable; ret_files->inodes != NULL && inode != NULL;
-         inode = inode->next_writable) {
-        assert(ret_files->n < inodes->writable_n);
+        (struct mount_writable){.inodes = calloc(inodes->writable.n + 1, sizeof(struct mount_inode *))};
+    REPLICA_LIST_EACH (struct mount_inode, inode, &inodes->writable, among_writable) {
+        if (ret_files->inodes == NULL)
+            break;
         inode->users++;
         ret_files->inodes[ret_files->n++] = inode;
     }

@@ -24,6 +24,7 @@
 #include "fs/mount/inodes_memory.h"
 #include "fs/mount/journal.h"
 #include "replica/entry.h"
+#include "replica/list.h"
 #include "replica/map.h"
 
 #include <pthread.h>
@@ -116,10 +117,10 @@ struct mount_inode {
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
     int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
-    uint64_t opens, writers;     /* writers: those that may write to it */
-    _Atomic uint64_t written_ms; /* when one of them last did */
-    _Atomic bool is_published;   /* by a background commit, while it was open (defer.c) */
-    struct mount_inode *next_writable, **at_writable; /* of those that have any */
+    uint64_t opens, writers;            /* writers: those that may write to it */
+    _Atomic uint64_t written_ms;        /* when one of them last did */
+    _Atomic bool is_published;          /* by a background commit, while it was open (defer.c) */
+    struct replica_link among_writable; /* of those that have any */
 };
 
 #define MOUNT_RETAINED_MAX 4096 /* inodes, of some 300 bytes each */
@@ -143,8 +144,7 @@ struct mount_inodes {
     size_t buckets; /* of each; a power of two */
     size_t n, names_n;
     uint64_t newest;              /* picture */
-    struct mount_inode *writable; /* open for writing */
-    size_t writable_n;
+    struct replica_list writable; /* open for writing */
     struct mount_reloaded
         reloads[MOUNT_RELOADS_MAX]; /* oldest first; the first is the mount's initial snapshot */
     size_t reloads_n;

@@ -8,6 +8,27 @@
 
 #define WORDS (sizeof(struct record_inode) / sizeof(uint64_t))
 
+/* The atomic fields are apart, because restoring them needs no barrier. */
+#define INODE_FIELDS(X)                                                                                      \
+    X(kind, inode->found.kind)                                                                               \
+    X(links, inode->found.links)                                                                             \
+    X(uid, inode->found.uid)                                                                                 \
+    X(gid, inode->found.gid)                                                                                 \
+    X(mode, inode->found.mode)                                                                               \
+    X(size, inode->found.size)                                                                               \
+    X(bytes, inode->found.bytes)                                                                             \
+    X(mtime_ns, inode->found.mtime_ns)                                                                       \
+    X(xattrs, inode->found.xattrs)                                                                           \
+    X(object, inode->found.object)                                                                           \
+    X(major, inode->found.major)                                                                             \
+    X(minor, inode->found.minor)                                                                             \
+    X(lock_key, inode->lock_key)                                                                             \
+    X(bytes_before, inode->bytes_before)                                                                     \
+    X(atime_ns, inode->atime_ns)                                                                             \
+    X(changed_ns, inode->changed_ns)                                                                         \
+    X(reloaded_ns, inode->reloaded_ns)                                                                       \
+    X(reloaded_from_ns, inode->reloaded_from_ns)
+
 /* Saving */
 
 static uint16_t saved_flags(const struct mount_inode *inode)
@@ -21,30 +42,13 @@ static uint16_t saved_flags(const struct mount_inode *inode)
 
 static struct record_inode encode_inode(const struct mount_inode *inode)
 {
-    const struct mount_found *found = &inode->found;
-    return (struct record_inode){.number = inode->number,
-                                 .kind = (uint8_t)found->kind,
-                                 .standing = (uint8_t)inode->standing,
-                                 .flags = saved_flags(inode),
-                                 .links = found->links,
-                                 .uid = found->uid,
-                                 .gid = found->gid,
-                                 .mode = found->mode,
-                                 .size = found->size,
-                                 .bytes = found->bytes,
-                                 .lock_key = inode->lock_key,
-                                 .mtime_ns = found->mtime_ns,
-                                 .ctime_ns = inode->ctime_ns,
-                                 .bytes_before = inode->bytes_before,
-                                 .atime_ns = inode->atime_ns,
-                                 .changed_ns = inode->changed_ns,
-                                 .reloaded_ns = inode->reloaded_ns,
-                                 .reloaded_from_ns = inode->reloaded_from_ns,
-                                 .xattrs = found->xattrs,
-                                 .object = found->object,
-                                 .object_id = found->object_id,
-                                 .major = found->major,
-                                 .minor = found->minor};
+    struct record_inode record = {.number = inode->number,
+                                  .standing = (uint8_t)inode->standing,
+                                  .flags = saved_flags(inode),
+                                  .ctime_ns = inode->ctime_ns,
+                                  .object_id = inode->found.object_id};
+    INODE_FIELDS(RECORD_SAVE)
+    return record;
 }
 
 /* Each step is a bijection, so two records that differ in one word never have the same hash. */
@@ -123,37 +127,20 @@ void mount_inodes_saved_write_all(struct mount_inodes *inodes)
 
 /* Restoring */
 
-static void decode_inode(const struct record_inode *record, struct mount_inode *inode)
+static void decode_inode(struct record_inode record, struct mount_inode *inode)
 {
-    inode->found = (struct mount_found){.kind = record->kind,
-                                        .mode = (uint32_t)record->mode,
-                                        .uid = record->uid,
-                                        .gid = record->gid,
-                                        .links = record->links,
-                                        .major = record->major,
-                                        .minor = record->minor,
-                                        .mtime_ns = record->mtime_ns,
-                                        .size = record->size,
-                                        .data_bytes = record->size,
-                                        .bytes = record->bytes,
-                                        .number = record->number,
-                                        .object = record->object,
-                                        .object_id = record->object_id,
-                                        .xattrs = record->xattrs,
-                                        .has_acl = record->flags & RECORD_HAS_ACL,
-                                        .gives_acl = record->flags & RECORD_GIVES_ACL,
-                                        .draft = record->flags & RECORD_IS_DRAFT};
-    atomic_init(&inode->standing, record->standing);
-    atomic_init(&inode->ctime_ns, record->ctime_ns);
-    inode->restored_flags = record->flags;
-    inode->is_mtime_moving = record->flags & RECORD_IS_MTIME_MOVING;
-    inode->pages = record->flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
-    inode->lock_key = record->lock_key;
-    inode->bytes_before = record->bytes_before;
-    inode->atime_ns = record->atime_ns;
-    inode->changed_ns = record->changed_ns;
-    inode->reloaded_ns = record->reloaded_ns;
-    inode->reloaded_from_ns = record->reloaded_from_ns;
+    inode->found = (struct mount_found){.data_bytes = record.size,
+                                        .number = record.number,
+                                        .object_id = record.object_id,
+                                        .has_acl = record.flags & RECORD_HAS_ACL,
+                                        .gives_acl = record.flags & RECORD_GIVES_ACL,
+                                        .draft = record.flags & RECORD_IS_DRAFT};
+    atomic_init(&inode->standing, record.standing);
+    atomic_init(&inode->ctime_ns, record.ctime_ns);
+    inode->restored_flags = record.flags;
+    inode->is_mtime_moving = record.flags & RECORD_IS_MTIME_MOVING;
+    inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
+    INODE_FIELDS(RECORD_RESTORE)
 }
 
 static struct mount_inode *add_restored(struct mount_inodes *inodes, uint64_t number,
@@ -188,7 +175,7 @@ static int restore_inode(struct mount_inodes *inodes, const struct mount_record 
         return REPLICA_E_NOMEM;
     inodes_tables_remove_draft(inodes, inode);
     inodes_tables_remove_object(inodes, inode);
-    decode_inode(&record, inode);
+    decode_inode(record, inode);
     inode->saved_hash = hash_record(&record, from->size);
     inodes_tables_add_draft(inodes, inode);
     inodes_tables_add_object(inodes, inode);

@@ -14,7 +14,6 @@
 #define FUSE_USE_VERSION 314
 
 #include "daemon/shell/node.h"
-#include "fs/mount/index.h"
 #include "fs/mount/inodes.h"
 #include "fs/mount/intent.h"
 #include "fs/mount/locks.h"
@@ -22,6 +21,8 @@
 #include "fs/mount/point.h"
 #include "fs/mount/writers.h"
 #include "platform/process/loop.h"
+#include "replica/list.h"
+#include "replica/table.h"
 #include "replica/view_reader.h"
 
 #include <fuse3/fuse_lowlevel.h>
@@ -57,7 +58,7 @@ struct mount_cache {
     struct replica_buffer
         linked; /* Under inodes.lock: numbers of hard-linked files whose attributes are cached. */
     bool is_running;
-    struct node_mounts_waiter *running_waiters, *pending_waiters;
+    struct replica_list running_waiters, pending_waiters;
 };
 
 /* The state of follow.c. Loop only. */
@@ -102,16 +103,16 @@ struct mount_saved {
 
 struct node_mounts {
     struct node *node;
-    struct node_mount *first;
+    struct replica_list all;
     struct mount_wanted *wanted; /* wanted.c */
     struct node_timer *tick, *follow_timer;
     uint64_t follow_at_ms; /* when follow_timer expires */
     size_t inodes_most;    /* of all mounts, since memory was last given back */
     struct node_job trim;
-    struct mount_refusal *refusals; /* refused.c */
-    uint64_t ticket, stamped;       /* the newest ticket (intent.h), and the newest in a batch */
-    bool follows_crash;             /* The last node crashed (crash.h). */
-    atomic_bool is_retrying;        /* A request with a strike has its turn. */
+    struct replica_list refusals; /* refused.c */
+    uint64_t ticket, stamped;     /* the newest ticket (intent.h), and the newest in a batch */
+    bool follows_crash;           /* The last node crashed (crash.h). */
+    atomic_bool is_retrying;      /* A request with a strike has its turn. */
     bool is_trimming;
     bool trims_again;   /* some were still on their way out */
     bool has_run;       /* the loop */
@@ -126,7 +127,7 @@ struct node_mounts {
 
 struct node_mount {
     struct node_mounts *mounts;
-    struct node_mount *next;
+    struct replica_link link;
     struct node *node;
     atomic_uint users; /* the list of mounts, and answers that come later: the last frees it */
     char path[NODE_MOUNT_PATH_MAX + 1];
@@ -140,14 +141,15 @@ struct node_mount {
     struct mount_picture *picture;
     struct mount_picture
         *ahead; /* the same view after the first of `reloads`, while that is being prepared */
-    struct mount_reload *reloads; /* that wait for their turn to move the snapshot, oldest first; loop only */
-    uint64_t pictures;            /* taken so far; loop only */
-    struct mount_intent intent;   /* of the step in hand; loop only */
-    struct statvfs figures;       /* what df shows; also under the lock */
+    struct replica_list reloads; /* that wait for their turn to move the snapshot, oldest first; loop only */
+    uint64_t pictures;           /* taken so far; loop only */
+    struct mount_intent intent;  /* of the step in hand; loop only */
+    struct statvfs figures;      /* what df shows; also under the lock */
     struct replica_buffer unclosed; /* backing ids that wait for the helper to return; also under the lock */
     struct mount_inodes inodes;
-    struct mount_index handles, sources; /* handles.h; under the lock of inodes */
-    struct mount_index requests;         /* requests.h; likewise */
+    struct replica_table handles, sources; /* handles.h; under the lock of inodes */
+    struct replica_table requests;         /* requests.h; likewise */
+    atomic_size_t requests_n;              /* Any thread may read this. */
     struct mount_saved saved;
     struct mount_locks locks;
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
@@ -156,7 +158,7 @@ struct node_mount {
     bool is_edited;            /* by an app, in the step in hand; loop only */
     struct mount_renaming renaming;
     struct mount_follow follow;
-    struct mount_tail *tails;      /* grow.c; under the lock of inodes */
+    struct replica_list tails;     /* grow.c; under the lock of inodes */
     struct mount_growth *growth;   /* grow.c; loop only */
     struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */
 

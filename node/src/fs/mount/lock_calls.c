@@ -4,6 +4,7 @@
 #include "fs/mount/operations.h"
 #include "fs/mount/session.h"
 #include "fs/mount/state.h"
+#include "replica/list.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +14,7 @@
 #define CYCLE_MAX 10 /* waiters in a deadlock that is still detected, as in Linux */
 
 struct mount_lock_waiter {
-    struct mount_lock_waiter *next;
+    struct replica_link link;
     fuse_req_t req;
     struct mount_lock wanted;
 };
@@ -29,36 +30,38 @@ static uint64_t key_of(struct node_mount *mount, const struct mount_inode *inode
 
 /* Waiters; the mutex is held */
 
-static void end_waiter(struct mount_lock_waiter **at, int error)
+static void end_waiter(struct mount_locks *locks, struct mount_lock_waiter *gone, int error)
 {
-    struct mount_lock_waiter *gone = *at;
-    *at = gone->next;
+    replica_list_remove(&locks->waiters, &gone->link);
     fuse_reply_err(gone->req, error);
     free(gone);
+}
+
+static struct mount_lock_waiter *find_grantable(struct mount_locks *locks, uint64_t key)
+{
+    REPLICA_LIST_EACH (struct mount_lock_waiter, waiter, &locks->waiters, link)
+        if (waiter->wanted.key == key && mount_locks_conflict(locks, &waiter->wanted) == NULL)
+            return waiter;
+    return NULL;
 }
 
 /* A granted lock may downgrade one that blocks an earlier waiter, so the search starts again. */
 static void grant_waiters(struct node_mount *mount, uint64_t key)
 {
-    struct mount_locks *locks = &mount->locks;
-    struct mount_lock_waiter **at = &locks->waiters;
-    while (*at != NULL) {
-        if ((*at)->wanted.key != key || mount_locks_conflict(locks, &(*at)->wanted) != NULL) {
-            at = &(*at)->next;
-            continue;
-        }
-        end_waiter(at, mount_state_change_locks(mount, RECORD_LOCK, &(*at)->wanted));
-        at = &locks->waiters;
-    }
+    struct mount_lock_waiter *waiter;
+    /* A grant can weaken a lock, so each search starts at the oldest waiter. */
+    while ((waiter = find_grantable(&mount->locks, key)) != NULL)
+        end_waiter(&mount->locks, waiter, mount_state_change_locks(mount, RECORD_LOCK, &waiter->wanted));
 }
 
 static bool would_deadlock(struct mount_locks *locks, const struct mount_lock *wanted)
 {
     const struct mount_lock *blocker = mount_locks_conflict(locks, wanted);
     for (int i = 0; i < CYCLE_MAX && blocker != NULL && blocker->owner != wanted->owner; i++) {
-        const struct mount_lock_waiter *waiter = locks->waiters;
-        while (waiter != NULL && (waiter->wanted.is_flock || waiter->wanted.owner != blocker->owner))
-            waiter = waiter->next;
+        const struct mount_lock_waiter *waiter = NULL;
+        REPLICA_LIST_EACH (struct mount_lock_waiter, other, &locks->waiters, link)
+            if (waiter == NULL && !other->wanted.is_flock && other->wanted.owner == blocker->owner)
+                waiter = other;
         blocker = waiter == NULL ? NULL : mount_locks_conflict(locks, &waiter->wanted);
     }
     return blocker != NULL && blocker->owner == wanted->owner;
@@ -67,17 +70,16 @@ static bool would_deadlock(struct mount_locks *locks, const struct mount_lock *w
 /* Returns 0 if the request is waiting now, else an errno. */
 static int add_waiter(struct mount_locks *locks, fuse_req_t req, const struct mount_lock *wanted)
 {
-    struct mount_lock_waiter **at = &locks->waiters;
+    struct mount_lock_waiter *waiter;
     if (fuse_req_interrupted(req))
         return EINTR;
     if (!wanted->is_flock && would_deadlock(locks, wanted))
         return EDEADLK;
-    while (*at != NULL)
-        at = &(*at)->next;
-    *at = malloc(sizeof **at);
-    if (*at == NULL)
+    waiter = malloc(sizeof *waiter);
+    if (waiter == NULL)
         return ENOLCK;
-    **at = (struct mount_lock_waiter){.req = req, .wanted = *wanted};
+    *waiter = (struct mount_lock_waiter){.req = req, .wanted = *wanted};
+    replica_list_append(&locks->waiters, &waiter->link);
     return 0;
 }
 
@@ -85,20 +87,17 @@ static int add_waiter(struct mount_locks *locks, fuse_req_t req, const struct mo
 static void interrupt_waiter(fuse_req_t req, void *context)
 {
     struct mount_locks *locks = context;
-    struct mount_lock_waiter **at = &locks->waiters;
     pthread_mutex_lock(&locks->mutex);
-    while (*at != NULL && (*at)->req != req)
-        at = &(*at)->next;
-    if (*at != NULL)
-        end_waiter(at, EINTR);
+    REPLICA_LIST_EACH (struct mount_lock_waiter, waiter, &locks->waiters, link)
+        if (waiter->req == req)
+            end_waiter(locks, waiter, EINTR);
     pthread_mutex_unlock(&locks->mutex);
 }
 
 void mount_lock_calls_abandon(struct node_mount *mount)
 {
-    while (mount->locks.waiters != NULL) {
-        struct mount_lock_waiter *gone = mount->locks.waiters;
-        mount->locks.waiters = gone->next;
+    REPLICA_LIST_EACH (struct mount_lock_waiter, gone, &mount->locks.waiters, link) {
+        replica_list_remove(&mount->locks.waiters, &gone->link);
         fuse_reply_none(gone->req);
         free(gone);
     }

@@ -12,15 +12,14 @@ void mount_locks_init(struct mount_locks *locks)
     pthread_mutex_init(&locks->mutex, NULL);
 }
 
-static struct mount_lock **bucket_of(struct mount_locks *locks, uint64_t key)
+static struct replica_list *bucket_of(struct mount_locks *locks, uint64_t key)
 {
     return &locks->buckets[key % MOUNT_LOCKS_BUCKETS];
 }
 
-static void remove_lock(struct mount_locks *locks, struct mount_lock **at)
+static void remove_lock(struct mount_locks *locks, struct mount_lock *gone)
 {
-    struct mount_lock *gone = *at;
-    *at = gone->next;
+    replica_list_remove(bucket_of(locks, gone->key), &gone->link);
     locks->n--;
     free(gone);
 }
@@ -28,18 +27,17 @@ static void remove_lock(struct mount_locks *locks, struct mount_lock **at)
 /* memory: taken. */
 static void insert_lock(struct mount_locks *locks, struct mount_lock *memory, const struct mount_lock *lock)
 {
-    struct mount_lock **bucket = bucket_of(locks, lock->key);
     *memory = *lock;
-    memory->next = *bucket;
-    *bucket = memory;
+    memory->link = (struct replica_link){0};
+    replica_list_prepend(bucket_of(locks, lock->key), &memory->link);
     locks->n++;
 }
 
 void mount_locks_close(struct mount_locks *locks)
 {
     for (size_t i = 0; i < MOUNT_LOCKS_BUCKETS; i++)
-        while (locks->buckets[i] != NULL)
-            remove_lock(locks, &locks->buckets[i]);
+        REPLICA_LIST_EACH (struct mount_lock, held, &locks->buckets[i], link)
+            remove_lock(locks, held);
     pthread_mutex_destroy(&locks->mutex);
 }
 
@@ -59,7 +57,7 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
     const struct mount_lock *conflict = NULL;
     if (wanted->type == F_UNLCK)
         return NULL;
-    for (const struct mount_lock *held = *bucket_of(locks, wanted->key); held != NULL; held = held->next)
+    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->owner != wanted->owner && overlaps(held, wanted) &&
             (held->type == F_WRLCK || wanted->type == F_WRLCK) &&
             (conflict == NULL || held->first <= conflict->first))
@@ -72,22 +70,20 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
 static void clear_range(struct mount_locks *locks, struct mount_lock *wanted, struct mount_lock **spare)
 {
     const struct mount_lock range = *wanted;
-    struct mount_lock **at = bucket_of(locks, range.key);
-    while (*at != NULL) {
-        struct mount_lock *held = *at, tail = *held;
+    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, range.key), link) {
+        struct mount_lock tail = *held;
         const bool is_own = is_same_kind(held, &range) && held->owner == range.owner;
         if (is_own && held->type == range.type && held->first <= range.last + 1 &&
             range.first <= held->last + 1) {
             wanted->first = held->first < wanted->first ? held->first : wanted->first;
             wanted->last = held->last > wanted->last ? held->last : wanted->last;
-            remove_lock(locks, at);
+            remove_lock(locks, held);
             continue;
         }
         if (is_own && held->first >= range.first && held->last <= range.last) {
-            remove_lock(locks, at);
+            remove_lock(locks, held);
             continue;
         }
-        at = &held->next;
         if (!is_own || !overlaps(held, &range))
             continue;
         tail.first = range.last + 1;
@@ -132,28 +128,23 @@ int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted)
 
 void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, uint64_t handle)
 {
-    for (struct mount_lock **at = bucket_of(locks, key); *at != NULL;) {
-        struct mount_lock *held = *at;
+    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, key), link) {
         held->may_be_released |= held->handle == handle;
         if (held->key == key && !held->is_flock && held->owner == owner)
-            remove_lock(locks, at);
-        else
-            at = &held->next;
+            remove_lock(locks, held);
     }
 }
 
 void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handle)
 {
-    for (struct mount_lock **at = bucket_of(locks, key); *at != NULL;)
-        if ((*at)->handle == handle)
-            remove_lock(locks, at);
-        else
-            at = &(*at)->next;
+    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, key), link)
+        if (held->handle == handle)
+            remove_lock(locks, held);
 }
 
 bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted)
 {
-    for (const struct mount_lock *held = *bucket_of(locks, wanted->key); held != NULL; held = held->next)
+    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->handle != wanted->handle && held->may_be_released)
             return true;
     return false;

@@ -7,6 +7,8 @@
 #ifndef NODE_MOUNT_LOCKS_H
 #define NODE_MOUNT_LOCKS_H
 
+#include "replica/list.h"
+
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -26,16 +28,14 @@ struct mount_lock {
     bool is_flock; /* The two kinds do not conflict with each other. */
     /* A descriptor of the handle has been closed. If it was the last one, the release may be under way. */
     bool may_be_released;
-    struct mount_lock *next; /* private */
+    struct replica_link link; /* private */
 };
-
-struct mount_lock_waiter;
 
 struct mount_locks {
     pthread_mutex_t mutex;
     atomic_size_t n; /* may be read without the mutex */
-    struct mount_lock *buckets[MOUNT_LOCKS_BUCKETS];
-    struct mount_lock_waiter *waiters; /* oldest first (lock_calls.c) */
+    struct replica_list buckets[MOUNT_LOCKS_BUCKETS];
+    struct replica_list waiters; /* oldest first (lock_calls.c) */
 };
 
 void mount_locks_init(struct mount_locks *locks);

@@ -39,6 +39,7 @@
 #include "platform/config/mount_words.h"
 #include "replica/ids.h"
 #include "replica/kv.h"
+#include "replica/list.h"
 #include "replica/view.h"
 
 struct gossip_peer_request;
@@ -149,7 +150,8 @@ bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_req
 struct node_mounts_waiter {
     void (*done)(void *context);
     void *context;
-    struct node_mounts_waiter *next, **at; /* private; `at` is NULL unless it is waiting */
+    struct replica_link link; /* private; linked while it is waiting */
+    struct replica_list *list;
 };
 /* waiter is borrowed until done. False: there is nothing to wait for, and done is not called. mounts may be NULL. */
 bool node_mounts_wait(struct node_mounts *mounts, const struct replica_id *view,

@@ -102,8 +102,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     if (volume != NULL)
         memcpy(mount->volume_name, volume->name, sizeof mount->volume_name);
     if (mount_inodes_init(&mount->inodes) == 0) {
-        mount->next = mounts->first;
-        mounts->first = mount;
+        replica_list_prepend(&mounts->all, &mount->link);
         return mount;
     }
     mount->options.fd = -1; /* still the caller's, who closes it */
@@ -113,12 +112,9 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
 
 void mounts_unlist(struct node_mount *mount)
 {
-    struct node_mount **at = &mount->mounts->first;
     assert(mounts_is_on_loop(mount));
     assert(mount->state != MOUNT_GONE);
-    while (*at != mount)
-        at = &(*at)->next;
-    *at = mount->next;
+    replica_list_remove(&mount->mounts->all, &mount->link);
     mount->state = MOUNT_GONE;
     mount_follow_stop(mount);
     mount_picture_withdraw(mount);
@@ -129,7 +125,7 @@ void mounts_unlist(struct node_mount *mount)
 
 struct node_mount *mounts_find(const struct node_mounts *mounts, const char *path, bool detached)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         if (!mount->is_lent && (mount->state == MOUNT_DETACHED) == detached && strcmp(mount->path, path) == 0)
             return mount;
     return NULL;
@@ -137,7 +133,7 @@ struct node_mount *mounts_find(const struct node_mounts *mounts, const char *pat
 
 struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         if (replica_id_equal(&mount->origin.view, view))
             return mount;
     return NULL;
@@ -155,7 +151,7 @@ bool mounts_view_is_idle(const struct replica_view_info *info)
 
 bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info)
 {
-    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link) {
         if (mount->state != MOUNT_LIVE || index-- > 0)
             continue;
         *ret_info = (struct node_mount_info){.path = mount->path,
@@ -172,7 +168,7 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
 
 const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view)
 {
-    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
         if (mount->state != MOUNT_DETACHED && replica_id_equal(&mount->origin.view, view))
             return mount->path;
     return NULL;
@@ -295,7 +291,7 @@ static void give_memory_back(struct node_mounts *mounts)
 {
     size_t n = 0; /* inodes of all mounts */
     bool many_went;
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         pthread_mutex_lock(&mount->inodes.lock);
         n += mount->inodes.n;
         pthread_mutex_unlock(&mount->inodes.lock);
@@ -305,7 +301,7 @@ static void give_memory_back(struct node_mounts *mounts)
         mounts->inodes_most = n > mounts->inodes_most ? n : mounts->inodes_most;
         return;
     }
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
         mount_inodes_tables_shrink(&mount->inodes);
     mounts->inodes_most = n;
     mounts->trims_again = many_went;
@@ -331,13 +327,11 @@ static void renew(struct node_mount *mount, uint64_t now_ms)
 static void on_tick(void *context)
 {
     struct node_mounts *mounts = context;
-    struct node_mount *next;
     uint64_t now_ms = node_now_ms();
     bool is_waiting = false;
     mounts->has_run = true;
     mount_carry_resume(mounts);
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = next) {
-        next = mount->next;
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         mount_follow_wake(mount);
         is_waiting |= mount->state == MOUNT_LIVE && mount->picture == NULL;
         mount_state_compact(mount);
@@ -377,7 +371,7 @@ static void publish_step(struct node_mount *mount)
 
 void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_batch *log)
 {
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         const bool has_changed = mount->picture != NULL && log != NULL &&
                                  (mount->intent.record.kind != MOUNT_INTENT_NONE ||
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
@@ -419,7 +413,7 @@ void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *vi
                          const struct replica_blob *blob)
 {
     const struct replica_blob before = {.kind = REPLICA_BLOB_DRAFT, .draft = draft};
-    for (struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         if (!replica_id_equal(&mount->origin.view, view))
             continue;
         mount_inodes_settled(&mount->inodes, mount_attributes_hash_blob(&mount->origin.volume, &before),
@@ -468,8 +462,8 @@ void node_mounts_destroy(struct node_mounts **mounts)
     if (gone == NULL)
         return;
     mount_carry_guard_end();
-    while (gone->first != NULL) {
-        struct node_mount *mount = gone->first;
+    while (gone->all.n > 0) {
+        struct node_mount *mount = REPLICA_ITEM(gone->all.first, struct node_mount, link);
         const bool is_served =
             atomic_load(&mount->threads_n) > 0; /* a worker mounted it while the node ended */
         mount_session_end(mount);

@@ -119,4 +119,8 @@ _Static_assert(sizeof(struct record_mount) == 40 && sizeof(struct record_inode) 
                    sizeof(struct record_intent) == 56,
                "the format is fixed");
 
+/* A record's description is a macro that lists X(field of `record`, where its value lives). These two X apply it. */
+#define RECORD_SAVE(field, live)    record.field = (__typeof__(record.field))(live);
+#define RECORD_RESTORE(field, live) (live) = (__typeof__((void)0, live))record.field;
+
 #endif

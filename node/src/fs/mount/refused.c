@@ -6,13 +6,14 @@
 
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
 /* The first refusal in a view. It outlives the mount, and the view's owner takes it. */
 struct mount_refusal {
-    struct mount_refusal *next;
+    struct replica_link link;
     struct node_post post;
     struct node_mount *mount; /* kept until the post has run */
     struct replica_id view;
@@ -21,28 +22,25 @@ struct mount_refusal {
 };
 
 /* Also forgets the refusals of views that have been closed. */
-static struct mount_refusal **find_refusal(struct node_mounts *mounts, const struct replica_id *view)
+static struct mount_refusal *find_refusal(struct node_mounts *mounts, const struct replica_id *view)
 {
-    struct mount_refusal **at = &mounts->refusals;
-    while (*at != NULL && !replica_id_equal(&(*at)->view, view)) {
-        struct mount_refusal *refusal = *at;
-        if (replica_view_find(mounts_views(mounts), &refusal->view) != NULL) {
-            at = &refusal->next;
-            continue;
+    REPLICA_LIST_EACH (struct mount_refusal, refusal, &mounts->refusals, link) {
+        if (replica_id_equal(&refusal->view, view))
+            return refusal;
+        if (replica_view_find(mounts_views(mounts), &refusal->view) == NULL) {
+            replica_list_remove(&mounts->refusals, &refusal->link);
+            free(refusal);
         }
-        *at = refusal->next;
-        free(refusal);
     }
-    return at;
+    return NULL;
 }
 
 static void keep_refusal(void *context)
 {
     struct mount_refusal *refusal = context;
     struct node_mount *mount = refusal->mount;
-    struct mount_refusal **at = find_refusal(mount->mounts, &refusal->view);
-    if (*at == NULL) {
-        *at = refusal;
+    if (find_refusal(mount->mounts, &refusal->view) == NULL) {
+        replica_list_append(&mount->mounts->refusals, &refusal->link);
         node_log(NODE_LOG_WARNING, "write_refused", "path=\"%s\" error=%s text=\"%s\"", mount->path,
                  replica_error_symbol(refusal->code), refusal->message);
     } else {
@@ -90,16 +88,15 @@ void mount_refused_restore(struct node_mount *mount)
 int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *view, char *ret_message,
                         size_t size)
 {
-    struct mount_refusal **at = mounts == NULL ? NULL : find_refusal(mounts, view), *refusal;
+    struct mount_refusal *refusal = mounts == NULL ? NULL : find_refusal(mounts, view);
     struct node_mount *mount;
     int code;
-    if (at == NULL || *at == NULL)
+    if (refusal == NULL)
         return 0;
     mount = mounts_find_view(mounts, view);
     if (mount != NULL)
         mount_state_set_refusal(mount, 0, "");
-    refusal = *at;
-    *at = refusal->next;
+    replica_list_remove(&mounts->refusals, &refusal->link);
     code = refusal->code;
     snprintf(ret_message, size, "%s. All other changes are saved", refusal->message);
     free(refusal);
@@ -108,9 +105,8 @@ int node_mounts_refused(struct node_mounts *mounts, const struct replica_id *vie
 
 void mount_refused_close(struct node_mounts *mounts)
 {
-    while (mounts->refusals != NULL) {
-        struct mount_refusal *gone = mounts->refusals;
-        mounts->refusals = gone->next;
+    REPLICA_LIST_EACH (struct mount_refusal, gone, &mounts->refusals, link) {
+        replica_list_remove(&mounts->refusals, &gone->link);
         free(gone);
     }
 }

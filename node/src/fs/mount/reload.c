@@ -18,6 +18,7 @@
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/volume.h"
 
 #include <assert.h>
@@ -29,7 +30,7 @@
 #define OPS_MAX     20000
 
 struct mount_reload {
-    struct mount_reload *next;
+    struct replica_link link;
     struct node_mount *mount; /* kept */
     uint64_t token;           /* of the caller's request … */
     node_answer_fn answer;    /* … or, for a reload of the mount's own, what is called with the mount */
@@ -141,15 +142,21 @@ static bool covers_own(void *context, const struct replica_id *commit, const str
     return has_commit(volume_of(mount), &reload->target.vector, commit, dot);
 }
 
+static struct mount_reload *first_reload(const struct node_mount *mount)
+{
+    return REPLICA_ITEM(mount->reloads.first, struct mount_reload, link);
+}
+
 bool mount_reload_is_prepared(const struct node_mount *mount)
 {
-    return mount->reloads != NULL && mount->reloads->state >= RELOAD_PREPARING;
+    return mount->reloads.n > 0 && first_reload(mount)->state >= RELOAD_PREPARING;
 }
 
 void mount_reload_advance(struct node_mount *mount, struct replica_view_picture *picture)
 {
     assert(mount_reload_is_prepared(mount));
-    replica_view_picture_advance(picture, mount->reloads->target.apply_seq, covers_own, mount->reloads);
+    replica_view_picture_advance(picture, first_reload(mount)->target.apply_seq, covers_own,
+                                 first_reload(mount));
 }
 
 /* States */
@@ -183,14 +190,14 @@ static bool is_wanted(const struct mount_reload *reload)
 
 static void prepare_next(struct node_mount *mount)
 {
-    while (mount->reloads != NULL && !is_wanted(mount->reloads)) {
-        struct mount_reload *gone = mount->reloads;
-        mount->reloads = gone->next;
-        answer_caller(gone, REPLICA_E_CANCELLED, NULL, 0, true);
-        free_reload(gone);
+    struct mount_reload *reload;
+    while ((reload = first_reload(mount)) != NULL && !is_wanted(reload)) {
+        replica_list_remove(&mount->reloads, &reload->link);
+        answer_caller(reload, REPLICA_E_CANCELLED, NULL, 0, true);
+        free_reload(reload);
     }
-    if (mount->reloads != NULL)
-        prepare(mount->reloads);
+    if (reload != NULL)
+        prepare(reload);
 }
 
 /* The caller waits for the second invalidation, so that begins first. The caller also sets the times of directories from
@@ -198,7 +205,7 @@ static void prepare_next(struct node_mount *mount)
 static void end_reload(struct mount_reload *reload, int code, const uint8_t *result, size_t n)
 {
     struct node_mount *mount = reload->mount;
-    assert(mount->reloads == reload);
+    assert(mount->reloads.first == &reload->link);
     if (code == 0) /* The snapshot may have stayed where it was. */
         mount_grow_show(mount, mount->snapshot);
     mount_grow_end(mount);
@@ -207,7 +214,7 @@ static void end_reload(struct mount_reload *reload, int code, const uint8_t *res
     answer_caller(reload, code, result, n, true);
     mount_inodes_names_reloading(&mount->inodes, false);
     mount_cache_end_change(mount, &NO_INODES);
-    mount->reloads = reload->next;
+    replica_list_remove(&mount->reloads, &reload->link);
     prepare_next(mount);
     free_reload(reload);
 }
@@ -288,12 +295,9 @@ static void prepare(struct mount_reload *reload)
 
 static void enqueue(struct mount_reload *reload)
 {
-    struct mount_reload **at = &reload->mount->reloads;
-    while (*at != NULL)
-        at = &(*at)->next;
-    *at = reload;
+    replica_list_append(&reload->mount->reloads, &reload->link);
     reload->state = RELOAD_QUEUED;
-    if (reload->mount->reloads == reload)
+    if (reload->mount->reloads.first == &reload->link)
         prepare(reload);
 }
 

@@ -34,8 +34,9 @@ void mount_remembered_write(const struct node_mounts *mounts)
     FILE *file = open_file(mounts, "we");
     bool failed = file == NULL;
     const char *path;
-    for (const struct node_mount *mount = mounts->first; mount != NULL && !failed; mount = mount->next)
-        failed = is_remembered(mount) && fwrite(mount->path, strlen(mount->path) + 1, 1, file) != 1;
+    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
+        if (!failed && is_remembered(mount))
+            failed = fwrite(mount->path, strlen(mount->path) + 1, 1, file) != 1;
     for (size_t i = 0; !failed && (path = mount_wanted_left_at(mounts->wanted, i)) != NULL; i++)
         failed = fwrite(path, strlen(path) + 1, 1, file) != 1;
     if (file != NULL && fclose(file) != 0)
@@ -82,7 +83,7 @@ void mount_remembered_note_served(const struct node_mounts *mounts)
     const bool unmounts_all = mounts->leaving && !mounts->keeps; /* including one that has only just begun */
     struct replica_buffer paths;
     replica_buffer_init(&paths);
-    for (const struct node_mount *mount = mounts->first; mount != NULL; mount = mount->next)
+    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
         if (is_remembered(mount) && !unmounts_all)
             (void)replica_buffer_append(&paths, mount->path, strlen(mount->path) + 1);
     mount_served_write(node_get_config(mounts->node)->data, &paths);

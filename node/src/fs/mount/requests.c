@@ -12,12 +12,22 @@
 #define SWEEP_RADIUS ((uint64_t)16384 * ID_STEP)
 
 struct request {
-    struct mount_index_entry entry;
+    struct replica_slot slot;
+    uint64_t id;
     bool is_applied, is_restored;
     bool survives_crash; /* The journal has its bytes from the start. */
     uint64_t strikes;
     struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
 };
+
+static struct request *find_request(const struct node_mount *mount, uint64_t id)
+{
+    REPLICA_TABLE_MATCHES (struct request, request, &mount->requests, slot,
+                           replica_table_hash(0, &id, sizeof id))
+        if (request->id == id)
+            return request;
+    return NULL;
+}
 
 bool mount_requests_can_resend(const struct fuse_init_in *init)
 {
@@ -28,15 +38,23 @@ bool mount_requests_can_resend(const struct fuse_init_in *init)
 
 static struct request *find_or_add(struct node_mount *mount, uint64_t id)
 {
-    struct request *request = mount_index_find(&mount->requests, id);
-    if (request == NULL && (request = calloc(1, sizeof *request)) != NULL)
-        mount_index_add(&mount->requests, &request->entry, id);
+    struct request *request = find_request(mount, id);
+    if (request != NULL)
+        return request;
+    request = calloc(1, sizeof *request);
+    if (request == NULL ||
+        replica_table_add(&mount->requests, &request->slot, replica_table_hash(0, &id, sizeof id)) != 0) {
+        free(request);
+        return NULL;
+    }
+    request->id = id;
+    mount->requests_n++;
     return request;
 }
 
 static void append_request(struct node_mount *mount, const struct request *request, size_t bytes_n)
 {
-    const struct record_request record = {.id = request->entry.key, .is_applied = request->is_applied};
+    const struct record_request record = {.id = request->id, .is_applied = request->is_applied};
     const struct record_strikes strikes = {.id = record.id, .strikes = request->strikes};
     mount_journal_append(&mount->inodes.journal, RECORD_REQUEST, &record, sizeof record, request->bytes.data,
                          bytes_n);
@@ -44,15 +62,13 @@ static void append_request(struct node_mount *mount, const struct request *reque
         mount_journal_append(&mount->inodes.journal, RECORD_STRIKES, &strikes, sizeof strikes, NULL, 0);
 }
 
-static void remove_request(void *context, void *object)
+static void remove_request(struct node_mount *mount, struct request *request)
 {
-    struct node_mount *mount = context;
-    struct request *request = object;
     if (request == NULL)
         return;
-    mount_journal_append(&mount->inodes.journal, RECORD_REPLY, &request->entry.key, sizeof request->entry.key,
-                         NULL, 0);
-    mount_index_remove(&mount->requests, &request->entry);
+    mount_journal_append(&mount->inodes.journal, RECORD_REPLY, &request->id, sizeof request->id, NULL, 0);
+    replica_table_remove(&mount->requests, &request->slot);
+    mount->requests_n--;
     replica_buffer_close(&request->bytes);
     free(request);
 }
@@ -93,7 +109,7 @@ void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *
 {
     struct request *request;
     pthread_mutex_lock(&mount->inodes.lock);
-    request = mount_index_find(&mount->requests, mount_requests_id(header->unique));
+    request = find_request(mount, mount_requests_id(header->unique));
     if (request != NULL && !request->survives_crash)
         (void)replica_buffer_append(&request->bytes, header, header->len);
     pthread_mutex_unlock(&mount->inodes.lock);
@@ -101,10 +117,10 @@ void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *
 
 void mount_requests_end(struct node_mount *mount, uint64_t id)
 {
-    if (mount->requests.n == 0)
+    if (mount->requests_n == 0)
         return;
     pthread_mutex_lock(&mount->inodes.lock);
-    remove_request(mount, mount_index_find(&mount->requests, id));
+    remove_request(mount, find_request(mount, id));
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -113,7 +129,7 @@ bool mount_requests_is_applied(struct node_mount *mount, uint64_t id)
     const struct request *request;
     bool is_applied;
     pthread_mutex_lock(&mount->inodes.lock);
-    request = mount_index_find(&mount->requests, id);
+    request = find_request(mount, id);
     is_applied = request != NULL && request->is_applied;
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_applied;
@@ -123,7 +139,7 @@ void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t 
 {
     struct request *request;
     pthread_mutex_lock(&mount->inodes.lock);
-    request = strikes > 0 ? find_or_add(mount, id) : mount_index_find(&mount->requests, id);
+    request = strikes > 0 ? find_or_add(mount, id) : find_request(mount, id);
     if (request != NULL) {
         request->strikes = strikes;
         append_request(mount, request, 0);
@@ -137,39 +153,29 @@ uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id)
     const struct request *request;
     uint64_t strikes;
     pthread_mutex_lock(&mount->inodes.lock);
-    request = mount_index_find(&mount->requests, id);
+    request = find_request(mount, id);
     strikes = request == NULL ? 0 : request->strikes;
     pthread_mutex_unlock(&mount->inodes.lock);
     return strikes;
 }
 
-static void remove_if_restored(void *mount, void *object)
-{
-    if (((struct request *)object)->is_restored)
-        remove_request(mount, object);
-}
-
 void mount_requests_expire(struct node_mount *mount)
 {
     pthread_mutex_lock(&mount->inodes.lock);
-    mount_index_each(&mount->requests, remove_if_restored, mount);
+    REPLICA_TABLE_EACH (struct request, request, &mount->requests, slot)
+        if (request->is_restored)
+            remove_request(mount, request);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 void mount_requests_free_all(struct node_mount *mount)
 {
-    mount_index_each(&mount->requests, remove_request, mount);
+    REPLICA_TABLE_EACH (struct request, request, &mount->requests, slot)
+        remove_request(mount, request);
+    replica_table_close(&mount->requests);
 }
 
 /* From one node to the next */
-
-/* Returns the id and the bytes of a restored request, which belong to the caller then. */
-static void take_restored(void *taken, void *object)
-{
-    struct request *request = object;
-    if (replica_buffer_append(taken, request, sizeof *request) == 0)
-        replica_buffer_init(&request->bytes);
-}
 
 void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_mount *mount, uint64_t id),
                             void (*replay)(struct node_mount *mount, const struct fuse_buf *request))
@@ -178,31 +184,22 @@ void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_m
     struct replica_buffer taken;
     for (uint64_t id = newest > SWEEP_RADIUS ? newest - SWEEP_RADIUS : ID_STEP; id < newest + SWEEP_RADIUS;
          id += ID_STEP)
-        if (mount_index_find(&mount->requests, id) == NULL)
+        if (find_request(mount, id) == NULL)
             fail(mount, id);
     replica_buffer_init(&taken);
-    mount_index_each(&mount->requests, take_restored, &taken); /* A replay changes the table. */
+    /* A replay changes the table, so copies take the bytes over. */
+    REPLICA_TABLE_EACH (struct request, request, &mount->requests, slot)
+        if (replica_buffer_append(&taken, request, sizeof *request) == 0)
+            replica_buffer_init(&request->bytes);
     for (size_t i = 0; i < taken.size / sizeof(struct request); i++) {
         struct request *request = (struct request *)(void *)taken.data + i;
         if (request->bytes.size > 0)
             replay(mount, &(struct fuse_buf){.mem = request->bytes.data, .size = request->bytes.size});
         else
-            fail(mount, request->entry.key);
+            fail(mount, request->id);
         replica_buffer_close(&request->bytes);
     }
     replica_buffer_close(&taken);
-}
-
-/* A restored request keeps its bytes until it is replayed. */
-static void save_request(void *mount, void *object)
-{
-    const struct request *request = object;
-    append_request(mount, request, request->is_restored || request->survives_crash ? request->bytes.size : 0);
-}
-
-static void save_for_replay(void *mount, void *object)
-{
-    append_request(mount, object, ((struct request *)object)->bytes.size);
 }
 
 void mount_requests_write_all(struct node_mount *mount, bool is_final)
@@ -210,7 +207,10 @@ void mount_requests_write_all(struct node_mount *mount, bool is_final)
     const uint64_t newest = mount->last_request;
     mount_journal_append(&mount->inodes.journal, RECORD_REPLY, &newest, sizeof newest, NULL,
                          0); /* for the sweep */
-    mount_index_each(&mount->requests, is_final ? save_for_replay : save_request, mount);
+    /* A restored request keeps its bytes until it is replayed. */
+    REPLICA_TABLE_EACH (struct request, request, &mount->requests, slot)
+        append_request(mount, request,
+                       is_final || request->is_restored || request->survives_crash ? request->bytes.size : 0);
 }
 
 static bool is_whole_request(struct mount_record bytes, uint64_t id)
@@ -225,7 +225,7 @@ static int restore_strikes(struct node_mount *mount, struct mount_record *from)
     struct record_strikes record;
     struct request *request;
     if (!mount_journal_shift(from, &record, sizeof record) ||
-        (request = mount_index_find(&mount->requests, record.id)) == NULL)
+        (request = find_request(mount, record.id)) == NULL)
         return REPLICA_E_CORRUPT;
     request->strikes = record.strikes;
     return 0;
@@ -242,7 +242,7 @@ int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
         return REPLICA_E_CORRUPT;
     if (mount->last_request < record.id)
         mount->last_request = record.id;
-    remove_request(mount, mount_index_find(&mount->requests, record.id));
+    remove_request(mount, find_request(mount, record.id));
     if (from->kind == RECORD_REPLY)
         return 0;
     request = find_or_add(mount, record.id);

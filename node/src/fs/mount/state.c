@@ -15,23 +15,37 @@
 #define BULK_INODES     20000             /* These fill several huge pages. */
 #define BATCH_RECORDS   96                /* that are restored together */
 
+#define MOUNT_FIELDS(X)                                                                                      \
+    X(client, options->client)                                                                               \
+    X(setting, options->setting)                                                                             \
+    X(uid, options->uid)                                                                                     \
+    X(gid, options->gid)                                                                                     \
+    X(user, options->user)                                                                                   \
+    X(follow, options->follow)                                                                               \
+    X(is_read_only, options->read_only)                                                                      \
+    X(is_manual, options->manual)                                                                            \
+    X(has_no_links, options->no_links)                                                                       \
+    X(verifies, options->verifies)                                                                           \
+    X(is_lent, mount->is_lent)
+
+#define LOCK_FIELDS(X)                                                                                       \
+    X(key, lock->key)                                                                                        \
+    X(owner, lock->owner)                                                                                    \
+    X(handle, lock->handle)                                                                                  \
+    X(first, lock->first)                                                                                    \
+    X(last, lock->last)                                                                                      \
+    X(pid, lock->pid)                                                                                        \
+    X(type, lock->type)                                                                                      \
+    X(is_flock, lock->is_flock)                                                                              \
+    X(may_be_released, lock->may_be_released)
+
 /* Saving; the lock of inodes is held */
 
 static void save_mount(struct node_mount *mount)
 {
     const struct node_mount_options *options = &mount->options;
-    const struct record_mount record = {.client = options->client,
-                                        .setting = options->setting,
-                                        .uid = options->uid,
-                                        .gid = options->gid,
-                                        .user = options->user,
-                                        .follow = (uint8_t)options->follow,
-                                        .is_read_only = options->read_only,
-                                        .is_manual = options->manual,
-                                        .has_no_links = options->no_links,
-                                        .is_lent = mount->is_lent,
-                                        .verifies = options->verifies,
-                                        .is_foreign = options->fd >= 0 && !mount->is_displaced};
+    struct record_mount record = {.is_foreign = options->fd >= 0 && !mount->is_displaced};
+    MOUNT_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
 }
@@ -51,15 +65,8 @@ static void save_refusal(struct node_mount *mount)
 
 static void save_lock(struct node_mount *mount, enum mount_record_kind kind, const struct mount_lock *lock)
 {
-    const struct record_lock record = {.key = lock->key,
-                                       .owner = lock->owner,
-                                       .handle = lock->handle,
-                                       .first = lock->first,
-                                       .last = lock->last,
-                                       .pid = lock->pid,
-                                       .type = (uint16_t)lock->type,
-                                       .is_flock = lock->is_flock,
-                                       .may_be_released = lock->may_be_released};
+    struct record_lock record;
+    LOCK_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, kind, &record, sizeof record, NULL, 0);
 }
 
@@ -72,7 +79,7 @@ static void save_everything(void *context)
     mount_inodes_saved_write_all(&mount->inodes);
     mount_handles_write_all(mount);
     for (size_t i = 0; i < MOUNT_LOCKS_BUCKETS; i++)
-        for (const struct mount_lock *lock = mount->locks.buckets[i]; lock != NULL; lock = lock->next)
+        REPLICA_LIST_EACH (struct mount_lock, lock, &mount->locks.buckets[i], link)
             save_lock(mount, RECORD_LOCK, lock);
     mount_requests_write_all(mount, false);
 }
@@ -208,17 +215,7 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
     if (!mount_journal_shift(from, &record, sizeof record) || record.follow > NODE_MOUNT_FOLLOW_WARM ||
         !take_text(from, mount->path, sizeof mount->path))
         return REPLICA_E_CORRUPT;
-    options->client = record.client;
-    options->setting = record.setting;
-    options->uid = record.uid;
-    options->gid = record.gid;
-    options->user = record.user;
-    options->follow = record.follow;
-    options->read_only = record.is_read_only;
-    options->manual = record.is_manual;
-    options->verifies = record.verifies;
-    options->no_links = record.has_no_links;
-    mount->is_lent = record.is_lent;
+    MOUNT_FIELDS(RECORD_RESTORE)
     mount->saved.is_foreign = record.is_foreign;
     return 0;
 }
@@ -234,21 +231,13 @@ static int restore_refusal(struct mount_saved *saved, struct mount_record *from)
 static int restore_lock(struct mount_locks *locks, struct mount_record *from)
 {
     struct record_lock record;
-    struct mount_lock lock;
+    struct mount_lock *lock = &(struct mount_lock){0};
     if (!mount_journal_shift(from, &record, sizeof record) || record.first > record.last ||
         record.last > INT64_MAX ||
         (record.type != F_RDLCK && record.type != F_WRLCK && record.type != F_UNLCK))
         return REPLICA_E_CORRUPT;
-    lock = (struct mount_lock){.key = record.key,
-                               .owner = record.owner,
-                               .handle = record.handle,
-                               .first = record.first,
-                               .last = record.last,
-                               .type = record.type,
-                               .pid = record.pid,
-                               .is_flock = record.is_flock,
-                               .may_be_released = record.may_be_released};
-    return change_locks(locks, from->kind, &lock) == ENOLCK ? REPLICA_E_NOMEM : 0;
+    LOCK_FIELDS(RECORD_RESTORE)
+    return change_locks(locks, from->kind, lock) == ENOLCK ? REPLICA_E_NOMEM : 0;
 }
 
 struct restoring {

@@ -7,6 +7,7 @@
 #include "platform/config/mount_words.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -22,7 +23,7 @@
 #define MODE         0755  /* of a directory that is missing */
 
 struct wanted {
-    struct wanted *next;
+    struct replica_link link;
     struct mount_wanted *of;
     struct mount_words *words; /* of a setting. NULL: an earlier life's, of which there is only … */
     struct replica_id view;    /* … this */
@@ -41,7 +42,7 @@ struct wanted {
 
 struct mount_wanted {
     struct node_mounts *mounts;
-    struct wanted *first;
+    struct replica_list list;
 };
 
 /* As it may be written in settings, with slashes at its end. */
@@ -56,10 +57,10 @@ static bool is_within(const char *path, const char *outer)
 /* One that another one lies in comes first: it would hide the other, and takes it away where it replaces a dead mount. */
 static const struct wanted *find_outer(const struct wanted *wanted)
 {
-    const struct wanted *outer = wanted->of->first;
-    while (outer != NULL && (outer->is_done || !is_within(wanted->path, outer->path)))
-        outer = outer->next;
-    return outer;
+    REPLICA_LIST_EACH (struct wanted, outer, &wanted->of->list, link)
+        if (!outer->is_done && is_within(wanted->path, outer->path))
+            return outer;
+    return NULL;
 }
 
 /* It is said once, until there is something else to say. */
@@ -193,7 +194,7 @@ static bool is_of(const struct mount_words *words, const char *path)
 /* The settings say anew what is mounted at their paths. */
 static bool is_set(const struct mount_wanted *all, const char *path)
 {
-    for (const struct wanted *wanted = all->first; wanted != NULL; wanted = wanted->next)
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
         if (wanted->words != NULL && is_of(wanted->words, path))
             return true;
     return false;
@@ -232,7 +233,7 @@ static bool is_at(const struct wanted *wanted, const char *path)
 
 static const struct node_mount *find_restored(struct wanted *wanted)
 {
-    for (const struct node_mount *mount = wanted->of->mounts->first; mount != NULL; mount = mount->next) {
+    REPLICA_LIST_EACH (const struct node_mount, mount, &wanted->of->mounts->all, link) {
         const bool is_its_own = wanted->setting != 0 && mount->options.setting == wanted->setting;
         if (!mount->is_restored || mount->is_lent || !(is_its_own || is_at(wanted, mount->path)))
             continue;
@@ -248,10 +249,10 @@ static const struct node_mount *find_restored(struct wanted *wanted)
 
 bool mount_wanted_has_setting(const struct mount_wanted *all, uint64_t setting)
 {
-    const struct wanted *wanted = all->first;
-    while (wanted != NULL && wanted->setting != setting)
-        wanted = wanted->next;
-    return wanted != NULL;
+    REPLICA_LIST_EACH (struct wanted, wanted, &all->list, link)
+        if (wanted->setting == setting)
+            return true;
+    return false;
 }
 
 /* All */
@@ -260,7 +261,7 @@ void mount_wanted_look(struct mount_wanted *all)
 {
     uint64_t now_ms = node_now_ms();
     const struct node_mount *restored;
-    for (struct wanted *wanted = all->first; wanted != NULL; wanted = wanted->next) {
+    REPLICA_LIST_EACH (struct wanted, wanted, &all->list, link) {
         if (wanted->is_done || wanted->is_under_way || now_ms < wanted->again_ms || waits_for_another(wanted))
             continue;
         restored = find_restored(wanted);
@@ -278,7 +279,7 @@ void mount_wanted_look(struct mount_wanted *all)
 
 const char *mount_wanted_left_at(const struct mount_wanted *all, size_t index)
 {
-    for (const struct wanted *wanted = all->first; wanted != NULL; wanted = wanted->next)
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
         if (wanted->words == NULL && wanted->was_mounted && !wanted->is_done && index-- == 0)
             return wanted->path;
     return NULL;
@@ -286,7 +287,7 @@ const char *mount_wanted_left_at(const struct mount_wanted *all, size_t index)
 
 bool mount_wanted_is_looking(const struct mount_wanted *all)
 {
-    for (const struct wanted *wanted = all->first; wanted != NULL; wanted = wanted->next)
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
         if (!wanted->is_done)
             return true;
     return false;
@@ -294,22 +295,21 @@ bool mount_wanted_is_looking(const struct mount_wanted *all)
 
 bool node_mounts_are_pending(const struct node_mounts *mounts)
 {
-    for (const struct wanted *wanted = mounts->wanted->first; wanted != NULL; wanted = wanted->next)
+    REPLICA_LIST_EACH (const struct wanted, wanted, &mounts->wanted->list, link)
         if (!wanted->is_done && !wanted->is_delayed && find_outer(wanted) == NULL &&
             (wanted->words != NULL ? find_volume(wanted) != NULL : wanted->was_mounted))
             return true;
     return false;
 }
 
-static struct wanted *add(struct mount_wanted *all, const char *path)
+static struct wanted *add_wanted(struct mount_wanted *all, const char *path)
 {
     struct wanted *wanted = calloc(1, sizeof *wanted);
     if (wanted == NULL)
         return NULL;
     snprintf(wanted->path, sizeof wanted->path, "%s", path);
     wanted->of = all;
-    wanted->next = all->first;
-    all->first = wanted;
+    replica_list_prepend(&all->list, &wanted->link);
     return wanted;
 }
 
@@ -319,7 +319,7 @@ static int add_setting(struct mount_wanted *all, const char *text)
     char message[MOUNT_WORDS_MESSAGE_MAX];
     struct wanted *wanted;
     int rv = words == NULL ? REPLICA_E_NOMEM : mount_words_parse(text, words, message);
-    wanted = rv != 0 ? NULL : add(all, words->directory);
+    wanted = rv != 0 ? NULL : add_wanted(all, words->directory);
     if (wanted != NULL) {
         wanted->words = words;
         crypto_shorthash((uint8_t *)&wanted->setting, (const uint8_t *)text, strlen(text),
@@ -344,7 +344,7 @@ static int add_left(struct mount_wanted *all)
         struct wanted *wanted;
         if (path == NULL)
             continue;
-        wanted = add(all, path);
+        wanted = add_wanted(all, path);
         if (wanted == NULL) {
             rv = REPLICA_E_NOMEM;
             continue;
@@ -379,9 +379,8 @@ void mount_wanted_destroy(struct mount_wanted **all)
 {
     if (*all == NULL)
         return;
-    while ((*all)->first != NULL) {
-        struct wanted *gone = (*all)->first;
-        (*all)->first = gone->next;
+    REPLICA_LIST_EACH (struct wanted, gone, &(*all)->list, link) {
+        replica_list_remove(&(*all)->list, &gone->link);
         free(gone->words);
         free(gone);
     }

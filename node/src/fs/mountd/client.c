@@ -5,6 +5,7 @@
 #include "platform/process/log.h"
 #include "platform/process/thread.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -26,7 +27,7 @@
 _Static_assert(sizeof(struct replica_id) == MOUNTD_ID_SIZE, "the wire format");
 
 struct deposit {
-    struct deposit *next;
+    struct replica_link link;
     struct mountd_message hold; /* the request, with descriptors of its own */
     bool is_inherited;          /* from the previous process, and not taken yet */
 };
@@ -45,8 +46,7 @@ static struct {
 
     pthread_mutex_t lock; /* for the rest */
     int socket;           /* -1: disconnected */
-    struct deposit *deposits;
-    size_t deposits_n;
+    struct replica_list deposits;
     bool is_watched;
     pthread_t watcher;
     sem_t stop;
@@ -139,12 +139,12 @@ static int greet(int socket, struct mountd_message *ret_reply)
     return rv == 0 ? socket : -1;
 }
 
-static struct deposit **find_deposit(const uint8_t *id)
+static struct deposit *find_deposit(const uint8_t *id)
 {
-    struct deposit **at = &client.deposits;
-    while (*at != NULL && memcmp((*at)->hold.packet.id, id, MOUNTD_ID_SIZE) != 0)
-        at = &(*at)->next;
-    return at;
+    REPLICA_LIST_EACH (struct deposit, deposit, &client.deposits, link)
+        if (memcmp(deposit->hold.packet.id, id, MOUNTD_ID_SIZE) == 0)
+            return deposit;
+    return NULL;
 }
 
 /* The holder may have missed a DROP. Another mount takes the index of a dropped one. */
@@ -154,7 +154,7 @@ static void drop_unknown(void)
     for (size_t i = 0; i < MOUNTD_HELD_MAX && ask_holder(&request, &held) == 0; i++) {
         mountd_message_close(&held);
         held.packet.kind = MOUNTD_DROP;
-        if (*find_deposit(held.packet.id) == NULL)
+        if (find_deposit(held.packet.id) == NULL)
             (void)ask_holder(&held, &reply);
         else
             request.packet.value++;
@@ -164,7 +164,7 @@ static void drop_unknown(void)
 static void deposit_all(void)
 {
     struct mountd_message reply;
-    for (struct deposit *deposit = client.deposits; deposit != NULL; deposit = deposit->next)
+    REPLICA_LIST_EACH (struct deposit, deposit, &client.deposits, link)
         (void)ask_holder(&deposit->hold, &reply);
 }
 
@@ -176,7 +176,7 @@ bool mountd_client_needs_connection(void)
     ended.fd = client.socket;
     if (poll(&ended, 1, 0) == 1)
         disconnect();
-    is_needed = client.socket < 0 && (client.deposits != NULL || mountd_client_has_helper());
+    is_needed = client.socket < 0 && (client.deposits.n > 0 || mountd_client_has_helper());
     pthread_mutex_unlock(&client.lock);
     return is_needed;
 }
@@ -233,11 +233,10 @@ static void start_watching(void)
 
 static bool remove_deposit(const uint8_t *id)
 {
-    struct deposit **at = find_deposit(id), *deposit = *at;
+    struct deposit *deposit = find_deposit(id);
     if (deposit == NULL)
         return false;
-    *at = deposit->next;
-    client.deposits_n--;
+    replica_list_remove(&client.deposits, &deposit->link);
     mountd_message_close(&deposit->hold);
     free(deposit);
     return true;
@@ -248,15 +247,14 @@ static int add_deposit(struct mountd_message *hold, bool is_inherited)
 {
     struct deposit *deposit;
     (void)remove_deposit(hold->packet.id);
-    deposit = client.deposits_n < MOUNTD_HELD_MAX ? malloc(sizeof *deposit) : NULL;
+    deposit = client.deposits.n < MOUNTD_HELD_MAX ? malloc(sizeof *deposit) : NULL;
     if (deposit == NULL) {
         mountd_message_close(hold);
         return REPLICA_E_LIMIT;
     }
     hold->packet.kind = MOUNTD_HOLD;
-    *deposit = (struct deposit){.next = client.deposits, .hold = *hold, .is_inherited = is_inherited};
-    client.deposits = deposit;
-    client.deposits_n++;
+    *deposit = (struct deposit){.hold = *hold, .is_inherited = is_inherited};
+    replica_list_prepend(&client.deposits, &deposit->link);
     return 0;
 }
 
@@ -300,8 +298,8 @@ bool mountd_client_take(struct mountd_held *ret_held)
     struct mountd_message hold;
     bool is_found = false;
     pthread_mutex_lock(&client.lock);
-    for (struct deposit *deposit = client.deposits; deposit != NULL && !is_found; deposit = deposit->next) {
-        if (!deposit->is_inherited)
+    REPLICA_LIST_EACH (struct deposit, deposit, &client.deposits, link) {
+        if (is_found || !deposit->is_inherited)
             continue;
         deposit->is_inherited = false;
         hold = deposit->hold;
@@ -370,7 +368,7 @@ void mountd_client_open(const char *data, const char *helper, uint32_t timeout_s
     inherit_from(mountd_keeper_connect(client.store, false), "remora-keeper");
     if (mountd_client_has_helper())
         inherit_from_helper();
-    if (mountd_client_has_helper() || client.deposits != NULL)
+    if (mountd_client_has_helper() || client.deposits.n > 0)
         start_watching();
     pthread_mutex_unlock(&client.lock);
 }
@@ -389,19 +387,19 @@ bool mountd_client_close(void)
     sem_post(&client.stop);
     if (client.is_watched)
         pthread_join(client.watcher, NULL);
-    if (client.deposits != NULL && mountd_client_needs_connection()) {
+    if (client.deposits.n > 0 && mountd_client_needs_connection()) {
         if (mountd_client_has_helper())
             (void)await_helper();
         reconnect();
     }
-    const bool has_mounts = client.deposits != NULL;
-    if (client.deposits != NULL && client.socket < 0)
+    const bool has_mounts = client.deposits.n > 0;
+    if (client.deposits.n > 0 && client.socket < 0)
         node_log(
             NODE_LOG_ERROR, "mountd",
             "text=\"no process holds the node's mounts, so they are disconnected; the next node mounts them "
             "again, and programs must reopen their files\"");
-    while (client.deposits != NULL)
-        (void)remove_deposit(client.deposits->hold.packet.id);
+    while (client.deposits.n > 0)
+        (void)remove_deposit(REPLICA_ITEM(client.deposits.first, struct deposit, link)->hold.packet.id);
     disconnect();
     close(client.store);
     mountd_lifeline_close();

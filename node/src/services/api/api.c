@@ -36,7 +36,7 @@ struct node *api_node(const struct node_api *api)
 
 size_t node_api_connections(const struct node_api *api)
 {
-    return api->sessions_n;
+    return api->sessions.n;
 }
 
 bool api_is_stopping(const struct node_api *api)
@@ -71,33 +71,12 @@ struct api_connection *api_session_connection(const struct api_session *session)
     return session->connection;
 }
 
-void api_link_call(struct node_api *api, struct api_call *call)
-{
-    assert(call->next == NULL && call->previous == NULL);
-    call->next = api->calls;
-    if (api->calls != NULL)
-        api->calls->previous = call;
-    api->calls = call;
-    api_memory_take(&api->memory, call->message.size);
-}
-
-void api_unlink_call(struct node_api *api, struct api_call *call)
-{
-    if (call->previous != NULL)
-        call->previous->next = call->next;
-    else
-        api->calls = call->next;
-    if (call->next != NULL)
-        call->next->previous = call->previous;
-    api_memory_give(&api->memory, call->message.size);
-}
-
 /* Calls that wait */
 
 static struct api_call *next_later(const struct node_api *api)
 {
     struct api_call *first = NULL;
-    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link)
         if (call->later && (first == NULL || call->later_ms < first->later_ms))
             first = call;
     return first;
@@ -124,11 +103,11 @@ static void on_later(void *context)
 
 void api_bound_queued(struct node_api *api)
 {
-    struct api_session *deafest = api->sessions;
+    struct api_session *deafest = REPLICA_ITEM(api->sessions.first, struct api_session, link);
     if (api->memory.queued <= API_QUEUED_MAX)
         return;
     assert(deafest != NULL); /* whoever was answered is connected */
-    for (struct api_session *session = api->sessions; session != NULL; session = session->next)
+    REPLICA_LIST_EACH (struct api_session, session, &api->sessions, link)
         if (api_connection_queued(session->connection) > api_connection_queued(deafest->connection))
             deafest = session;
     node_log(NODE_LOG_WARNING, "api_deaf",
@@ -141,9 +120,8 @@ void api_bound_queued(struct node_api *api)
 /* Whoever has booked memory for a large message and does not send it keeps it from others. */
 static void end_stalled(struct node_api *api)
 {
-    for (struct api_session *session = api->sessions; session != NULL && api->memory.first != NULL;
-         session = session->next)
-        if (api_connection_is_stalled(session->connection)) {
+    REPLICA_LIST_EACH (struct api_session, session, &api->sessions, link)
+        if (api->memory.waiting.n > 0 && api_connection_is_stalled(session->connection)) {
             node_log(NODE_LOG_WARNING, "api_stalled",
                      "uid=%u text=\"disconnected a client that stalled in a large message while other "
                      "clients waited\"",
@@ -160,15 +138,7 @@ static void on_message(void *context, struct api_connection *connection, const u
 
 static void free_session(struct api_session *session)
 {
-    struct node_api *api = session->api;
-    assert(api->sessions_n > 0);
-    if (session->previous != NULL)
-        session->previous->next = session->next;
-    else
-        api->sessions = session->next;
-    if (session->next != NULL)
-        session->next->previous = session->previous;
-    api->sessions_n--;
+    replica_list_remove(&session->api->sessions, &session->link);
     free(session->views);
     free(session);
 }
@@ -177,12 +147,9 @@ static void on_close(void *context, struct api_connection *connection)
 {
     struct node_api *api = context;
     struct api_session *session = api_connection_user(connection);
-    struct api_call *call = api->calls, *next;
-    for (; call != NULL; call = next) {
-        next = call->next;
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link)
         if (call->session == session)
             api_call_abandon(call);
-    }
     free_session(session);
     background_sweep(api);
 }
@@ -230,11 +197,7 @@ static struct api_session *new_session(struct node_api *api, int fd, const struc
         return NULL;
     }
     api_connection_set_user(session->connection, session);
-    session->next = api->sessions;
-    if (api->sessions != NULL)
-        api->sessions->previous = session;
-    api->sessions = session;
-    api->sessions_n++;
+    replica_list_prepend(&api->sessions, &session->link);
     return session;
 }
 
@@ -260,7 +223,7 @@ static void welcome(struct node_api *api, int fd)
     struct node_visitor visitor;
     struct api_session *session;
     bool known = getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) == 0;
-    if (api->sessions_n >=
+    if (api->sessions.n >=
         NODE_API_CONNECTIONS_MAX + ACCEPTS_PER_TURN) { /* some are still being told that it is too many */
         close(fd);
         return;
@@ -274,7 +237,7 @@ static void welcome(struct node_api *api, int fd)
     session->pid = peer.pid;
     if (!known || !node_policy_admits(&session->caller))
         refuse_stranger(session, &peer);
-    else if (api->sessions_n > NODE_API_CONNECTIONS_MAX)
+    else if (api->sessions.n > NODE_API_CONNECTIONS_MAX)
         api_connection_refuse(session->connection, "BUSY",
                               "the node has 1200 connections, which is its limit; close some and try again");
     else if (!node_descriptors_for_apps(fd))
@@ -390,13 +353,13 @@ void node_api_refuse(struct node_api *api, int code, const char *text)
 {
     on_connect(api, EPOLLIN);
     node_api_stop_accepting(api);
-    for (struct api_session *session = api->sessions; session != NULL; session = session->next)
+    REPLICA_LIST_EACH (struct api_session, session, &api->sessions, link)
         api_connection_refuse(session->connection, replica_error_symbol(code), text);
 }
 
 void node_api_give_up(struct node_api *api)
 {
-    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link)
         atomic_store(&call->gone, true);
 }
 
@@ -407,11 +370,11 @@ void node_api_destroy(struct node_api **api)
     assert((*api)->jobs.n == 0);
     assert((*api)->app_jobs.n == 0);
     node_api_stop_accepting(*api);
-    while ((*api)->calls != NULL)
-        api_call_destroy((*api)->calls);
-    while ((*api)->sessions != NULL) {
-        api_connection_destroy(&(*api)->sessions->connection);
-        free_session((*api)->sessions);
+    REPLICA_LIST_EACH (struct api_call, call, &(*api)->calls, link)
+        api_call_destroy(call);
+    REPLICA_LIST_EACH (struct api_session, session, &(*api)->sessions, link) {
+        api_connection_destroy(&session->connection);
+        free_session(session);
     }
     assert((*api)->warm_contents == 0);
     background_close(*api);

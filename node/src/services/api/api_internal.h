@@ -3,6 +3,7 @@
 #define NODE_API_INTERNAL_H
 
 #include "platform/config/policy.h"
+#include "replica/list.h"
 #include "services/api/call.h"
 
 struct api_session {
@@ -15,7 +16,7 @@ struct api_session {
     struct replica_id *views; /* private ones */
     size_t views_n, views_capacity;
     struct replica_id locked_volume, locked_key; /* lease.c: the lease that this connection has locked */
-    struct api_session *next, *previous;
+    struct replica_link link;
 };
 
 /* A request that the api makes for itself: a background commit, or closing a private view that nobody owns,
@@ -28,19 +29,19 @@ struct api_errand {
     enum api_errand_kind kind;
     char volume[GOSSIP_VOLUME_NAME_MAX + 1]; /* of DELETE */
     uint64_t token;                          /* of its request */
-    struct api_errand *next;
+    struct replica_link link;
 };
 
 /* A view whose changes could not be published in the background, and why. */
 struct api_unpublished {
-    struct api_unpublished *next;
+    struct replica_link link;
     struct replica_id view;
     char reason[]; /* a sentence */
 };
 
 /* Calls that wait for a worker, in order. */
 struct api_jobs {
-    struct api_call *first, *last;
+    struct replica_list waiting;
     size_t n; /* with the workers, or on their way back */
 };
 
@@ -55,15 +56,14 @@ struct node_api {
     bool stopping;
     struct node_timer *later, *tick;
     uint64_t commit_at_ms; /* next background commit */
-    struct api_session *sessions;
-    size_t sessions_n;
+    struct replica_list sessions;
     struct api_memory memory;
     bool trim; /* many answers were thrown away: libc gives that memory back only if told to */
-    struct api_call *calls;
+    struct replica_list calls;
     struct api_jobs jobs, app_jobs; /* app_jobs: of calls that came with descriptors */
-    struct api_errand *errands;
-    struct api_unpublished *unpublished;
-    struct api_pin_keeper *keepers; /* pin_keeper.c */
+    struct replica_list errands;
+    struct replica_list unpublished;
+    struct replica_list keepers; /* pin_keeper.c */
     size_t warm_contents; /* that the warms of strangers have listed as missing; volume_warm.c limits them */
     size_t op_list_bytes; /* that calls have built and still hold; tree.c limits them */
 };

@@ -13,34 +13,33 @@
 
 /* What could not be published */
 
-static struct api_unpublished **find_unpublished(struct node_api *api, const struct replica_id *view)
+static struct api_unpublished *find_unpublished(const struct node_api *api, const struct replica_id *view)
 {
-    struct api_unpublished **at = &api->unpublished;
-    while (*at != NULL && !replica_id_equal(&(*at)->view, view))
-        at = &(*at)->next;
-    return at;
+    REPLICA_LIST_EACH (struct api_unpublished, noted, &api->unpublished, link)
+        if (replica_id_equal(&noted->view, view))
+            return noted;
+    return NULL;
 }
 
-static void forget_unpublished(struct api_unpublished **at)
+static void forget_unpublished(struct node_api *api, struct api_unpublished *gone)
 {
-    struct api_unpublished *gone = *at;
-    *at = gone->next;
+    replica_list_remove(&api->unpublished, &gone->link);
     free(gone);
 }
 
 /* reason NULL: it was published. True: it is not what was known. */
 static bool note_unpublished(struct node_api *api, const struct replica_id *view, const char *reason)
 {
-    struct api_unpublished **at = find_unpublished(api, view), *noted;
-    if (*at != NULL && reason != NULL && strcmp((*at)->reason, reason) == 0)
+    struct api_unpublished *noted = find_unpublished(api, view);
+    if (noted != NULL && reason != NULL && strcmp(noted->reason, reason) == 0)
         return false;
-    if (*at != NULL)
-        forget_unpublished(at);
+    if (noted != NULL)
+        forget_unpublished(api, noted);
     noted = reason == NULL ? NULL : malloc(sizeof *noted + strlen(reason) + 1);
     if (noted != NULL) {
-        *noted = (struct api_unpublished){.next = api->unpublished, .view = *view};
+        *noted = (struct api_unpublished){.view = *view};
         strcpy(noted->reason, reason);
-        api->unpublished = noted;
+        replica_list_prepend(&api->unpublished, &noted->link);
     }
     return true;
 }
@@ -49,21 +48,16 @@ static bool note_unpublished(struct node_api *api, const struct replica_id *view
 static void forget_published(struct node_api *api)
 {
     struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
-    struct api_unpublished **at = &api->unpublished;
-    while (*at != NULL) {
-        const struct replica_view *view = replica_view_find(views, &(*at)->view);
+    REPLICA_LIST_EACH (struct api_unpublished, noted, &api->unpublished, link) {
+        const struct replica_view *view = replica_view_find(views, &noted->view);
         if (view == NULL || background_problem(api, replica_view_info(view)) == NULL)
-            forget_unpublished(at);
-        else
-            at = &(*at)->next;
+            forget_unpublished(api, noted);
     }
 }
 
 const char *background_problem(const struct node_api *api, const struct replica_view_info *info)
 {
-    const struct api_unpublished *at = api->unpublished;
-    while (at != NULL && !replica_id_equal(&at->view, &info->options.id))
-        at = at->next;
+    const struct api_unpublished *at = find_unpublished(api, &info->options.id);
     return at == NULL || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE) ? NULL : at->reason;
 }
 
@@ -71,10 +65,7 @@ const char *background_problem(const struct node_api *api, const struct replica_
 
 static void remove_errand(struct api_errand *errand)
 {
-    struct api_errand **at = &errand->api->errands;
-    while (*at != errand)
-        at = &(*at)->next;
-    *at = errand->next;
+    replica_list_remove(&errand->api->errands, &errand->link);
     free(errand);
 }
 
@@ -96,7 +87,7 @@ static void on_errand(void *context, int code, const uint8_t *result, size_t n, 
 
 static bool is_on_errand(const struct node_api *api, const struct replica_id *view)
 {
-    for (const struct api_errand *errand = api->errands; errand != NULL; errand = errand->next)
+    REPLICA_LIST_EACH (const struct api_errand, errand, &api->errands, link)
         if (replica_id_equal(&errand->view, view))
             return true;
     return false;
@@ -114,13 +105,13 @@ static void start_errand(struct node_api *api, const struct replica_id *view, en
     assert((kind == API_ERRAND_DELETE) == (volume != NULL));
     if (errand == NULL)
         return;
-    *errand = (struct api_errand){.api = api, .view = *view, .kind = kind, .next = api->errands};
+    *errand = (struct api_errand){.api = api, .view = *view, .kind = kind};
     if (kind == API_ERRAND_DELETE) {
         strcpy(errand->volume, volume->name);
         request.control.kind = GOSSIP_CONTROL_DELETE;
         request.control.name = errand->volume;
     }
-    api->errands = errand;
+    replica_list_prepend(&api->errands, &errand->link);
     errand->token = node_request(api->node, &request, on_errand, errand);
 }
 
@@ -183,10 +174,10 @@ void background_commit(struct node_api *api)
 
 void background_close(struct node_api *api)
 {
-    while (api->errands != NULL) {
-        node_request_cancel(api->node, api->errands->token);
-        remove_errand(api->errands);
+    REPLICA_LIST_EACH (struct api_errand, errand, &api->errands, link) {
+        node_request_cancel(api->node, errand->token);
+        remove_errand(errand);
     }
-    while (api->unpublished != NULL)
-        forget_unpublished(&api->unpublished);
+    REPLICA_LIST_EACH (struct api_unpublished, noted, &api->unpublished, link)
+        forget_unpublished(api, noted);
 }

@@ -261,7 +261,7 @@ static int read_duration(struct api_call *call, uint32_t *ret_ms)
 /* A call whose client has gone counts until its threads have ended. */
 static bool is_another_running(const struct api_call *call)
 {
-    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link)
         if (other->method == call->method && (other->later || other->job_running))
             return true;
     return false;

@@ -28,8 +28,8 @@
 
 static bool is_finished(const struct api_call *call)
 {
-    return call->answered && call->requests == NULL && !call->later && !call->job_running &&
-           call->mount_waiter.at == NULL;
+    return call->answered && call->requests.n == 0 && !call->later && !call->job_running &&
+           !replica_list_is_linked(&call->mount_waiter.link);
 }
 
 static void close_fds(const struct node_api *api, const int *fds, size_t n)
@@ -39,7 +39,8 @@ static void close_fds(const struct node_api *api, const int *fds, size_t n)
 
 void api_call_destroy(struct api_call *call)
 {
-    api_unlink_call(call->api, call);
+    replica_list_remove(&call->api->calls, &call->link);
+    api_memory_give(&call->api->memory, call->message.size);
     if (call->session != NULL)
         api_connection_end(api_session_connection(call->session), call->message.size);
     if (call->free_state != NULL)
@@ -167,7 +168,7 @@ void api_call_reply_page(struct api_call *call, const char *key, bool has_more)
 static bool may_go_on(struct api_call *call)
 {
     size_t all = 0, of_user = 0;
-    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link)
         if (other->detached && !other->answered && replica_id_is_zero(&other->kept)) {
             all++;
             of_user += other->uid == call->uid;
@@ -465,6 +466,8 @@ static struct api_call *new_call(struct node_api *api, struct api_session *sessi
         free(call);
         return NULL;
     }
+    replica_list_prepend(&api->calls, &call->link);
+    api_memory_take(&api->memory, n);
     return call;
 }
 
@@ -543,7 +546,6 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     begin_reply(call, &call->result.bytes);
     api_pack_map(&call->result, NULL);
     call->method = api_methods_find(name, name_n);
-    api_link_call(api, call);
     api_connection_begin(api_session_connection(session), n);
     call->params =
         (struct replica_pack_reader){.data = call->message.data, .size = n, .offset = reader.offset};
@@ -574,7 +576,6 @@ int api_call_make(struct node_api *api, const char *method, const struct replica
     assert(call->method != NULL);
     call->detached = true;
     call->kept = *kept;
-    api_link_call(api, call);
     replica_pack_reader_init(&call->params, call->message.data, call->message.size);
     api_call_run(call);
     return 0;

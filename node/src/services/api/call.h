@@ -14,6 +14,7 @@
 #include "platform/config/version_word.h"
 #include "platform/process/guess.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "services/api/api.h"
 #include "services/api/connection.h"
 #include "services/api/fields.h"
@@ -31,7 +32,6 @@
 #define API_DETACHED_MAX         16
 
 struct api_call;
-struct api_request;
 
 /* n bytes of result are borrowed. */
 typedef void (*api_done_fn)(struct api_call *call, void *context, int code, const uint8_t *result, size_t n);
@@ -117,13 +117,13 @@ struct api_call {
     int (*run)(struct api_call *call);
     int job_code;
     struct node_job job;
-    struct api_call *next_job; /* of those that wait for a worker */
-    struct api_request *requests;
+    struct replica_link among_jobs; /* of those that wait for a worker */
+    struct replica_list requests;
     atomic_bool gone; /* for jobs: the client has gone, stop early */
     atomic_bool progress_posted;
     _Atomic uint64_t progress_bytes, progress_total;
     struct node_post progress_post;
-    struct api_call *next, *previous; /* of the api */
+    struct replica_link link; /* of the api */
 
     uint32_t arrived; /* of a group commit: the ranks that the peer has last counted */
     /* fs.c: the edit under way */
@@ -143,8 +143,6 @@ bool api_is_own(const struct api_call *call); /* the node's own user, root or it
 struct node *api_node(const struct node_api *api);
 const struct gossip_peer *api_peer(const struct api_call *call);
 struct replica_contents *api_contents(const struct api_call *call);
-void api_link_call(struct node_api *api, struct api_call *call);
-void api_unlink_call(struct node_api *api, struct api_call *call);
 void api_wake_later(struct node_api *api, uint64_t at_ms);
 bool api_is_stopping(const struct node_api *api);
 /* After an answer was queued: if all that wait to be read take too much memory, the app with most of them is

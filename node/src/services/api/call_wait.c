@@ -39,7 +39,7 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
 
 void api_call_reset_space(struct api_call *call)
 {
-    assert(call->space_waiter.at == NULL);
+    assert(!replica_list_is_linked(&call->space_waiter.link));
     call->space_waiter = (struct node_space_waiter){0};
 }
 

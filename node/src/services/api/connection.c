@@ -11,6 +11,7 @@
 
 #include "platform/process/descriptors.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "replica/pack.h"
 
 #include <assert.h>
@@ -26,7 +27,7 @@
 #define STALLED_MS     3000 /* a program on the same machine has the rest of its message at hand */
 
 struct outgoing {
-    struct outgoing *next;
+    struct replica_link link;
     struct replica_buffer bytes;
     size_t sent;
     size_t fds_n;
@@ -41,7 +42,7 @@ struct api_connection {
     void *context;
     void *user;
     struct incoming input;
-    struct outgoing *queue, **queue_tail;
+    struct replica_list queue;
     size_t queued; /* bytes */
     struct api_memory *memory;
     struct api_booking booking; /* for the message that is on its way in */
@@ -72,7 +73,6 @@ int api_connection_new(struct node_loop *loop, int fd, const struct api_connecti
     connection->context = context;
     connection->memory = memory;
     connection->booking.on_made = on_booked;
-    connection->queue_tail = &connection->queue;
     connection->events = EPOLLIN;
     incoming_init(&connection->input);
     code = node_loop_watch(loop, fd, connection->events, on_ready, connection, &connection->watch);
@@ -100,10 +100,7 @@ static void count_queued(struct api_connection *connection, size_t more, size_t 
 
 static void drop_first(struct api_connection *connection)
 {
-    struct outgoing *first = connection->queue;
-    connection->queue = first->next;
-    if (connection->queue == NULL)
-        connection->queue_tail = &connection->queue;
+    struct outgoing *first = REPLICA_ITEM(replica_list_pop(&connection->queue), struct outgoing, link);
     count_queued(connection, 0, first->bytes.size - first->sent);
     close_all(first->fds, first->fds_n);
     replica_buffer_close(&first->bytes);
@@ -112,7 +109,7 @@ static void drop_first(struct api_connection *connection)
 
 static void drop_queue(struct api_connection *connection)
 {
-    while (connection->queue != NULL)
+    while (connection->queue.n > 0)
         drop_first(connection);
 }
 
@@ -173,7 +170,7 @@ static void update_events(struct api_connection *connection)
     assert(!connection->turn); /* whose end does this once, for all that happened in it */
     if (!connection->eof && !connection->refused && !is_paused(connection))
         events |= EPOLLIN;
-    if (connection->queue != NULL && !connection->gone)
+    if (connection->queue.n > 0 && !connection->gone)
         events |= EPOLLOUT;
     if (events != connection->events && node_loop_watch_change(connection->watch, events) == 0)
         connection->events = events;
@@ -218,8 +215,8 @@ static ssize_t send_some(const struct api_connection *connection, const struct o
 
 static void flush(struct api_connection *connection)
 {
-    while (connection->queue != NULL && !connection->gone) {
-        struct outgoing *first = connection->queue;
+    while (connection->queue.n > 0 && !connection->gone) {
+        struct outgoing *first = REPLICA_ITEM(connection->queue.first, struct outgoing, link);
         ssize_t n = send_some(connection, first);
         if (n < 0 && errno == EINTR)
             continue;
@@ -276,8 +273,7 @@ void api_connection_send(struct api_connection *connection, struct replica_buffe
     item->fds_n = fds_n;
     if (fds_n > 0)
         memcpy(item->fds, fds, fds_n * sizeof fds[0]);
-    *connection->queue_tail = item;
-    connection->queue_tail = &item->next;
+    replica_list_append(&connection->queue, &item->link);
     count_queued(connection, item->bytes.size, 0);
     flush(connection);
     if (!connection->turn)
@@ -381,7 +377,7 @@ static bool is_over(const struct api_connection *connection)
     if (connection->gone)
         return true;
     return (connection->refused || (connection->eof && connection->busy == 0 && !is_paused(connection))) &&
-           connection->queue == NULL;
+           connection->queue.n == 0;
 }
 
 static void end_connection(struct api_connection *connection)

@@ -34,7 +34,7 @@ static int run_edit(void *context, struct replica_view *view, struct replica_kv_
 void api_fs_run_edit(struct api_call *call, api_edit_fn edit)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id};
-    assert(call->requests == NULL); /* a call has one edit at a time, which run_edit finds in it */
+    assert(call->requests.n == 0); /* a call has one edit at a time, which run_edit finds in it */
     call->edit = edit;
     call->edit_told_ms = node_now_ms();
     request.edit = run_edit;

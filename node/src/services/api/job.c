@@ -28,10 +28,9 @@ static void start_jobs(struct node_api *api, struct api_jobs *jobs)
 {
     struct node_workers *workers =
         jobs == &api->app_jobs ? node_get_app_workers(api->node) : node_get_workers(api->node);
-    while (jobs->first != NULL && jobs->n < JOBS_MAX &&
+    while (jobs->waiting.n > 0 && jobs->n < JOBS_MAX &&
            workers != NULL) { /* NULL: the node ends, and its calls */
-        struct api_call *call = jobs->first;
-        jobs->first = call->next_job;
+        struct api_call *call = REPLICA_ITEM(replica_list_pop(&jobs->waiting), struct api_call, among_jobs);
         jobs->n++;
         node_workers_submit(workers, &call->job);
     }
@@ -58,19 +57,14 @@ void api_job(struct api_call *call, int (*run)(struct api_call *call))
     call->run = run;
     api_task_wait(call);
     call->job = (struct node_job){.run = job_run, .done = job_done};
-    call->next_job = NULL;
-    if (jobs->first == NULL)
-        jobs->first = call;
-    else
-        jobs->last->next_job = call;
-    jobs->last = call;
+    replica_list_append(&jobs->waiting, &call->among_jobs);
     start_jobs(call->api, jobs);
 }
 
 bool api_job_cancel_reading(struct node_api *api)
 {
     bool is_done = true;
-    for (struct api_call *call = api->calls; call != NULL; call = call->next) {
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link) {
         if (call->fds_n > 0 && call->session != NULL)
             api_connection_hang_up(api_session_connection(call->session));
         is_done &= call->fds_n == 0;

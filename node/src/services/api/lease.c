@@ -25,7 +25,7 @@ static void free_asking(void *state)
 
 static bool is_locked_by_another(const struct api_call *call, const struct gossip_lease_request *request)
 {
-    for (const struct api_session *session = call->api->sessions; session != NULL; session = session->next)
+    REPLICA_LIST_EACH (const struct api_session, session, &call->api->sessions, link)
         if (session != call->session && replica_id_equal(&session->locked_key, &request->key) &&
             replica_id_equal(&session->locked_volume, &request->volume))
             return true;

@@ -11,27 +11,23 @@ static bool is_full(const struct api_memory *memory)
 
 void api_memory_book(struct api_memory *memory, struct api_booking *booking)
 {
-    struct api_booking **last = &memory->first;
     if (booking->state != API_BOOKING_NONE)
         return;
-    if (memory->first == NULL && !is_full(memory)) {
+    if (memory->waiting.n == 0 && !is_full(memory)) {
         booking->state = API_BOOKING_MADE;
         memory->taken += FRAME_SIZE_MAX;
         return;
     }
-    while (*last != NULL)
-        last = &(*last)->next;
     booking->state = API_BOOKING_AWAITED;
-    booking->next = NULL;
-    *last = booking;
+    replica_list_append(&memory->waiting, &booking->link);
 }
 
 static void let_in(struct api_memory *memory)
 {
-    while (memory->first != NULL && !is_full(memory)) {
-        struct api_booking *booking = memory->first;
+    while (memory->waiting.n > 0 && !is_full(memory)) {
+        struct api_booking *booking =
+            REPLICA_ITEM(replica_list_pop(&memory->waiting), struct api_booking, link);
         assert(booking->state == API_BOOKING_AWAITED);
-        memory->first = booking->next;
         memory->taken += FRAME_SIZE_MAX;
         booking->state = API_BOOKING_MADE;
         booking->on_made(booking);
@@ -40,14 +36,10 @@ static void let_in(struct api_memory *memory)
 
 void api_memory_end_booking(struct api_memory *memory, struct api_booking *booking)
 {
-    struct api_booking **at = &memory->first;
     assert(booking->state != API_BOOKING_MADE || memory->taken >= FRAME_SIZE_MAX);
     if (booking->state == API_BOOKING_MADE)
         memory->taken -= FRAME_SIZE_MAX;
-    while (booking->state == API_BOOKING_AWAITED && *at != booking)
-        at = &(*at)->next;
-    if (booking->state == API_BOOKING_AWAITED)
-        *at = booking->next;
+    replica_list_remove(&memory->waiting, &booking->link);
     booking->state = API_BOOKING_NONE;
     let_in(memory);
 }

@@ -8,6 +8,7 @@
 #define NODE_API_MEMORY_H
 
 #include "client/frame.h"
+#include "replica/list.h"
 
 #define API_SMALL_MAX (128u << 10) /* bytes of a small message */
 #define API_LARGE_MAX ((size_t)64 << 20)
@@ -19,13 +20,13 @@
 struct api_booking {
     enum { API_BOOKING_NONE, API_BOOKING_AWAITED, API_BOOKING_MADE } state;
     void (*on_made)(struct api_booking *booking); /* it was awaited, and is made now */
-    struct api_booking *next;
+    struct replica_link link;
 };
 
 struct api_memory {
-    size_t taken;              /* by messages, and by bookings of FRAME_SIZE_MAX */
-    struct api_booking *first; /* of those who wait */
-    size_t queued;             /* bytes of answers that wait to go out */
+    size_t taken; /* by messages, and by bookings of FRAME_SIZE_MAX */
+    struct replica_list waiting;
+    size_t queued; /* bytes of answers that wait to go out */
 };
 
 void api_memory_book(struct api_memory *memory, struct api_booking *booking);        /* once */

@@ -7,6 +7,7 @@
  * neither a large volume nor one that cannot be fetched now may keep the loop busy. */
 #include "services/api/pin_keeper.h"
 
+#include "replica/list.h"
 #include "replica/pin_path.h"
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
@@ -39,15 +40,15 @@ struct api_pin_keeper {
     bool is_behind;  /* more was pinned since this look began */
     unsigned failed; /* times in a row */
     char problem[API_PIN_PROBLEM_TEXT];
-    struct api_pin_keeper *next;
+    struct replica_link link;
 };
 
 static struct api_pin_keeper *find_keeper(const struct node_api *api, const struct replica_id *volume)
 {
-    struct api_pin_keeper *keeper = api->keepers;
-    while (keeper != NULL && !replica_id_equal(&keeper->volume, volume))
-        keeper = keeper->next;
-    return keeper;
+    REPLICA_LIST_EACH (struct api_pin_keeper, keeper, &api->keepers, link)
+        if (replica_id_equal(&keeper->volume, volume))
+            return keeper;
+    return NULL;
 }
 
 static void begin_keeping(struct node_api *api, struct api_pin_keeper *keeper, uint64_t now_ms)
@@ -71,7 +72,7 @@ static void begin_keeping(struct node_api *api, struct api_pin_keeper *keeper, u
 
 static bool is_looking(const struct node_api *api, const struct api_pin_keeper *keeper)
 {
-    for (const struct api_call *call = api->calls; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (const struct api_call, call, &api->calls, link)
         if (replica_id_equal(&call->kept, &keeper->volume))
             return true;
     return false;
@@ -124,8 +125,8 @@ static void add_keepers(struct node_api *api)
         struct api_pin_keeper *keeper = find_keeper(api, &volume) != NULL ? NULL : calloc(1, sizeof *keeper);
         if (keeper == NULL)
             continue;
-        *keeper = (struct api_pin_keeper){.volume = volume, .kept_seq = ANY_SEQ, .next = api->keepers};
-        api->keepers = keeper;
+        *keeper = (struct api_pin_keeper){.volume = volume, .kept_seq = ANY_SEQ};
+        replica_list_prepend(&api->keepers, &keeper->link);
     }
 }
 
@@ -142,16 +143,13 @@ static bool has_pins(const struct node_api *api, const struct replica_id *volume
 
 void api_pin_keeper_look(struct node_api *api)
 {
-    struct api_pin_keeper **at = &api->keepers;
     uint64_t now_ms = node_now_ms();
     add_keepers(api);
-    while (*at != NULL) {
-        struct api_pin_keeper *keeper = *at;
+    REPLICA_LIST_EACH (struct api_pin_keeper, keeper, &api->keepers, link) {
         if (has_pins(api, &keeper->volume)) {
             look_after(api, keeper, now_ms);
-            at = &keeper->next;
         } else {
-            *at = keeper->next;
+            replica_list_remove(&api->keepers, &keeper->link);
             free(keeper);
         }
     }
@@ -176,7 +174,7 @@ void api_pin_keeper_pinned(struct node_api *api, const struct replica_id *volume
 
 void api_pin_keeper_unpinned(struct node_api *api, const struct replica_id *volume)
 {
-    for (struct api_call *call = api->calls; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link)
         if (replica_id_equal(&call->kept, volume) && !call->answered)
             api_call_end(call); /* it is freed later */
     if (has_pins(api, volume))
@@ -217,7 +215,7 @@ bool api_pin_keeper_is_unused(const struct node_api *api, const struct replica_v
     const struct gossip_peer *peer = node_get_peer(api->node);
     if (!replica_pin_path_owns(view))
         return false;
-    for (const struct api_call *call = api->calls; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (const struct api_call, call, &api->calls, link)
         if (call->method != NULL && call->method->run == api_volume_warm && replica_id_is_zero(&call->kept))
             return false; /* It may be reading the view, or be about to pin it. */
     for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
@@ -231,9 +229,6 @@ bool api_pin_keeper_is_unused(const struct node_api *api, const struct replica_v
 
 void api_pin_keeper_close(struct node_api *api)
 {
-    while (api->keepers != NULL) {
-        struct api_pin_keeper *gone = api->keepers;
-        api->keepers = gone->next;
-        free(gone);
-    }
+    REPLICA_LIST_EACH (struct api_pin_keeper, keeper, &api->keepers, link)
+        free(keeper);
 }

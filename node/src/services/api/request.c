@@ -3,6 +3,7 @@
 #include "fs/mount/writers.h"
 #include "gossip/bucket.h"
 #include "platform/process/user.h"
+#include "replica/list.h"
 #include "services/api/api_internal.h"
 
 #include <assert.h>
@@ -10,7 +11,7 @@
 
 struct api_request {
     struct api_call *call;
-    struct api_request *next;
+    struct replica_link link;
     uint64_t token;
     bool cancelable;  /* no pointer of ours is with the peer */
     bool is_recovery; /* The peer has copied it once it reports progress. */
@@ -21,18 +22,13 @@ struct api_request {
 
 static void remove_request(struct api_request *request)
 {
-    struct api_request **at = &request->call->requests;
-    while (*at != request)
-        at = &(*at)->next;
-    *at = request->next;
+    replica_list_remove(&request->call->requests, &request->link);
     free(request);
 }
 
 void api_request_cancel_all(struct api_call *call)
 {
-    struct api_request *request = call->requests, *next;
-    for (; request != NULL; request = next) {
-        next = request->next;
+    REPLICA_LIST_EACH (struct api_request, request, &call->requests, link) {
         if (!request->cancelable)
             continue; /* its final answer will come: the peer still holds pointers of ours */
         node_request_cancel(api_node(call->api), request->token);
@@ -42,9 +38,9 @@ void api_request_cancel_all(struct api_call *call)
 
 void api_request_free_all(struct api_call *call)
 {
-    while (call->requests != NULL) {
-        node_request_cancel(api_node(call->api), call->requests->token);
-        remove_request(call->requests);
+    REPLICA_LIST_EACH (struct api_request, request, &call->requests, link) {
+        node_request_cancel(api_node(call->api), request->token);
+        remove_request(request);
     }
 }
 
@@ -97,8 +93,8 @@ static struct api_request *add_request(struct api_call *call, api_done_fn done, 
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
         return NULL;
     }
-    *request = (struct api_request){.call = call, .next = call->requests, .done = done, .context = context};
-    call->requests = request;
+    *request = (struct api_request){.call = call, .done = done, .context = context};
+    replica_list_prepend(&call->requests, &request->link);
     return request;
 }
 

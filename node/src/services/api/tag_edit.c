@@ -337,7 +337,7 @@ static bool take_picture(struct api_call *call, struct tag_view *view)
 static bool is_tagging_elsewhere(const struct api_call *call, const struct replica_id *volume)
 {
     struct replica_views *views = gossip_peer_views(api_peer(call));
-    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link)
         if (other != call && other->free_state == free_tagging && !other->answered &&
             replica_id_equal(&other->volume_id, volume))
             return true;

@@ -190,7 +190,7 @@ void api_view_group_leave(struct api_call *call)
     if (API_PARAMS(call, API_NAME("group", group, sizeof group, API_REQUIRED),
                    API_UINT("rank", &number, UINT64_MAX, API_REQUIRED)) != 0)
         return;
-    for (struct api_call *other = call->api->calls; other != NULL; other = other->next) {
+    REPLICA_LIST_EACH (struct api_call, other, &call->api->calls, link) {
         const struct rank *rank = waiting_rank(other);
         if (rank != NULL && other->session == call->session && rank->rank == number &&
             strcmp(rank->group, group) == 0 && replica_id_equal(&other->view_id, &call->view_id)) {
@@ -204,9 +204,8 @@ void api_view_group_leave(struct api_call *call)
 
 void api_view_group_stop(struct node_api *api)
 {
-    for (struct api_call *call = api->calls, *next; call != NULL; call = next) {
+    REPLICA_LIST_EACH (struct api_call, call, &api->calls, link) {
         const struct replica_view *view = waiting_rank(call) == NULL ? NULL : api_call_view(call);
-        next = call->next;
         if (view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_NONE)
             withdraw_rank(call, "the node is stopping");
     }
@@ -214,7 +213,7 @@ void api_view_group_stop(struct node_api *api)
 
 int api_view_group_check_unmount(struct api_call *call, const char *path)
 {
-    for (const struct api_call *other = call->api->calls; other != NULL; other = other->next) {
+    REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link) {
         const struct rank *rank = waiting_rank(other);
         const char *mounted =
             rank == NULL ? NULL : node_mounts_path(node_get_mounts(api_node(call->api)), &other->view_id);

@@ -66,7 +66,7 @@ bool api_view_owner_allows(const struct api_call *call, const struct replica_vie
 
 bool api_view_owner_exists(const struct node_api *api, const struct replica_id *view)
 {
-    for (const struct api_session *session = api->sessions; session != NULL; session = session->next)
+    REPLICA_LIST_EACH (const struct api_session, session, &api->sessions, link)
         if (place_of(session, view) < session->views_n)
             return true;
     return false;

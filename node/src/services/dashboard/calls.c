@@ -2,6 +2,7 @@
 
 #include "client/incoming.h"
 #include "replica/error.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -18,7 +19,7 @@ struct call {
     uint64_t number;            /* its msgid */
     dashboard_answer_fn answer; /* NULL: forgotten */
     void *context;
-    struct call *next;
+    struct replica_link link;
 };
 
 struct dashboard_calls {
@@ -27,7 +28,7 @@ struct dashboard_calls {
     struct incoming input;
     struct replica_buffer output;
     size_t sent; /* of output */
-    struct call *open;
+    struct replica_list open;
     uint64_t made;
     bool over;      /* the node has hung up */
     bool turn;      /* inside of on_ready */
@@ -62,11 +63,8 @@ int dashboard_calls_new(struct node_loop *loop, int fd, struct dashboard_calls *
 static void free_calls(struct dashboard_calls *calls)
 {
     assert(calls->destroyed && !calls->turn);
-    while (calls->open != NULL) {
-        struct call *call = calls->open;
-        calls->open = call->next;
+    REPLICA_LIST_EACH (struct call, call, &calls->open, link)
         free(call);
-    }
     incoming_drop_fds(&calls->input);
     incoming_close(&calls->input);
     replica_buffer_close(&calls->output);
@@ -88,7 +86,7 @@ void dashboard_calls_destroy(struct dashboard_calls **calls)
 
 bool dashboard_calls_are_over(const struct dashboard_calls *calls)
 {
-    return calls->over && calls->open == NULL;
+    return calls->over && calls->open.n == 0;
 }
 
 /* Out */
@@ -118,7 +116,7 @@ uint64_t dashboard_calls_begin(struct dashboard_calls *calls, const char *method
     size_t before = calls->output.size;
     assert(answer != NULL); /* one without is a call that was forgotten */
     if (call != NULL) {
-        *call = (struct call){++calls->made, answer, context, calls->open};
+        *call = (struct call){.number = ++calls->made, .answer = answer, .context = context};
         replica_pack_array(&calls->output, 4);
         replica_pack_uint(&calls->output, 0);
         replica_pack_uint(&calls->output, call->number);
@@ -135,14 +133,14 @@ uint64_t dashboard_calls_begin(struct dashboard_calls *calls, const char *method
         free(call);
         return 0;
     }
-    calls->open = call;
+    replica_list_prepend(&calls->open, &call->link);
     flush(calls);
     return call->number;
 }
 
 void dashboard_calls_forget(struct dashboard_calls *calls, uint64_t number)
 {
-    for (struct call *call = calls->open; call != NULL; call = call->next)
+    REPLICA_LIST_EACH (struct call, call, &calls->open, link)
         if (call->number == number)
             call->answer = NULL;
 }
@@ -151,16 +149,14 @@ void dashboard_calls_forget(struct dashboard_calls *calls, uint64_t number)
 
 static void answer_call(struct dashboard_calls *calls, uint64_t number, const struct dashboard_answer *answer)
 {
-    struct call **at = &calls->open, *call;
-    while (*at != NULL && (*at)->number != number)
-        at = &(*at)->next;
-    call = *at;
-    if (call == NULL)
-        return;
-    *at = call->next;
-    if (call->answer != NULL)
-        call->answer(call->context, answer);
-    free(call);
+    REPLICA_LIST_EACH (struct call, call, &calls->open, link)
+        if (call->number == number) {
+            replica_list_remove(&calls->open, &call->link);
+            if (call->answer != NULL)
+                call->answer(call->context, answer);
+            free(call);
+            return;
+        }
 }
 
 void dashboard_calls_end(struct dashboard_calls *calls)
@@ -171,8 +167,8 @@ void dashboard_calls_end(struct dashboard_calls *calls)
         .symbol = SYMBOL, .symbol_n = sizeof SYMBOL - 1, .text = TEXT, .text_n = sizeof TEXT - 1};
     calls->over = true;
     node_loop_watch_destroy(&calls->watch); /* else it tells of the end again and again */
-    while (calls->open != NULL)
-        answer_call(calls, calls->open->number, &answer);
+    while (calls->open.n > 0)
+        answer_call(calls, REPLICA_ITEM(calls->open.first, struct call, link)->number, &answer);
 }
 
 /* [1, msgid, error, result]; notifications are of no interest. */

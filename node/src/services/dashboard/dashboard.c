@@ -28,7 +28,7 @@ static void on_tick(void *context)
     struct node_dashboard *dashboard = context;
     size_t busy = dashboard->streams_n;
     dashboard_links_end_old(&dashboard->links);
-    for (struct dashboard_visitor *visitor = dashboard->visitors; visitor != NULL; visitor = visitor->next) {
+    REPLICA_LIST_EACH (struct dashboard_visitor, visitor, &dashboard->visitors, link) {
         dashboard_events_tick(visitor);
         busy += dashboard_views_end_old(visitor);
     }
@@ -91,11 +91,13 @@ void node_dashboard_destroy(struct node_dashboard **dashboard)
         return;
     gone->ending = true;
     node_http_destroy(&gone->http);
-    for (struct dashboard_visitor *visitor = gone->visitors; visitor != NULL; visitor = next) {
+    for (struct dashboard_visitor *visitor =
+             REPLICA_ITEM(gone->visitors.first, struct dashboard_visitor, link);
+         visitor != NULL; visitor = next) {
         dashboard_visitor_hold(visitor);
         if (visitor->calls != NULL)
             dashboard_calls_end(visitor->calls);
-        next = visitor->next;
+        next = REPLICA_ITEM(visitor->link.next, struct dashboard_visitor, link);
         dashboard_visitor_release(visitor);
     }
     dashboard_links_close(&gone->links);

@@ -1,6 +1,7 @@
 #include "services/dashboard/inside.h"
 
 #include "client/json.h"
+#include "replica/list.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ struct dashboard_stream {
     uint64_t versions[DASHBOARD_EVENTS_N]; /* that it has got, or is getting */
     struct dashboard_text *text;           /* held; what it is getting */
     size_t sent;                           /* of that */
-    struct dashboard_stream *next;
+    struct replica_link among_all;
 };
 
 /* Texts */
@@ -44,7 +45,7 @@ static void release_text(struct dashboard_text **text)
 
 static void wake_all(struct dashboard_events *events)
 {
-    for (struct dashboard_stream *stream = events->streams; stream != NULL; stream = stream->next)
+    REPLICA_LIST_EACH (struct dashboard_stream, stream, &events->streams, among_all)
         node_http_request_wake(stream->request);
 }
 
@@ -138,9 +139,9 @@ static void beat(struct dashboard_events *events)
 void dashboard_events_tick(struct dashboard_visitor *visitor)
 {
     struct dashboard_events *events = &visitor->events;
-    if (events->streams == NULL)
+    if (events->streams.n == 0)
         return;
-    for (struct dashboard_stream *stream = events->streams; stream != NULL; stream = stream->next)
+    REPLICA_LIST_EACH (struct dashboard_stream, stream, &events->streams, among_all)
         if (!stream->over && !dashboard_links_has(&visitor->dashboard->links, stream->link)) {
             stream->over = true;
             node_http_request_wake(stream->request);
@@ -197,10 +198,8 @@ static ssize_t read_events(void *context, uint64_t at, char *buffer, size_t n)
 
 static void on_over(void *context)
 {
-    struct dashboard_stream *stream = context, **at = &stream->visitor->events.streams;
-    while (*at != stream)
-        at = &(*at)->next;
-    *at = stream->next;
+    struct dashboard_stream *stream = context;
+    replica_list_remove(&stream->visitor->events.streams, &stream->among_all);
     assert(stream->visitor->dashboard->streams_n > 0);
     stream->visitor->dashboard->streams_n--;
     release_text(&stream->text);
@@ -219,12 +218,11 @@ void dashboard_events_serve(struct dashboard_visitor *visitor, struct node_http_
                                 "too many browsers are connected to this node; close some dashboard tabs");
         return;
     }
-    *stream = (struct dashboard_stream){
-        .visitor = visitor, .request = request, .link = link, .next = visitor->events.streams};
+    *stream = (struct dashboard_stream){.visitor = visitor, .request = request, .link = link};
     dashboard_visitor_hold(visitor);
-    if (visitor->events.streams == NULL)
+    if (visitor->events.streams.n == 0)
         dashboard_events_reset(&visitor->events); /* what is left from when somebody watched last is old */
-    visitor->events.streams = stream;
+    replica_list_prepend(&visitor->events.streams, &stream->among_all);
     visitor->events.beaten_ms = 0; /* the page hears at once that it is connected */
     visitor->dashboard->streams_n++;
     node_http_request_on_over(request, on_over, stream);

@@ -6,6 +6,7 @@
 #define NODE_DASHBOARD_EVENTS_H
 
 #include "platform/process/http.h"
+#include "replica/list.h"
 
 #define DASHBOARD_STREAMS_MAX 32
 
@@ -35,7 +36,7 @@ struct dashboard_visitor;
 
 struct dashboard_events {
     struct dashboard_section sections[DASHBOARD_EVENTS_N];
-    struct dashboard_stream *streams;
+    struct replica_list streams;
     uint64_t beaten_ms;
 };
 

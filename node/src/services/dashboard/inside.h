@@ -4,6 +4,7 @@
 
 #include "platform/config/public_url.h"
 #include "platform/process/http.h"
+#include "replica/list.h"
 #include "services/dashboard/calls.h"
 #include "services/dashboard/dashboard.h"
 #include "services/dashboard/events.h"
@@ -20,7 +21,7 @@ struct node_dashboard {
     char cookie[DASHBOARD_COOKIE_NAME];
     struct node_http *http;
     struct dashboard_links links;
-    struct dashboard_visitor *visitors;
+    struct replica_list visitors;
     struct node_timer *tick;
     bool ticking;
     bool ending;
@@ -37,7 +38,7 @@ struct dashboard_visitor {
     struct dashboard_calls *calls; /* NULL: not connected */
     struct dashboard_views views;
     struct dashboard_events events;
-    struct dashboard_visitor *next;
+    struct replica_link link;
 };
 
 /* visitor.c */

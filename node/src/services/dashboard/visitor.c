@@ -22,17 +22,17 @@ static struct dashboard_visitor *make(struct node_dashboard *dashboard, const st
         return NULL;
     visitor->dashboard = dashboard;
     visitor->who = *who;
-    visitor->next = dashboard->visitors;
-    dashboard->visitors = visitor;
+    replica_list_prepend(&dashboard->visitors, &visitor->link);
     return visitor;
 }
 
 struct dashboard_visitor *dashboard_visitor_of(struct node_dashboard *dashboard,
                                                const struct node_visitor *who)
 {
-    struct dashboard_visitor *visitor = dashboard->visitors;
-    while (visitor != NULL && (visitor->apart || !is_same(&visitor->who, who)))
-        visitor = visitor->next;
+    struct dashboard_visitor *visitor = NULL;
+    REPLICA_LIST_EACH (struct dashboard_visitor, known, &dashboard->visitors, link)
+        if (!known->apart && is_same(&known->who, who))
+            visitor = known;
     if (visitor == NULL)
         visitor = make(dashboard, who);
     if (visitor != NULL)
@@ -67,14 +67,11 @@ static void disconnect(struct dashboard_visitor *visitor)
 
 void dashboard_visitor_release(struct dashboard_visitor *visitor)
 {
-    struct dashboard_visitor **at = &visitor->dashboard->visitors;
     assert(visitor->holds > 0);
     if (--visitor->holds > 0)
         return;
-    assert(visitor->events.streams == NULL); /* each of them holds the visitor */
-    while (*at != visitor)
-        at = &(*at)->next;
-    *at = visitor->next;
+    assert(visitor->events.streams.n == 0); /* each of them holds the visitor */
+    replica_list_remove(&visitor->dashboard->visitors, &visitor->link);
     disconnect(visitor);
     free(visitor);
 }

@@ -104,7 +104,8 @@ static void whoever_waits_when_the_node_ends_is_told(void **state)
         const struct gossip_peer_request request = {.kind = CASES[i].kind};
         const uint64_t token = node_request(node, &request, note_end, &asked[i]);
         asked[i] = (struct asked){.node = node};
-        node->open[token & (NODE_REQUEST_BUCKETS - 1)]->stepped = CASES[i].stepped;
+        REPLICA_ITEM(replica_table_match(&node->open, NULL, token), struct node_open_request, slot)->stepped =
+            CASES[i].stepped;
     }
     node->ending = true;
     node_request_end(node);

@@ -271,9 +271,9 @@ static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
     open_shells(NO_CHUNK);
     sem_init(&target.node.mover_slots, 0, 0); /* The target stops reading. */
     upload(&target, 0, CHUNKS);
-    while (source.node.uploads.waiting == NULL && node_now_ms() < deadline)
+    while (source.node.uploads.waiting.n == 0 && node_now_ms() < deadline)
         run_posts();
-    assert_non_null(source.node.uploads.waiting);
+    assert_non_null(source.node.uploads.waiting.first);
     assert_in_range(node_transport_queued(source.end.transport, target.end.listen, &total), 0,
                     5 * MIB + 1024);
     sem_post(&target.node.mover_slots);

@@ -83,7 +83,7 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
     struct node_config config = {.no_prefetch = true};
     struct node *node = calloc(1, sizeof *node);
     struct node_mount *mount = calloc(1, sizeof *mount);
-    struct node_mounts mounts = {.node = node, .first = mount};
+    struct node_mounts mounts = {.node = node};
     struct mount_change change = {.mount = mount, .act = write_late, .done = answer, .keep = UINT64_MAX};
     sem_init(&is_acting, 0, 0);
     sem_init(&goes_on, 0, 0);
@@ -96,6 +96,7 @@ static void a_write_ends_when_its_mount_is_left_to_the_next_node(void **state)
     node_service_register(node, &NODE_FILES_SERVICE, &files);
     mount->node = node;
     mount->mounts = &mounts;
+    replica_list_append(&mounts.all, &mount->link);
     mount->state = MOUNT_LIVE;
     atomic_init(&mount->users, 1);
     pthread_mutex_init(&mount->lock, NULL);

@@ -40,9 +40,15 @@ static void a_journal_of_version_1_is_restored(void **state)
     assert_non_null(file);
     assert_true(file->found.kind == REPLICA_KIND_FILE && file->found.draft && file->standing == MOUNT_LINKED);
     assert_int_equal(mount->handles.n, 3);
-    assert_int_equal(mount->inodes.writable_n, 2);
-    assert_null(mount_index_find(&mount->sources, 0)); /* Both files are drafts. */
-    other = mount->inodes.writable == file ? file->next_writable : mount->inodes.writable;
+    assert_int_equal(mount->inodes.writable.n, 2);
+    struct node_mounts mounts = {0};
+    struct replica_buffer drafts = {0};
+    replica_list_append(&mounts.all, &mount->link);
+    node_mounts_list_drafts(&mounts, &drafts);
+    replica_list_remove(&mounts.all, &mount->link);
+    assert_int_equal(drafts.size / sizeof(uint64_t), mount->sources.n); /* Both files are drafts. */
+    replica_buffer_close(&drafts);
+    other = REPLICA_ITEM(file->among_writable.prev, struct mount_inode, among_writable); /* of two */
     assert_int_equal(other->standing, MOUNT_UNLINKED);
     lock = mount_locks_conflict(&mount->locks,
                                 &(struct mount_lock){.key = file->lock_key, .last = 99, .type = F_RDLCK});

@@ -5,6 +5,7 @@
  * speed. There are 1,000 writers with REMORA_TEST_LONG=1. */
 #include "bucket_support.h"
 
+#include "gossip/answer.h"
 #include "peer/peer.h"
 
 #include <stdio.h>
@@ -56,14 +57,9 @@ static void write_shard(struct world *world, size_t node, const struct replica_i
 
 static size_t count_conflicts(const struct world_call *commit)
 {
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, world_call_answer(commit)->data, world_call_answer(commit)->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &n);
-    for (int i = 0; i < 4 /* token, id, ops, bytes */; i++)
-        replica_pack_skip(&reader);
-    assert_int_equal(replica_pack_read_array(&reader, SIZE_MAX, &n), 0);
-    return n;
+    const struct replica_buffer *answer = world_call_answer(commit);
+    assert_true(answer->size >= sizeof(struct gossip_committed));
+    return GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).lost_n;
 }
 
 static void all_writers_take_about_as_long_as_one(void **state)

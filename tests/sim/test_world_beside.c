@@ -2,6 +2,7 @@
  * two answers names the file. */
 #include "world_support.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <stdio.h>
@@ -10,15 +11,8 @@
 static size_t lost_in(const struct world_call *call)
 {
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
-    size_t n;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, 16, &n);
-    for (size_t i = 0; i < 4; i++) /* token, commit, paths, bytes */
-        replica_pack_skip(&reader);
-    replica_pack_read_array(&reader, 1000, &n);
-    assert_false(reader.failed);
-    return n;
+    assert_true(answer->size >= sizeof(struct gossip_committed));
+    return GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).lost_n;
 }
 
 /* Two nodes write, and commit at the same time. Returns how many names the two answers have. */

@@ -1,6 +1,7 @@
 /* Much at once: commits of thousands of files, and newcomers that are far behind. */
 #include "world_support.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "trials.h"
 
@@ -168,16 +169,8 @@ static int put_heavy(void *context, struct replica_view *view, struct replica_kv
 static void check_answer(const struct world_call *call, uint64_t paths)
 {
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
-    uint64_t counted;
-    size_t n;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, 16, &n);
-    replica_pack_skip(&reader); /* token */
-    replica_pack_skip(&reader); /* commit */
-    replica_pack_read_uint(&reader, UINT64_MAX, &counted);
-    assert_false(reader.failed);
-    assert_int_equal(counted, paths);
+    assert_true(answer->size >= sizeof(struct gossip_committed));
+    assert_int_equal(GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).ops, paths);
 }
 
 /* More changes than one commit can hold become several, and whoever called is answered after the last. */

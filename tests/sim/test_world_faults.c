@@ -2,6 +2,7 @@
  * converge. */
 #include "world_support.h"
 
+#include "gossip/answer.h"
 #include "gossip/peer.h"
 #include "replica/error.h"
 #include "trials.h"
@@ -90,15 +91,12 @@ static int look(struct world *world, size_t node, const struct replica_id *volum
                                           .mode = GOSSIP_RELOAD_LOCAL,
                                           .view_options = {.volume = *volume, .flags = REPLICA_VIEW_PRIVATE}};
     struct world_call *call = world_call_request(world, node, &request);
-    struct replica_pack_reader reader;
-    size_t n;
+    const struct replica_buffer *answer = world_call_answer(call);
     int code = world_call_code(call);
     if (code != 0)
         return code;
-    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-    replica_pack_read_array(&reader, 2, &n);
     request = (struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_CLOSE};
-    replica_pack_read_id(&reader, &request.view);
+    request.view = GOSSIP_ANSWER(struct gossip_opened, answer->data, answer->size).view;
     return world_call_code(world_call_request(world, node, &request));
 }
 

@@ -55,21 +55,10 @@ static struct world_call *start_release(struct test_three *three, size_t node,
 
 static void expect_answer(struct test_three *three, struct world_call *call, struct gossip_released expected)
 {
-    const uint64_t items[GOSSIP_RELEASED_ITEMS] = {expected.contents,   expected.bytes,
-                                                   expected.seat_bytes, expected.pin_bytes,
-                                                   expected.use_bytes,  expected.alone_bytes};
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
-    size_t n;
     assert_int_equal(world_call_wait(three->world, call), 0);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    assert_int_equal(replica_pack_read_array(&reader, GOSSIP_RELEASED_ITEMS, &n), 0);
-    for (size_t i = 0; i < GOSSIP_RELEASED_ITEMS; i++) {
-        uint64_t item = 0;
-        assert_int_equal(replica_pack_read_uint(&reader, UINT64_MAX, &item), 0);
-        if (item != items[i])
-            fail_msg("item %zu is %llu, not %llu", i, (unsigned long long)item, (unsigned long long)items[i]);
-    }
+    assert_int_equal(answer->size, sizeof expected);
+    assert_memory_equal(answer->data, &expected, sizeof expected);
 }
 
 static void release_all(struct test_three *three, size_t node, struct gossip_released expected)

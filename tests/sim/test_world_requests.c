@@ -2,6 +2,7 @@
  * up, parts of contents are fetched. */
 #include "world_support.h"
 
+#include "gossip/answer.h"
 #include "peer/peer.h"
 #include "replica/error.h"
 
@@ -19,13 +20,9 @@ static void begin(struct test_three *three)
 
 static struct replica_id opened(const struct world_call *call)
 {
-    struct replica_pack_reader reader;
-    struct replica_id view;
-    size_t n;
-    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-    replica_pack_read_array(&reader, 8, &n);
-    assert_int_equal(replica_pack_read_id(&reader, &view), 0);
-    return view;
+    const struct replica_buffer *answer = world_call_answer(call);
+    assert_true(answer->size >= sizeof(struct gossip_opened));
+    return GOSSIP_ANSWER(struct gossip_opened, answer->data, answer->size).view;
 }
 
 static struct replica_id open_labelled(struct test_three *three, const char *label)

@@ -11,30 +11,16 @@
 #define FOLLOW_MS                                                                                            \
     90000 /* Other nodes have followed the survivor, and voters have rejoined, within this time. */
 
-struct report {
-    uint64_t action, lost, incomplete;
-};
-
-static int take_over(struct test_three *three, size_t node, bool dry_run, struct report *ret_report)
+static int take_over(struct test_three *three, size_t node, bool dry_run,
+                     struct gossip_takeover_volume *ret_report)
 {
     struct world_call *call = world_call_request(
         three->world, node, &(struct gossip_peer_request){.kind = GOSSIP_PEER_TAKE_OVER, .dry_run = dry_run});
     const int code = world_call_wait(three->world, call);
-    struct replica_pack_reader reader;
-    size_t n;
     if (code != 0 || ret_report == NULL)
         return code;
-    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-    replica_pack_read_array(&reader, 2, &n);
-    replica_pack_skip(&reader);
-    replica_pack_read_array(&reader, 1 /* volume */, &n);
-    replica_pack_read_array(&reader, GOSSIP_TAKEOVER_VOLUME_ITEMS, &n);
-    replica_pack_skip(&reader);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_report->action);
-    replica_pack_skip(&reader);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_report->lost);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_report->incomplete);
-    assert_int_equal(replica_pack_reader_finish(&reader), 0);
+    assert_int_equal(world_call_answer(call)->size, sizeof(struct gossip_takeover) + sizeof *ret_report);
+    memcpy(ret_report, world_call_answer(call)->data + sizeof(struct gossip_takeover), sizeof *ret_report);
     return 0;
 }
 
@@ -70,7 +56,7 @@ static void begin_behind(struct test_three *three, uint64_t seed)
 static void the_survivor_commits_alone_also_after_a_restart(void **state)
 {
     struct test_three three;
-    struct report report;
+    struct gossip_takeover_volume report;
     struct replica_id volume;
     (void)state;
     test_three_default(&three, 1, VOTERS + 1);
@@ -168,7 +154,7 @@ static void missing_data_is_reported_and_blocks_nothing(void **state)
     static uint8_t bytes[2 * GOSSIP_CARRIED_MAX];
     struct test_many many = {.n = 3000};
     struct test_three three;
-    struct report report;
+    struct gossip_takeover_volume report;
     (void)state;
     test_three_default(&three, 8, VOTERS + 1);
     world_network_set_filter(three.world, drop_swarm, NULL);

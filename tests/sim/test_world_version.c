@@ -1,6 +1,7 @@
 /* Views of a commit or a time in a cluster: the same on every node, also on one that has no history. */
 #include "world_support.h"
 
+#include "gossip/answer.h"
 #include "replica/cut.h"
 #include "replica/error.h"
 
@@ -50,14 +51,10 @@ static struct world_call *open_start(struct test_three *three, size_t node,
 
 static struct replica_id wait_for_view(struct test_three *three, struct world_call *call)
 {
-    struct replica_pack_reader reader;
-    struct replica_id view;
-    size_t n;
+    const struct replica_buffer *answer = world_call_answer(call);
     assert_int_equal(world_call_wait(three->world, call), 0);
-    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-    replica_pack_read_array(&reader, 2, &n);
-    assert_int_equal(replica_pack_read_id(&reader, &view), 0);
-    return view;
+    assert_true(answer->size >= sizeof(struct gossip_opened));
+    return GOSSIP_ANSWER(struct gossip_opened, answer->data, answer->size).view;
 }
 
 static struct replica_id open_at(struct test_three *three, size_t node, const struct replica_view_version *at)

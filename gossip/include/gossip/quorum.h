@@ -68,10 +68,10 @@ void gossip_quorum_options_default(struct gossip_quorum_options *options);
     "the changes exceed the limit of one commit (64 MiB of metadata, about 300,000 files), so nothing was "  \
     "committed; work on one directory at a time"
 
-/* Answer of a COMMIT: array [token text, commit id, ops, bytes, lost paths array]; nothing dirty: ops = 0. On
- * failure: a code, and the reason as [text]. Codes: UNAVAILABLE, NOSPACE, REFUSED, DELETED, DENIED, BUSY
- * (nothing happened, drafts kept); INDETERMINATE. Answer of a RELOAD: array [apply_seq before, apply_seq
- * after, token text of the configuration and mode]. Codes: UNAVAILABLE (the old snapshot stays), DELETED.
- * Both: progress answers while it goes on. */
+/* A COMMIT is answered with struct gossip_committed, and a RELOAD with struct gossip_reloaded (gossip/answer.h).
+ * Both send progress answers meanwhile. A failure has a code, and the reason as [text].
+ * Errors of a COMMIT: UNAVAILABLE, NOSPACE, REFUSED, DELETED, DENIED, BUSY (nothing has happened, and the drafts are
+ * kept); INDETERMINATE.
+ * Errors of a RELOAD: UNAVAILABLE (the old snapshot stays), DELETED. */
 
 #endif

@@ -9,7 +9,7 @@
 enum gossip_peer_request_kind {
     GOSSIP_PEER_CONTROL, /* control: the volume registry and `cluster init`; its token is set from this one */
     /* view_options (id may be zero: one is drawn; snapshot and vector are set here, and symbolic links in
-     * sub are resolved; a REPLICA_VIEW_FIXED view is opened as given) → view id, apply_seq */
+     * sub are resolved; a REPLICA_VIEW_FIXED view is opened as given) → struct gossip_opened */
     GOSSIP_PEER_VIEW_OPEN,
     GOSSIP_PEER_VIEW_CLOSE, /* view */
     /* view, edit: called in a step until it does not return AGAIN; its result is the answer. Edits of one
@@ -48,7 +48,7 @@ enum gossip_peer_request_kind {
      * With `held` only until CANCEL, and no answer before; BUSY: too many are held. `targets` stay as well, and
      * replace those that the pin had. With `updates`, a path that is not pinned is left so */
     GOSSIP_PEER_PIN,
-    /* volume, path: ends the pins of it and of what is below → how many; NOTFOUND: there are none */
+    /* volume, path: ends the pins of it and of what is below → how many, as a uint64_t; NOTFOUND: there are none */
     GOSSIP_PEER_UNPIN,
     GOSSIP_PEER_CANCEL, /* token of an earlier request whose caller has gone; no answer */
     /* → nothing, if this node is up to date and any other voter may be stopped now. UNAVAILABLE, with the
@@ -112,14 +112,13 @@ struct gossip_peer_request {
 
 #define GOSSIP_RELEASE_MAX 50 /* contents that one request names: a few reads each */
 
-/* What RELEASE has come to: as an array in this order. */
+/* What RELEASE has come to. */
 struct gossip_released {
     uint64_t contents, bytes; /* let go of, or with dry_run what could be */
     /* Stays: this store votes for its volume; it is pinned; somebody needs it now; most voters are away, so
      * this may be the only copy. */
     uint64_t seat_bytes, pin_bytes, use_bytes, alone_bytes;
 };
-#define GOSSIP_RELEASED_ITEMS 6
 
 /* What is pinned. Paths are kept as names: what they lead to may change, or not be there. */
 #define GOSSIP_PINS_MAX      1000 /* each is asked before a content goes */

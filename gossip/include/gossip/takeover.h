@@ -6,6 +6,8 @@
 #ifndef GOSSIP_TAKEOVER_H
 #define GOSSIP_TAKEOVER_H
 
+#include "gossip/configuration.h"
+
 /* What a takeover does with a volume. */
 enum gossip_takeover_action {
     GOSSIP_TAKEOVER_HEALTHY,  /* nothing: a majority of its voters is alive */
@@ -13,13 +15,18 @@ enum gossip_takeover_action {
     GOSSIP_TAKEOVER_ELSEWHERE /* nothing: this node is not one of its voters */
 };
 
-/* The answer of GOSSIP_PEER_TAKE_OVER is [[store, …], [volume, …]]: the members of the log that are given up, and for each
- * volume an array of these items:
- *   id, action,
- *   the time of the newest commit here, in ms,
- *   commits that are known to have succeeded and are not here,
- *   commits that are here without all of their file data
+/* The answer of GOSSIP_PEER_TAKE_OVER is this struct, followed by a gossip_takeover_volume for each volume.
  * Errors, with a reason: DENIED (this node may not vote), REFUSED (the log has a live majority), BUSY (try again soon). */
-#define GOSSIP_TAKEOVER_VOLUME_ITEMS 5
+struct gossip_takeover {
+    struct gossip_seats lost; /* the members of the log that are given up */
+};
+
+struct gossip_takeover_volume {
+    struct replica_id id;
+    enum gossip_takeover_action action;
+    uint64_t last_commit_ms; /* of the newest commit here */
+    uint64_t lost;           /* commits that are known to have succeeded, and are not here */
+    uint64_t incomplete;     /* commits that are here without all of their file data */
+};
 
 #endif

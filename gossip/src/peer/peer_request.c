@@ -4,6 +4,7 @@
 
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
+#include "gossip/answer.h"
 #include "replica/array.h"
 #include "replica/error.h"
 #include "replica/rewind.h"
@@ -139,13 +140,8 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
     }
     if (view != NULL) { /* or attached to again: it keeps its snapshot until it is reloaded */
         const struct replica_view_info *info = replica_view_info(view);
-        struct replica_buffer payload;
-        replica_buffer_init(&payload);
-        replica_pack_array(&payload, 2);
-        replica_pack_id(&payload, &info->options.id);
-        replica_pack_uint(&payload, info->options.snapshot);
-        gossip_update_answer(update, request->token, 0, &payload, false);
-        replica_buffer_close(&payload);
+        const struct gossip_opened opened = {.view = info->options.id, .snapshot = info->options.snapshot};
+        gossip_answer_give(update, request->token, &opened, sizeof opened, NULL, false);
         return 0;
     }
     if (replica_view_is_cut(&options) && request->mode != GOSSIP_RELOAD_LOCAL)

@@ -49,23 +49,22 @@ static void pack_volume(const struct gossip_peer *peer, const struct gossip_volu
                                               ? replica_volume_state(gossip_peer_volume(peer, &entry->id))
                                               : &none;
     const struct replica_vector kept = find_kept(state);
-    replica_pack_array(out, GOSSIP_TAKEOVER_VOLUME_ITEMS);
-    replica_pack_id(out, &entry->id);
-    replica_pack_uint(out, action);
-    replica_pack_uint(out, state->last_commit_ms);
-    replica_pack_uint(out, count_beyond(&state->committed, &kept));
-    replica_pack_uint(out, count_beyond(&state->applied, &state->held));
+    const struct gossip_takeover_volume volume = {.id = entry->id,
+                                                  .action = action,
+                                                  .last_commit_ms = state->last_commit_ms,
+                                                  .lost = count_beyond(&state->committed, &kept),
+                                                  .incomplete = count_beyond(&state->applied, &state->held)};
+    replica_buffer_append(out, &volume, sizeof volume);
 }
 
 static void pack_report(const struct gossip_peer *peer, struct replica_buffer *out)
 {
     const struct gossip_control *control = peer->control;
-    replica_pack_array(out, 2);
-    replica_pack_array(out, control->seats.n - (control->self_index >= 0));
+    struct gossip_takeover report = {0};
     for (size_t i = 0; i < control->seats.n; i++)
         if ((int)i != control->self_index)
-            replica_pack_id(out, &control->seats.stores[i]);
-    replica_pack_array(out, gossip_control_volumes(control));
+            report.lost.stores[report.lost.n++] = control->seats.stores[i];
+    replica_buffer_append(out, &report, sizeof report);
     for (size_t i = 0; i < gossip_control_volumes(control); i++)
         pack_volume(peer, gossip_control_volume_at(control, i), out);
 }

@@ -14,6 +14,7 @@
  * them. */
 #include "retention/retention.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/layer.h"
 #include "replica/map.h"
@@ -276,16 +277,10 @@ int retention_pins_end(struct gossip_retention *retention, const struct gossip_p
                        struct gossip_update *update)
 {
     uint64_t count = unpin(&retention->pins, &request->volume, request->path, update);
-    struct replica_buffer payload;
-    if (count == 0) {
+    if (count == 0)
         gossip_update_answer(update, request->token, REPLICA_E_NOTFOUND, NULL, false);
-        return 0;
-    }
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
-    replica_pack_uint(&payload, count);
-    gossip_update_answer(update, request->token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    else
+        gossip_answer_give(update, request->token, &(uint64_t){count}, sizeof(uint64_t), NULL, true);
     return 0;
 }
 

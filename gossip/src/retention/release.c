@@ -7,6 +7,7 @@
  * once. */
 #include "retention/retention.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -16,18 +17,8 @@
 static void answer_release(uint64_t token, const struct gossip_released *released,
                            struct gossip_update *update)
 {
-    struct replica_buffer payload;
     assert(token != 0); /* 0 says that none is under way */
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, GOSSIP_RELEASED_ITEMS);
-    replica_pack_uint(&payload, released->contents);
-    replica_pack_uint(&payload, released->bytes);
-    replica_pack_uint(&payload, released->seat_bytes);
-    replica_pack_uint(&payload, released->pin_bytes);
-    replica_pack_uint(&payload, released->use_bytes);
-    replica_pack_uint(&payload, released->alone_bytes);
-    gossip_update_answer(update, token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    gossip_answer_give(update, token, released, sizeof *released, NULL, true);
 }
 
 /* Unreferenced data counts as new, unless collection has found it before. */

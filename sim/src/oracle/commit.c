@@ -2,6 +2,8 @@
  * published every put that was answered before, and is never lost; one that was given up never happened. */
 #include "oracle/promises.h"
 
+#include "gossip/answer.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -118,21 +120,6 @@ static void note_due(struct world *world, const struct world_call *commit)
 
 /* Outcomes */
 
-static int read_token(const struct world_call *call, struct gossip_token *ret_token)
-{
-    struct replica_pack_reader reader;
-    char text[GOSSIP_TOKEN_TEXT_MAX + 1];
-    const char *token;
-    size_t n, size;
-    replica_pack_reader_init(&reader, call->answer.data, call->answer.size);
-    replica_pack_read_array(&reader, 16, &n);
-    if (replica_pack_read_str(&reader, GOSSIP_TOKEN_TEXT_MAX, &token, &size) != 0)
-        return REPLICA_E_MALFORMED;
-    memcpy(text, token, size);
-    text[size] = '\0';
-    return gossip_token_parse(text, ret_token);
-}
-
 static int count_op(void *context, const struct replica_op *op)
 {
     (void)op;
@@ -164,14 +151,8 @@ static bool is_last_of_several(struct world *world, const struct world_call *cal
 {
     struct replica_id part = delta->stamp.commit;
     struct counting counting = {.n = 0};
-    struct replica_pack_reader reader;
-    uint64_t answered = 0;
-    size_t n;
-    replica_pack_reader_init(&reader, call->answer.data, call->answer.size);
-    replica_pack_read_array(&reader, 16, &n);
-    replica_pack_skip(&reader); /* token */
-    replica_pack_skip(&reader); /* commit */
-    replica_pack_read_uint(&reader, UINT64_MAX, &answered);
+    const uint64_t answered =
+        GOSSIP_ANSWER(struct gossip_committed, call->answer.data, call->answer.size).ops;
     count_ops(world, call->node, &part, &counting);
     while (!replica_id_equal(&part, &call->oracle.commit)) {
         const struct replica_id *before = hash_table_get(&world->oracle->parts, &part);
@@ -180,7 +161,7 @@ static bool is_last_of_several(struct world *world, const struct world_call *cal
         part = *before;
         count_ops(world, call->node, &part, &counting);
     }
-    return !reader.failed && (counting.some_unread ? counting.n <= answered : counting.n == answered);
+    return counting.some_unread ? counting.n <= answered : counting.n == answered;
 }
 
 static void note_acknowledged(struct world *world, const struct world_call *call,
@@ -214,8 +195,9 @@ static void note_acknowledged(struct world *world, const struct world_call *call
 
 static void succeeded(struct world *world, struct world_call *call)
 {
-    struct gossip_token token;
-    if (read_token(call, &token) != 0) {
+    const struct gossip_token token =
+        GOSSIP_ANSWER(struct gossip_committed, call->answer.data, call->answer.size).token;
+    if (call->answer.size < sizeof(struct gossip_committed)) {
         world_fail(world, "node %zu answers a commit with an unreadable token", call->node);
         return;
     }

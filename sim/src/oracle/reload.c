@@ -2,22 +2,19 @@
  * it began, and no less than any reload that had. */
 #include "oracle/promises.h"
 
+#include "gossip/answer.h"
+
 #include <assert.h>
 
 /* An opening answers [view, snapshot], a reload [snapshot before, snapshot, …]. */
 static uint64_t read_answer(struct world_call *call)
 {
-    struct replica_pack_reader reader;
-    uint64_t before, snapshot = 0;
-    size_t n;
-    replica_pack_reader_init(&reader, call->answer.data, call->answer.size);
-    replica_pack_read_array(&reader, 16, &n);
-    if (call->kind == CALL_OPEN)
-        replica_pack_read_id(&reader, &call->view);
-    else
-        replica_pack_read_uint(&reader, UINT64_MAX, &before);
-    replica_pack_read_uint(&reader, UINT64_MAX, &snapshot);
-    return snapshot;
+    const struct gossip_opened opened =
+        GOSSIP_ANSWER(struct gossip_opened, call->answer.data, call->answer.size);
+    if (call->kind != CALL_OPEN)
+        return GOSSIP_ANSWER(struct gossip_reloaded, call->answer.data, call->answer.size).after;
+    call->view = opened.view;
+    return opened.snapshot;
 }
 
 /* A commit that has not returned yet may be shown already, and from then on it must be. */

@@ -1,6 +1,7 @@
 /* Views of nodes: opened, committed, reloaded and read. Their edits are in edit.c. */
 #include "world/inside.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -23,15 +24,9 @@ struct world_call *world_view_open_start(struct world *world, size_t node, const
 
 struct replica_id world_view_opened(const struct world_call *call)
 {
-    struct replica_pack_reader reader;
-    struct replica_id view = {{0}};
-    size_t n;
     if (call->kind != CALL_OPEN || call->code != 0)
-        return view;
-    replica_pack_reader_init(&reader, call->answer.data, call->answer.size);
-    replica_pack_read_array(&reader, 8, &n);
-    replica_pack_read_id(&reader, &view);
-    return view;
+        return (struct replica_id){{0}};
+    return GOSSIP_ANSWER(struct gossip_opened, call->answer.data, call->answer.size).view;
 }
 
 int world_view_open(struct world *world, size_t node, const struct replica_id *volume,

@@ -2,6 +2,7 @@
  * fails. */
 #include "volume/quorum/quorum_cut.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/resolve.h"
 #include "replica/view_sub.h"
@@ -70,13 +71,14 @@ static bool is_own(const struct reload *reload, const struct replica_id *commit)
     return false;
 }
 
-/* The paths that the deltas of others name which were applied after `before`; best effort: an op list that is
+/* Answers with the paths that the deltas of others have changed since `before`; best effort: an op list that is
  * gone here names none. */
-static void pack_changed(struct gossip_quorum *quorum, const struct attached_volume *attached,
-                         const struct replica_view_options *view, const struct reload *reload,
-                         struct replica_buffer *payload)
+static void answer_reload(struct gossip_quorum *quorum, const struct attached_volume *attached,
+                          const struct replica_view_options *view, const struct reload *reload,
+                          uint64_t after, struct gossip_update *update)
 {
     const uint64_t before = reload->before;
+    struct gossip_reloaded reloaded = {.before = before, .after = after};
     struct replica_buffer paths, record, ops;
     struct changed_context context = {.paths = &paths, .sub = view->sub, .more = reload->root_moved};
     uint64_t bytes = 0;
@@ -109,9 +111,9 @@ static void pack_changed(struct gossip_quorum *quorum, const struct attached_vol
         if (replica_delta_ops(&delta, quorum->table->contents, &ops, &list, &n) == 0)
             (void)replica_ops_each(list, n, collect_changed, &context);
     }
-    replica_pack_array(payload, context.n);
-    replica_buffer_append(payload, paths.data, paths.size);
-    replica_pack_bool(payload, context.more);
+    reloaded.changed_n = context.n;
+    reloaded.is_complete = !context.more;
+    gossip_answer_give(update, reload->token, &reloaded, sizeof reloaded, &paths, true);
     replica_buffer_close(&paths);
     replica_buffer_close(&record);
     replica_buffer_close(&ops);
@@ -202,7 +204,6 @@ int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *rel
     struct replica_resolved root = {.path = reload->options.sub};
     struct replica_view_options options;
     struct replica_view *view;
-    struct replica_buffer payload;
     int rv = resolve_version(quorum, &reload->options, map, &root);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,
@@ -220,12 +221,8 @@ int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *rel
         return rv == REPLICA_E_NOMEM ? rv : 0;
     }
     replica_view_sub_set_requested(view, reload->options.sub, &update->log);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_id(&payload, &reload->options.id);
-    replica_pack_uint(&payload, options.snapshot);
-    gossip_update_answer(update, reload->token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    gossip_answer_give(update, reload->token, &(struct gossip_opened){reload->options.id, options.snapshot},
+                       sizeof(struct gossip_opened), NULL, true);
     quorum_reader_end_remove(quorum, reload);
     return 0;
 }
@@ -269,7 +266,6 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     struct covers_context context = {
         .volume = attached->volume, .pending = &update->log, .applied = &target.vector, .own = &reload->own};
     const struct replica_view_info *info;
-    struct replica_buffer payload;
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(!reload->open);
@@ -303,16 +299,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     }
     if (rv != 0)
         return rv;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
-    replica_pack_uint(&payload, reload->before);
-    replica_pack_uint(&payload, target.apply_seq);
-    replica_pack_cstr(&payload, reload->mode == GOSSIP_RELOAD_LOCAL      ? "local"
-                                : reload->mode == GOSSIP_RELOAD_AT_LEAST ? "at-least"
-                                                                         : "quorum");
-    pack_changed(quorum, attached, &info->options, reload, &payload);
-    gossip_update_answer(update, reload->token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    answer_reload(quorum, attached, &info->options, reload, target.apply_seq, update);
     quorum_reader_end_remove(quorum, reload);
     return 0;
 }

@@ -1,6 +1,7 @@
 /* How a commit ends: thawed, or committed and shown. */
 #include "volume/quorum/quorum_group.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -78,27 +79,21 @@ void quorum_writer_end_answer(struct gossip_quorum *quorum, struct commit *commi
 {
     const bool last = commit->dot.seq == 0 && commit->done.dot.seq > 0; /* nothing was left for this one */
     const struct replica_dot *dot = last ? &commit->done.dot : &commit->dot;
-    struct gossip_token token = {.volume = commit->volume, .epoch = dot->actor.epoch, .dot = *dot};
-    struct replica_buffer payload, paths;
+    struct gossip_committed committed = {
+        .token = {.volume = commit->volume, .epoch = dot->actor.epoch, .dot = *dot},
+        .commit = last ? commit->done.id : commit->id,
+        .ops = commit->done.op_count + commit->op_count,
+        .bytes = commit->done.byte_count + commit->byte_count};
+    struct replica_buffer paths;
     struct lost_context lost = {.paths = &paths, .n = commit->done.lost_n};
-    char text[GOSSIP_TOKEN_TEXT_MAX];
     assert(commit->dot.seq > 0 || commit->op_count == 0); /* without a dot there was nothing to publish */
-    replica_buffer_init(&payload);
     replica_buffer_init(&paths);
     replica_buffer_append(&paths, commit->done.lost.data, commit->done.lost.size);
     collect_lost_of(quorum, commit, &lost);
-    gossip_token_format(&token, text);
-    replica_pack_array(&payload, 5);
-    replica_pack_cstr(&payload, text);
-    replica_pack_id(&payload, last ? &commit->done.id : &commit->id);
-    replica_pack_uint(&payload, commit->done.op_count + commit->op_count);
-    replica_pack_uint(&payload, commit->done.byte_count + commit->byte_count);
-    replica_pack_array(&payload, lost.n);
-    replica_buffer_append(&payload, paths.data, paths.size);
+    committed.lost_n = lost.n;
     for (size_t i = 0; i < commit->callers_n; i++)
-        gossip_update_answer(update, commit->callers[i].token, 0, &payload, false);
+        gossip_answer_give(update, commit->callers[i].token, &committed, sizeof committed, &paths, false);
     commit->callers_n = 0;
-    replica_buffer_close(&payload);
     replica_buffer_close(&paths);
 }
 

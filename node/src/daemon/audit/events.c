@@ -1,6 +1,8 @@
 /* Records of what has already happened, and so cannot be refused. */
 #include "daemon/audit/inside.h"
 
+#include "gossip/answer.h"
+
 static void record_key(struct node_audit *audit, const char *event, const struct replica_id *id,
                        const char *name, const struct replica_id *cluster_key)
 {
@@ -54,23 +56,15 @@ void audit_events_committed(struct node_audit *audit, const struct replica_id *v
                                  : NULL;
     struct audit_record record = {
         .route = AUDIT_ROUTE_NODE, .event = "commit", .has_user = true, .is_repetitive = true};
-    struct replica_pack_reader reader;
-    struct replica_id commit;
-    uint64_t paths;
-    size_t items;
+    const struct gossip_committed committed = GOSSIP_ANSWER(struct gossip_committed, result, n);
     if (found == NULL)
         return;
     record.volume = &replica_view_info(found)->options.volume;
     record.uid = replica_view_info(found)->options.uid;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_skip(&reader);
-    replica_pack_read_id(&reader, &commit);
-    replica_pack_read_uint(&reader, UINT64_MAX, &paths);
-    if (paths == 0 || !audit_volumes_has(audit, record.volume))
+    if (committed.ops == 0 || !audit_volumes_has(audit, record.volume))
         return;
     audit_record_begin(audit, &record);
-    audit_line_id(&record.fields, "commit", &commit);
-    audit_line_number(&record.fields, "paths", paths);
+    audit_line_id(&record.fields, "commit", &committed.commit);
+    audit_line_number(&record.fields, "paths", committed.ops);
     (void)audit_record_end(audit, &record);
 }

@@ -5,6 +5,7 @@
  * for the view until an explicit commit reports them. A restart forgets them; the log keeps them. */
 #include "daemon/shell/node_internal.h"
 
+#include "gossip/answer.h"
 #include "replica/list.h"
 
 #include <stdlib.h>
@@ -84,28 +85,20 @@ static void log_path(const struct node *node, const struct replica_id *view_id, 
 
 void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n)
 {
-    struct replica_pack_reader reader;
+    const struct gossip_committed committed = GOSSIP_ANSWER(struct gossip_committed, result, n);
+    struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_committed, result, n);
     struct replica_path path;
-    struct replica_id commit;
     struct node_lost *lost;
-    size_t items, paths_n;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 16, &items);
-    replica_pack_skip(&reader); /* the token */
-    replica_pack_read_id(&reader, &commit);
-    replica_pack_skip(&reader); /* the numbers of ops and of bytes */
-    replica_pack_skip(&reader);
-    if (replica_pack_read_array(&reader, PATHS_MAX, &paths_n) != 0 || paths_n == 0)
+    if (committed.lost_n == 0)
         return;
     lost = add_lost(node, view);
-    if (lost == NULL || replica_id_equal(&lost->commit, &commit))
+    if (lost == NULL || replica_id_equal(&lost->commit, &committed.commit))
         return;
-    lost->commit = commit;
-    node->lost_total += paths_n;
-    for (size_t i = 0;
-         i < paths_n && replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++) {
+    lost->commit = committed.commit;
+    node->lost_total += committed.lost_n;
+    for (size_t i = 0; replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++) {
         if (i < LOGGED_MAX)
-            log_path(node, view, path, paths_n);
+            log_path(node, view, path, committed.lost_n);
         remember_path(lost, path);
     }
 }

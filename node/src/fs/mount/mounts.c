@@ -13,6 +13,7 @@
 
 #include "fs/files/files.h"
 #include "fs/mountd/client.h"
+#include "gossip/answer.h"
 #include "gossip/control.h"
 #include "platform/config/config.h"
 #include "platform/process/log.h"
@@ -391,21 +392,14 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
                           size_t n)
 {
     struct node_mount *mount = mounts_find_view(mounts, view);
-    struct replica_pack_reader reader;
+    const struct gossip_reloaded reloaded = GOSSIP_ANSWER(struct gossip_reloaded, answer, n);
+    struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_reloaded, answer, n);
     struct replica_path path;
-    size_t items, paths_n = 0;
-    bool more = true;
     if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING)
         return;
-    replica_pack_reader_init(&reader, answer, n);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    for (int i = 0; i < 3; i++) /* before, after, mode */
-        replica_pack_skip(&reader);
-    replica_pack_read_array(&reader, SIZE_MAX, &paths_n);
-    for (size_t i = 0;
-         i < paths_n && replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0; i++)
+    while (replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0)
         mount_inodes_names_reloaded(&mount->inodes, &path);
-    if (replica_pack_read_bool(&reader, &more) != 0 || more)
+    if (!reloaded.is_complete)
         mount_inodes_names_reloaded(&mount->inodes, NULL);
 }
 

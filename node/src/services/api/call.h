@@ -9,6 +9,7 @@
 
 #include "daemon/shell/node.h"
 #include "fs/mount/mount.h"
+#include "gossip/answer.h"
 #include "gossip/peer.h"
 #include "platform/config/policy.h"
 #include "platform/config/version_word.h"
@@ -84,7 +85,7 @@ struct api_call {
     struct replica_id
         kept; /* the volume whose pins the node itself looks after by this call; zero: an app's */
 
-    /* The subject, as it was when the method began */
+    /* The subject. A method that goes on to another volume or view changes it. */
     struct replica_id view_id, volume_id;
     char volume_name[GOSSIP_VOLUME_NAME_MAX + 1];
     struct replica_view_version version;
@@ -237,6 +238,8 @@ int api_call_fail(struct api_call *call, int code, const char *format, ...)
 /* What a module of the peer answered: its reason if it gave one. about: the thing, or NULL. */
 void api_call_fail_answer(struct api_call *call, const char *about, int code, const uint8_t *result,
                           size_t n);
+/* The outcome of a request, as a struct of gossip/answer.h. */
+#define API_ANSWER(call, type) GOSSIP_ANSWER(type, (call)->answer, (call)->answer_n)
 /* A reader at the first item of call->answer, which is an array. */
 struct replica_pack_reader api_call_enter_answer(const struct api_call *call);
 

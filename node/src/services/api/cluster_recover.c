@@ -7,45 +7,33 @@ static const char *const ACTIONS[] = {[GOSSIP_TAKEOVER_HEALTHY] = "healthy",
                                       [GOSSIP_TAKEOVER_TAKEN] = "recovered",
                                       [GOSSIP_TAKEOVER_ELSEWHERE] = "unavailable"};
 
-static void pack_volume(struct api_call *call, struct replica_pack_reader *reader, struct api_pack *out)
+static void pack_volume(struct api_call *call, struct gossip_takeover_volume taken, struct api_pack *out)
 {
-    static const char *const NUMBERS[] = {"last_commit_ms", "lost_commits", "incomplete_commits"};
-    const struct gossip_volume *volume;
-    struct replica_id id = {{0}};
-    uint64_t number = 0;
-    size_t items;
-    replica_pack_read_array(reader, GOSSIP_TAKEOVER_VOLUME_ITEMS, &items);
-    replica_pack_read_id(reader, &id);
-    replica_pack_read_uint(reader, GOSSIP_TAKEOVER_ELSEWHERE, &number);
-    volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &id);
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &taken.id);
     api_pack_map(out, NULL);
     api_pack_cstr(out, "name", volume != NULL ? volume->name : "");
     api_pack_bool(out, "deleted", volume == NULL || volume->deleted);
     api_pack_cstr(out, "bucket", volume != NULL ? volume->bucket.address : "");
-    api_pack_cstr(out, "state", ACTIONS[number]);
-    for (size_t i = 0; i < sizeof NUMBERS / sizeof NUMBERS[0]; i++) {
-        replica_pack_read_uint(reader, UINT64_MAX, &number);
-        api_pack_uint(out, NUMBERS[i], number);
-    }
+    api_pack_cstr(out, "state", ACTIONS[taken.action]);
+    api_pack_uint(out, "last_commit_ms", taken.last_commit_ms);
+    api_pack_uint(out, "lost_commits", taken.lost);
+    api_pack_uint(out, "incomplete_commits", taken.incomplete);
     api_pack_end(out);
 }
 
 static void reply_taken_over(struct api_call *call)
 {
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    size_t n;
-    replica_pack_read_array(&reader, GOSSIP_SEATS_MAX, &n);
+    const struct gossip_takeover report = API_ANSWER(call, struct gossip_takeover);
     api_pack_list(&call->result, "lost_voters");
-    for (; n > 0; n--) {
-        struct replica_id store = {{0}};
-        replica_pack_read_id(&reader, &store);
-        api_pack_store_name(&call->result, NULL, gossip_peer_member(api_peer(call)), &store);
-    }
+    for (size_t i = 0; i < report.lost.n; i++)
+        api_pack_store_name(&call->result, NULL, gossip_peer_member(api_peer(call)), &report.lost.stores[i]);
     api_pack_end(&call->result);
-    replica_pack_read_array(&reader, GOSSIP_VOLUMES_MAX, &n);
     api_pack_list(&call->result, "volumes");
-    for (; n > 0; n--)
-        pack_volume(call, &reader, &call->result);
+    for (size_t at = sizeof report; at < call->answer_n; at += sizeof(struct gossip_takeover_volume))
+        pack_volume(call,
+                    GOSSIP_ANSWER(struct gossip_takeover_volume, call->answer + at, call->answer_n - at),
+                    &call->result);
     api_pack_end(&call->result);
     api_call_reply(call);
 }

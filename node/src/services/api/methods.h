@@ -29,7 +29,6 @@ void api_dashboard_link(struct api_call *call);
 
 /* gc.c */
 void api_gc(struct api_call *call);
-struct gossip_released api_gc_released(const struct api_call *call); /* the outcome of GOSSIP_PEER_RELEASE */
 
 /* lease.c */
 void api_lease_acquire(struct api_call *call);

@@ -121,13 +121,6 @@ void api_pack_store_name(struct api_pack *out, const char *key, const struct gos
     api_pack_cstr(out, key, name);
 }
 
-void api_pack_copy(struct api_pack *out, const char *key, struct replica_pack_reader *reader)
-{
-    const size_t from = reader->offset;
-    if (api_pack_has(out, key, replica_pack_skip(reader) == 0))
-        replica_buffer_append(api_pack_value(out, key), reader->data + from, reader->offset - from);
-}
-
 size_t api_pack_count(const struct api_pack *page)
 {
     return page->levels[0].n;

@@ -45,8 +45,6 @@ void api_pack_hex(struct api_pack *out, const char *key, const uint8_t *bytes, s
 /* The member's name, or the store's id in hex. */
 void api_pack_store_name(struct api_pack *out, const char *key, const struct gossip_member *member,
                          const struct replica_id *store);
-/* The next item of an answer of this node's peer. */
-void api_pack_copy(struct api_pack *out, const char *key, struct replica_pack_reader *reader);
 
 /* Paging. A page is a writer of its own, which collects the items of a list. */
 size_t api_pack_count(const struct api_pack *page);

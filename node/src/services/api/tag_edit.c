@@ -196,11 +196,9 @@ static void confirm_pointer(struct api_call *call)
 {
     struct tagging *tagging = call->state;
     const struct gossip_volume *volume = api_call_volume(call);
-    struct replica_pack_reader answer = api_call_enter_answer(call);
     struct replica_id tree;
     API_TASK (call) {
-        replica_pack_skip(&answer); /* the token */
-        replica_pack_read_id(&answer, &tagging->commit);
+        tagging->commit = API_ANSWER(call, struct gossip_committed).commit;
         if (tagging->action != REPLICA_TAG_CREATE || volume == NULL ||
             volume->configuration.epoch == tagging->epoch)
             return;

@@ -8,6 +8,7 @@
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define SETTLING_TOLD_MS 1000 /* as all progress of what moves no bytes */
@@ -15,11 +16,9 @@
 void api_view_commit_reply(struct api_call *call, int code, const uint8_t *result, size_t n)
 {
     struct replica_view *view = api_call_view(call);
-    struct replica_pack_reader reader = {.data = result, .size = n};
+    const struct gossip_committed committed = GOSSIP_ANSWER(struct gossip_committed, result, n);
+    char refusal[1024], token[GOSSIP_TOKEN_TEXT_MAX];
     struct replica_buffer *list;
-    struct replica_id commit;
-    char refusal[1024];
-    size_t items;
     if (code != 0)
         api_call_fail_answer(call, NULL, code, result, n);
     else if ((code = node_mounts_refused(node_get_mounts(api_node(call->api)), &call->view_id, refusal,
@@ -27,17 +26,17 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
         api_call_fail(call, code, "%s", refusal);
     if (code != 0)
         return;
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    api_pack_copy(&call->result, "token", &reader);
-    replica_pack_read_id(&reader, &commit);
-    api_pack_hex(&call->result, "commit", commit.bytes, REPLICA_ID_SIZE);
-    api_pack_copy(&call->result, "paths", &reader);
-    api_pack_copy(&call->result, "bytes", &reader);
-    if (node_lost_unreported(api_node(call->api), &call->view_id, &(struct replica_path){0}) >
-        0) /* with those of background commits */
-        node_lost_report(api_node(call->api), &call->view_id, api_pack_value(&call->result, "lost"));
-    else
-        api_pack_copy(&call->result, "lost", &reader);
+    assert(n >= sizeof committed);
+    gossip_token_format(&committed.token, token);
+    api_pack_cstr(&call->result, "token", token);
+    api_pack_hex(&call->result, "commit", committed.commit.bytes, REPLICA_ID_SIZE);
+    api_pack_uint(&call->result, "paths", committed.ops);
+    api_pack_uint(&call->result, "bytes", committed.bytes);
+    list = api_pack_value(&call->result, "lost");
+    if (!node_lost_report(api_node(call->api), &call->view_id, list)) { /* with those of background commits */
+        replica_pack_array(list, committed.lost_n);
+        replica_buffer_append(list, result + sizeof committed, n - sizeof committed);
+    }
     list = api_pack_value(&call->result, "unseen");
     if (view != NULL)
         replica_view_unseen_report(view, list);

@@ -52,21 +52,6 @@ static void reply_reloaded(struct api_call *call)
         rank->group, commit, reason);
 }
 
-static int read_result(const uint8_t *result, size_t n, struct gossip_token *ret_token,
-                       struct replica_id *ret_commit)
-{
-    char token[GOSSIP_TOKEN_TEXT_MAX] = "";
-    struct replica_pack_reader reader;
-    const char *text;
-    size_t items, size;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 16, &items);
-    if (replica_pack_read_str(&reader, sizeof token - 1, &text, &size) == 0)
-        memcpy(token, text, size);
-    replica_pack_read_id(&reader, ret_commit);
-    return gossip_token_parse(token, ret_token);
-}
-
 /* Usually this node has applied the commit by now, and then no voter is asked. */
 static void reload_committed(struct api_call *call)
 {
@@ -76,9 +61,9 @@ static void reload_committed(struct api_call *call)
                                           .view = call->view_id,
                                           .volume = call->volume_id,
                                           .mode = GOSSIP_RELOAD_AT_LEAST};
-    call->code = read_result(call->answer, call->answer_n, &request.at_least, &rank->commit);
-    if (call->code == 0)
-        call->code = replica_buffer_append(&rank->result, call->answer, call->answer_n);
+    request.at_least = API_ANSWER(call, struct gossip_committed).token;
+    rank->commit = API_ANSWER(call, struct gossip_committed).commit;
+    call->code = replica_buffer_append(&rank->result, call->answer, call->answer_n);
     if (call->code != 0)
         return;
     if (volume != NULL &&

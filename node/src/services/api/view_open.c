@@ -163,7 +163,6 @@ void api_view_open(struct api_call *call)
     const struct opening *opening = call->state;
     struct gossip_peer_request reload = {
         .kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_QUORUM, .volume = call->volume_id};
-    struct replica_pack_reader answer = api_call_enter_answer(call);
     const struct gossip_volume *volume;
     API_TASK (call) {
         if (api_rescue_find(call) != NULL) {
@@ -178,8 +177,7 @@ void api_view_open(struct api_call *call)
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
             return;
         }
-        replica_pack_read_id(&answer, &reload.view);
-        call->view_id = reload.view;
+        call->view_id = reload.view = API_ANSWER(call, struct gossip_opened).view;
         /* An existing view keeps its snapshot, but a caller without `local` expects to see what is new. */
         if (opening->attached && !opening->local)
             API_AWAIT(call, api_request_need(call, &reload, NULL));

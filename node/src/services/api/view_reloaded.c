@@ -67,18 +67,16 @@ void api_view_reloaded(struct api_call *call)
     const struct replica_view_options *options = view == NULL ? NULL : &replica_view_info(view)->options;
     const struct replica_path sub =
         options == NULL ? (struct replica_path){"", 0} : replica_view_sub_shown(options);
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    size_t n;
+    const struct gossip_reloaded answer = API_ANSWER(call, struct gossip_reloaded);
     API_TASK (call) {
         api_view_tell_mounts(call, call->answer, call->answer_n);
         api_fs_path_set(&reloaded->span.path, sub.text, sub.size);
-        replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.before.apply_seq);
-        replica_pack_read_uint(&reader, UINT64_MAX, &reloaded->span.after.apply_seq);
-        replica_pack_skip(&reader); /* the mode */
-        replica_pack_read_array(&reader, SIZE_MAX, &n);
-        for (size_t i = 0; i < n; i++)
-            api_pack_copy(&call->page, NULL, &reader);
-        replica_pack_read_bool(&reader, &reloaded->more);
+        reloaded->span.before.apply_seq = answer.before;
+        reloaded->span.after.apply_seq = answer.after;
+        reloaded->more = !answer.is_complete;
+        if (answer.changed_n > 0)
+            replica_buffer_append(api_pack_values(&call->page, answer.changed_n),
+                                  call->answer + sizeof answer, call->answer_n - sizeof answer);
         if (reloaded->more && options != NULL && open_tag_span(call, options, &reloaded->span))
             API_AWAIT(call, api_job(call, run_compare));
         api_pack_uint(&call->result, "before", reloaded->span.before.apply_seq);

@@ -87,8 +87,8 @@ static void fill_volume(struct api_call *call)
             API_AWAIT(call, api_task_call(call, api_tree_commit));
         if (call->code == 0)
             call->code = replica_buffer_append(&cloning->result, call->answer, call->answer_n);
-        if (call->code ==
-            0) /* The close is durable before the answer, or a crash could still delete the volume. */
+        /* The close is durable before the answer, or a crash could still delete the volume. */
+        if (call->code == 0)
             API_AWAIT(call, api_request_await(call, &closing));
     }
 }

@@ -87,7 +87,7 @@ void api_volume_evict(struct api_call *call)
             api_call_step(call);
             if (evicting->batch_n > 0 || evicting->selection.n == 0) {
                 API_AWAIT(call, api_request_need(call, &request, NULL));
-                add_released(&evicting->released, api_gc_released(call));
+                add_released(&evicting->released, API_ANSWER(call, struct gossip_released));
             } else if (!evicting->walked) {
                 API_AWAIT(call, api_task_sleep(call, API_SELECTION_MS));
             }

@@ -80,8 +80,6 @@ void api_volume_pins_remove(struct api_call *call)
 {
     struct unpinning *unpinning = api_call_state(call, sizeof *unpinning, free_unpinning);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_UNPIN, .volume = call->volume_id};
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    uint64_t count;
     API_TASK (call) {
         version_word_format(call->volume_name, &call->version, unpinning->name);
         if (call->version.kind == REPLICA_VIEW_COMMIT)
@@ -97,10 +95,8 @@ void api_volume_pins_remove(struct api_call *call)
                 api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
             if (call->code != 0)
                 return;
-            replica_pack_read_uint(&reader, UINT64_MAX, &count);
-            if (count > 0)
-                api_pin_keeper_unpinned(call->api, &call->volume_id);
-            unpinning->count += count;
+            api_pin_keeper_unpinned(call->api, &call->volume_id);
+            unpinning->count += API_ANSWER(call, uint64_t);
         }
         api_pack_uint(&call->result, "count", unpinning->count);
         api_call_reply(call);

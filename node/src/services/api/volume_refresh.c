@@ -43,11 +43,10 @@ static void open_version(struct api_call *call, const struct replica_view_versio
 static void close_latest(struct api_call *call)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
-    struct replica_pack_reader opened = api_call_enter_answer(call);
     API_TASK (call) {
         if (call->code != 0 && call->code != REPLICA_E_EXISTS)
             return;
-        replica_pack_read_id(&opened, &request.view);
+        request.view = API_ANSWER(call, struct gossip_opened).view;
         API_AWAIT(call, api_request_await(call, &request));
         call->code = 0; /* A failure to close the view does not fail the call. */
     }

@@ -344,7 +344,7 @@ static void look_for_space(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, SPACE_AGAIN_MS));
         }
         if (call->code == 0)
-            check_evictable(warming, api_gc_released(call));
+            check_evictable(warming, API_ANSWER(call, struct gossip_released));
         else
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
     }

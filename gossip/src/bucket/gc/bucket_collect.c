@@ -12,9 +12,6 @@
     (5 * 60 * 1000)         /* until an archiver's first round, so that restarts cannot starve collection */
 #define READY_MS      20000 /* for which a caller waits until a round can begin */
 #define LOOK_AGAIN_MS 200
-#define KEEP_SHARE    8 /* Writers repeat KEEP so many times in a grace period, … */
-#define KEEP_MS_MAX                                                                                          \
-    60000 /* … and often enough that a voter which has restarted hears it before its first round. */
 
 struct collect_run {
     struct bucket_job job;
@@ -33,7 +30,6 @@ struct bucket_collector {
     size_t callers_n, served_n; /* The first served_n had asked before the running round began. */
     /* The earliest time that writers have named in this half of a grace period, and in the previous one. 0: none. */
     uint64_t kept_ms[2], kept_until_ms;
-    uint64_t keep_at_ms; /* when this node, as a writer, sends KEEP next */
 };
 
 static struct bucket_collector *open_collector(struct bucket_volume *volume)
@@ -44,32 +40,6 @@ static struct bucket_collector *open_collector(struct bucket_volume *volume)
 }
 
 /* Uploads that no commit references yet */
-
-int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t since_ms)
-{
-    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
-    const uint32_t period_ms = bucket->options.grace_ms / KEEP_SHARE + 1;
-    struct bucket_collector *collector = open_collector(volume);
-    struct replica_buffer payload;
-    int rv = 0;
-    if (collector == NULL)
-        return REPLICA_E_NOMEM;
-    if (bucket->time.now_ms >= collector->keep_at_ms) {
-        collector->keep_at_ms = bucket->time.now_ms + (period_ms < KEEP_MS_MAX ? period_ms : KEEP_MS_MAX);
-        replica_buffer_init(&payload);
-        replica_pack_uint(&payload, since_ms);
-        for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++)
-            rv = bucket_remote_ask(bucket,
-                                   &(struct bucket_question){.volume = volume->id,
-                                                             .to = configuration->voters[i],
-                                                             .method = BUCKET_METHOD_KEEP,
-                                                             .payload = &payload},
-                                   NULL, NULL);
-        replica_buffer_close(&payload);
-    }
-    gossip_update_wake(bucket->update, collector->keep_at_ms);
-    return rv;
-}
 
 static void expire_kept(const struct gossip_bucket *bucket, struct bucket_collector *collector)
 {

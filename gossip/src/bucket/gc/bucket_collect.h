@@ -28,10 +28,6 @@ enum bucket_collect_mode {
 int bucket_collect_run(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        enum bucket_collect_mode mode, bucket_done_fn *done, void *context);
 
-/* For a writer whose uploads no commit references yet: asks the voters not to retire the objects that were issued since
- * then. Call it in every tick for as long as that holds. It only saves work, and nothing depends on it. Errors: NOMEM. */
-int bucket_collect_keep(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t since_ms);
-
 /* BUCKET_METHOD_COLLECT: → as GOSSIP_BUCKET_COLLECT. BUCKET_METHOD_KEEP: since_ms → nothing.
  * BUCKET_METHOD_EVACUATE: ids of retired objects (bin), or nothing for all → nothing. */
 bucket_method_fn bucket_collect_method, bucket_collect_keep_method, bucket_collect_evacuate_method;

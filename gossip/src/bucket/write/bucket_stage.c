@@ -13,7 +13,6 @@
  * written is covered within its deps only with the help of another node's claims. */
 #include "bucket/write/bucket_stage.h"
 
-#include "bucket/gc/bucket_collect.h"
 #include "bucket/write/bucket_confirm.h"
 #include "replica/mutant.h"
 #include "replica/table.h"
@@ -28,6 +27,8 @@
 #define CONFIRM_PAUSE_MS 10000
 /* The collector hears of uploads that have lasted for this fraction of grace_ms. */
 #define KEEP_AFTER_SHARE   4
+#define KEEP_SHARE         8     /* KEEP is repeated so many times in a grace period, … */
+#define KEEP_MS_MAX        60000 /* … and before the first round of a voter that has restarted. */
 #define INSIST_MS          10000
 #define WRITTEN_MAX        (1 << 19) /* more than one commit has; the oldest are forgotten */
 #define OFFERS_RUNNING_MAX 4         /* stages of offers; further offers collect in the next one */
@@ -103,7 +104,7 @@ struct bucket_stages {
     /* Wall time: when the oldest upload began whose offers no commit has taken; 0: none. */
     uint64_t offered_ms;
     uint64_t last_offered_ms; /* when the newest such upload began */
-    uint64_t pause_ms, paused_until_ms, insist_until_ms, confirm_from_ms;
+    uint64_t pause_ms, paused_until_ms, insist_until_ms, confirm_from_ms, keep_at_ms;
 };
 
 static uint64_t hash_content(const struct replica_content_id *content)
@@ -684,6 +685,29 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
     return rv != 0 ? rv : !is_referenced || stage->phase == WAITING || stage->phase == DONE;
 }
 
+/* Asks the voters not to retire the objects that were issued since then. This only saves work. */
+static int ask_to_keep(struct gossip_bucket *bucket, const struct bucket_volume *volume, uint64_t since_ms)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
+    const uint32_t period_ms = bucket->options.grace_ms / KEEP_SHARE + 1;
+    struct replica_buffer payload = {.size = 0};
+    struct bucket_question question = {
+        .volume = volume->id, .method = BUCKET_METHOD_KEEP, .payload = &payload};
+    int rv = 0;
+    if (bucket->time.now_ms >= volume->stages->keep_at_ms) {
+        volume->stages->keep_at_ms =
+            bucket->time.now_ms + (period_ms < KEEP_MS_MAX ? period_ms : KEEP_MS_MAX);
+        replica_pack_uint(&payload, since_ms);
+        for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
+            question.to = configuration->voters[i];
+            rv = bucket_remote_ask(bucket, &question, NULL, NULL);
+        }
+        replica_buffer_close(&payload);
+    }
+    gossip_update_wake(bucket->update, volume->stages->keep_at_ms);
+    return rv;
+}
+
 /* Keeps the collector away from objects that no commit references yet, however long a put or a commit takes. */
 static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
@@ -697,7 +721,7 @@ static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volu
             since_ms = stage->began_ms;
     if (since_ms == 0 || bucket->time.wall_ms < since_ms + bucket->options.grace_ms / KEEP_AFTER_SHARE)
         return 0;
-    return bucket_collect_keep(bucket, volume, since_ms);
+    return ask_to_keep(bucket, volume, since_ms);
 }
 
 static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)

@@ -5,13 +5,14 @@
 #include "replica/merkle.h"
 #include "replica/tree.h"
 
-#define MIB          ((size_t)1 << 20)
-#define LARGE_SIZE   (6 * MIB)
-#define SMALL_SIZE   1000
-#define TARGET_VOTER 1
-#define WRITER       3
-#define READER       4
-#define CLONE_BUCKET "s3://test/clone"
+#define MIB             ((size_t)1 << 20)
+#define LARGE_SIZE      (6 * MIB)
+#define SMALL_SIZE      1000
+#define TARGET_VOTER    1
+#define WRITER          3
+#define READER          4
+#define SLOW_LINKS_SEED 7 /* Its answers are in flight when the requests are first repeated. */
+#define CLONE_BUCKET    "s3://test/clone"
 
 struct copying {
     struct test_bucket test;
@@ -33,6 +34,8 @@ static void begin(struct copying *copying, uint64_t seed, bool has_bucket)
         .kind = GOSSIP_CONTROL_CREATE, .name = "clone", .voters_wanted = 1, .voters_n = 1};
     struct world_options options;
     world_options_default(&options);
+    if (seed == SLOW_LINKS_SEED)
+        options.link.delay = (struct world_delay){.min_ms = 100, .max_ms = 120};
     options.seed = seed;
     options.nodes = 5;
     options.configure = configure;
@@ -121,6 +124,18 @@ static void the_server_copies_the_objects(void **state)
     end_reading(&copying, LARGE_SIZE, 1);
 }
 
+static void a_repetition_that_crosses_the_answer_copies_nothing(void **state)
+{
+    struct copying copying;
+    (void)state;
+    begin(&copying, SLOW_LINKS_SEED, true);
+    assert_int_equal(copy(&copying, "large"), 0);
+    world_run_for(copying.world, 2000 /* ms */);
+    assert_int_equal(world_bucket_duplicate_bytes(copying.test.bucket, TEST_BUCKET_DATA), 0);
+    assert_int_equal(world_bucket_duplicate_bytes(copying.test.bucket, CLONE_BUCKET "/data/"), 0);
+    test_bucket_end(&copying.test);
+}
+
 static void an_object_that_is_mostly_other_data_is_not_copied(void **state)
 {
     struct copying copying;
@@ -200,6 +215,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_server_copies_the_objects),
+        cmocka_unit_test(a_repetition_that_crosses_the_answer_copies_nothing),
         cmocka_unit_test(an_object_that_is_mostly_other_data_is_not_copied),
         cmocka_unit_test(the_writer_uploads_what_the_server_does_not_copy),
         cmocka_unit_test(nothing_is_copied_for_a_writer_that_may_not_read_the_origin),

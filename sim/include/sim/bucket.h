@@ -40,6 +40,8 @@ const struct world_object *world_bucket_object(const struct world_bucket *bucket
                                                size_t index);
 size_t world_bucket_count(const struct world_bucket *bucket, const char *prefix);
 uint64_t world_bucket_bytes(const struct world_bucket *bucket, const char *prefix);
+/* The bytes of file data below the prefix that another object there has too. */
+uint64_t world_bucket_duplicate_bytes(const struct world_bucket *bucket, const char *prefix);
 /* These three return false if there is no such object. ret_body is cleared first. */
 bool world_bucket_read(struct world_bucket *bucket, const char *path, struct replica_buffer *ret_body);
 bool world_bucket_flip(struct world_bucket *bucket, const char *path, uint64_t offset); /* one bit */

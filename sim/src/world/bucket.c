@@ -70,6 +70,42 @@ uint64_t world_bucket_bytes(const struct world_bucket *bucket, const char *prefi
     return bytes;
 }
 
+static bool has_slot(const struct body *body, const struct replica_extent *slot)
+{
+    for (size_t i = 0; i < body->extents_n; i++)
+        if (replica_content_id_equal(&body->extents[i].content, &slot->content) &&
+            slot->first >= body->extents[i].first &&
+            slot->first < body->extents[i].first + body->extents[i].count)
+            return true;
+    return false;
+}
+
+/* The bytes of an extent that the objects [first, end) have. */
+static uint64_t count_shared(const struct object *first, const struct object *end,
+                             const struct replica_extent *extent)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < extent->count; i++) {
+        const struct replica_extent slot = replica_extent_part(extent, extent->first + i, 1);
+        const struct object *other = first;
+        while (other < end && !has_slot(other->body, &slot))
+            other++;
+        bytes += other < end ? replica_extent_size(&slot) : 0;
+    }
+    return bytes;
+}
+
+uint64_t world_bucket_duplicate_bytes(const struct world_bucket *bucket, const char *prefix)
+{
+    const size_t first = objects_seek(bucket, prefix);
+    uint64_t bytes = 0;
+    for (size_t at = first; objects_has_prefix(bucket, at, prefix); at++)
+        for (size_t i = 0; i < bucket->objects[at].body->extents_n; i++)
+            bytes += count_shared(&bucket->objects[first], &bucket->objects[at],
+                                  &bucket->objects[at].body->extents[i]);
+    return bytes;
+}
+
 bool world_bucket_read(struct world_bucket *bucket, const char *path, struct replica_buffer *ret_body)
 {
     const struct object *object = objects_find(bucket, path);

@@ -329,7 +329,10 @@ bool bucket_register_can_copy(const struct gossip_volume *origin, const struct g
 
 static int on_copied(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    return has_failed(bucket, context, answer) ? 0 : check_size(bucket, context);
+    if (has_failed(bucket, context, answer))
+        return 0;
+    bucket_register_batch_note_copy(context);
+    return check_size(bucket, context);
 }
 
 static int order_copy(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -340,9 +343,13 @@ static int order_copy(struct gossip_bucket *bucket, void *context, const struct 
     struct gossip_bucket_order *order;
     if (has_failed(bucket, registration, origin == NULL ? &gone : answer) || origin == NULL)
         return 0;
-    issue(bucket, registration);
+    const bool is_repeated = bucket_register_batch_recall_copy(registration);
+    if (!is_repeated)
+        issue(bucket, registration);
     for (size_t i = 0; i < registration->locations_n; i++)
         registration->locations[i].object = registration->object.id;
+    if (is_repeated)
+        return check_size(bucket, registration);
     order = new_order(bucket, registration, GOSSIP_BUCKET_COPY);
     if (order != NULL) {
         memcpy(order->other_bucket, origin->bucket.address, sizeof order->other_bucket);

@@ -57,6 +57,10 @@ struct registration {
 struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
                                                const struct bucket_caller *caller, size_t n);
 void bucket_register_batch_remove(struct registration *registration);
+/* A repetition of a COPY can cross its answer, so a voter remembers its latest copies. The second function sets the
+ * object's id if the same request has been carried out. */
+void bucket_register_batch_note_copy(const struct registration *registration);
+bool bucket_register_batch_recall_copy(struct registration *registration);
 /* Answers the caller, and removes the registration. */
 void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registration *registration, int code,
                                 const char *reason);

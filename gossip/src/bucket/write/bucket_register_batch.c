@@ -22,6 +22,14 @@
 #define CROWD_MS              1000 /* for which that counts, so that the last ones of a crowd hear of it, too */
 #define CROWD_BITS            1024
 
+#define COPIES_MAX 256 /* that are remembered: as many as one upload has in flight */
+
+struct copy {
+    struct bucket_caller caller;
+    struct replica_id origin, origin_object;
+    struct replica_object object;
+};
+
 struct bucket_registrar {
     struct registration *first, **end; /* in the order of their arrival */
     size_t queued;                     /* their locations */
@@ -29,6 +37,8 @@ struct bucket_registrar {
     uint64_t batch;                    /* the number of the next one */
     uint64_t crowded_until_ms;
     struct bucket_quota quota;
+    struct copy copies[COPIES_MAX]; /* a ring */
+    size_t copies_n;
 };
 
 /* What one commit adds. */
@@ -80,6 +90,26 @@ void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registratio
 {
     bucket_remote_fail(bucket, &registration->caller, code, reason);
     bucket_register_batch_remove(registration);
+}
+
+void bucket_register_batch_note_copy(const struct registration *registration)
+{
+    struct bucket_registrar *registrar = registration->volume->registrar;
+    registrar->copies[registrar->copies_n++ % COPIES_MAX] = (struct copy){
+        registration->caller, registration->origin, registration->origin_object, registration->object};
+}
+
+bool bucket_register_batch_recall_copy(struct registration *registration)
+{
+    const struct copy *copies = registration->volume->registrar->copies;
+    for (const struct copy *copy = copies; copy < copies + COPIES_MAX; copy++)
+        if (memcmp(&copy->caller, &registration->caller, sizeof copy->caller) == 0 &&
+            replica_id_equal(&copy->origin, &registration->origin) &&
+            replica_id_equal(&copy->origin_object, &registration->origin_object)) {
+            registration->object = copy->object;
+            return true;
+        }
+    return false;
 }
 
 /* Writers with the same hash count once. */

@@ -15,6 +15,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 struct purging {
@@ -104,6 +105,17 @@ static void list_unsearched(struct purging *purging, const char *reason)
     api_pack_cstr(&purging->unsearched, "volume", purging->call->volume_name);
     api_pack_cstr(&purging->unsearched, "reason", reason);
     api_pack_end(&purging->unsearched);
+}
+
+static void list_unreachable(struct purging *purging, const struct gossip_volume *volume)
+{
+    char reason[GOSSIP_BUCKET_ADDRESS_MAX + 160] = "it is deleted, and is erased about a day later";
+    if (volume->bucket.address[0] != '\0')
+        snprintf(reason, sizeof reason,
+                 "it is deleted, but its objects stay in %s; undelete and purge it, or delete that prefix "
+                 "unless another volume uses it",
+                 volume->bucket.address);
+    list_unsearched(purging, volume->deleted ? reason : "most of its voters are offline");
 }
 
 static void reply_purged(struct api_call *call)
@@ -252,8 +264,7 @@ static void search_others(struct api_call *call)
             purging->searched = volume->id;
             enter_volume(call, volume);
             if (volume->deleted || !gossip_peer_is_held_elsewhere(api_peer(call), &volume->id)) {
-                list_unsearched(purging, volume->deleted ? "it is deleted, and is erased about a day later"
-                                                         : "most of its voters are offline");
+                list_unreachable(purging, volume);
                 API_AWAIT(call, api_task_sleep(call, 0));
                 continue;
             }

@@ -77,6 +77,9 @@ int replica_catalog_object(const struct replica_map *map, uint64_t seq, const st
 int replica_catalog_retirement(const struct replica_map *map, uint64_t seq, const struct replica_id *id,
                                struct replica_stamp *ret_stamp);
 
+/* Whether the catalog has an object or a mark. */
+int replica_catalog_is_in_use(const struct replica_map *map, uint64_t seq, bool *ret_is);
+
 /* Scans examine at most `max` records after *position (caller-owned, empty at first), and return AGAIN until they end. An
  * entry whose visitor has ended the call is visited again by the next one. The locations of a content are adjacent. */
 int replica_catalog_scan_locations(const struct replica_map *map, uint64_t seq,

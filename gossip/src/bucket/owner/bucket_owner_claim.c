@@ -9,6 +9,7 @@
 #include "bucket/format/bucket_record.h"
 #include "bucket/owner/bucket_owner.h"
 #include "replica/mutant.h"
+#include "volume/replication/attached_volume.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@ struct claim {
     struct bucket_job job;
     bucket_done_fn *on_won;
     bool has_claimed, has_won;
+    bool needs_trace; /* The volume has used the prefix, but no listing has shown a claim or a point yet. */
     struct bucket_key rival; /* of the highest epoch; epoch 0: none */
     struct bucket_key *announcements;
     size_t announcements_n, announcements_capacity;
@@ -40,6 +42,7 @@ static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bu
     struct claim *claim = job;
     const struct gossip_volume *entry = &claim->job.entry;
     (void)bucket;
+    claim->needs_trace = false;
     if (listed->key.epoch == entry->bucket.epoch && replica_id_equal(&listed->key.id, &entry->id))
         claim->has_won |= listed->key.kind == BUCKET_KEY_OWNER;
     else if (listed->key.epoch >= entry->bucket.epoch && listed->key.epoch > claim->rival.epoch)
@@ -75,6 +78,27 @@ static int yield(struct gossip_bucket *bucket, struct claim *claim)
 
 static bucket_done_fn list_claims;
 
+static void visit_point(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    (void)bucket;
+    (void)listed;
+    ((struct claim *)job)->needs_trace = false;
+}
+
+/* Claiming an empty prefix again would split the volume's data between two servers. */
+static int refuse_if_empty(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    const struct claim *claim = job;
+    const struct gossip_volume *entry = &claim->job.entry;
+    const struct bucket_key key = {.kind = BUCKET_KEY_CLAIM, .epoch = entry->bucket.epoch, .id = entry->id};
+    if (!claim->needs_trace)
+        return list_claims(bucket, job, answer);
+    return bucket_job_fail(bucket, job, REPLICA_E_IO,
+                           "%s has neither the volume's claim nor a recovery point; give all voters the same "
+                           "endpoint. If the prefix was emptied, create the empty object %s in it",
+                           entry->bucket.address, bucket_key_format(&key).text);
+}
+
 static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct claim *claim = job;
@@ -82,6 +106,8 @@ static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bu
         return yield(bucket, claim);
     if (claim->has_won)
         return claim->on_won(bucket, claim, answer);
+    if (claim->needs_trace)
+        return bucket_job_list(bucket, job, BUCKET_KEY_POINT, NULL, visit_point, refuse_if_empty);
     if (claim->has_claimed)
         return put_claim(bucket, claim, BUCKET_KEY_OWNER, claim->on_won);
     claim->has_claimed = true;
@@ -95,6 +121,17 @@ static int list_claims(struct gossip_bucket *bucket, void *job, const struct buc
     return bucket_job_list(bucket, job, BUCKET_KEY_CLAIM, NULL, visit_claim, judge_claims);
 }
 
+/* No voter commits to the catalog before the volume has won its prefix. */
+static int has_used_prefix(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
+                           bool *ret_has)
+{
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &entry->id);
+    *ret_has = false;
+    return replica == NULL ? 0
+                           : replica_catalog_is_in_use(replica_volume_map(replica),
+                                                       replica_volume_state(replica)->applied_seq, ret_has);
+}
+
 static int start_claim(struct gossip_bucket *bucket, const struct gossip_volume *entry,
                        bucket_done_fn *on_won, bucket_done_fn *done, void *context)
 {
@@ -103,7 +140,8 @@ static int start_claim(struct gossip_bucket *bucket, const struct gossip_volume 
         return REPLICA_E_NOMEM;
     claim->job.close = close_claim;
     claim->on_won = on_won;
-    return list_claims(bucket, claim, NULL);
+    const int rv = has_used_prefix(bucket, entry, &claim->needs_trace);
+    return rv != 0 ? rv : list_claims(bucket, claim, NULL);
 }
 
 int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_volume *entry,

@@ -140,6 +140,20 @@ int replica_catalog_retirement(const struct replica_map *map, uint64_t seq, cons
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+int replica_catalog_is_in_use(const struct replica_map *map, uint64_t seq, bool *ret_is)
+{
+    const struct replica_target_name mark = {.target = REPLICA_TARGET_PATH, .path = PATH(CATALOG_MARK)};
+    struct replica_version version;
+    uint64_t objects = 0;
+    int rv = replica_map_children(map, PATH(CATALOG_OBJECTS), seq, &objects);
+    replica_version_init(&version);
+    if (rv == 0 && objects == 0)
+        rv = replica_map_get(map, &mark, seq, &version);
+    replica_version_close(&version);
+    *ret_is = rv == 0;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int replica_catalog_has_location(const struct replica_map *map, uint64_t seq,
                                  const struct replica_location *location, bool *ret_has)
 {

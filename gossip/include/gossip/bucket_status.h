@@ -12,7 +12,8 @@ struct gossip_bucket_status {
     uint64_t backlog_bytes;     /* file data that is not in the bucket yet */
     uint64_t lag_commits;       /* users' commits that are in no recovery point */
     uint64_t lag_ms;            /* the age of the oldest of them; 0: there is none */
-    uint64_t point_ms; /* the time of the newest point's cut, in ms since 1970; 0: there is no point */
+    uint64_t point_ms;   /* the time of the newest point's cut, in ms since 1970; 0: there is no point */
+    uint64_t lost_files; /* contents of files or earlier versions that could not be repaired */
     bool is_fenced;
     /* Why the archiver's last attempt failed, or why the volume is fenced; "" after a success. It is untrusted text. */
     char error[GOSSIP_BUCKET_ERROR_MAX + 1];

@@ -28,8 +28,8 @@ static const struct bucket_part *const PARTS[] = {
     &bucket_owner_part,    &bucket_deputy_part,        &bucket_points_part,   &bucket_upload_part,
     &bucket_register_part, &bucket_read_urls_part,     &bucket_data_key_part, &bucket_probe_part,
     &bucket_backlog_part,  &bucket_backlog_drain_part, &bucket_stage_part,    &bucket_audit_part,
-    &bucket_check_part,    &bucket_wipe_part,          &bucket_collect_part,  &bucket_job_part,
-    &bucket_recover_part, /* last, because it writes to the map */
+    &bucket_check_part,    &bucket_losses_part,        &bucket_wipe_part,     &bucket_collect_part,
+    &bucket_job_part,      &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 

@@ -50,6 +50,8 @@ struct bucket_volume {
     struct bucket_collector *collector;
     struct bucket_audit *audit;
     struct bucket_wiper *wiper;
+    struct bucket_losses *losses;
+    bool needs_repair, has_failed_repair; /* of the automatic check: check/bucket_check.h */
 };
 
 struct gossip_bucket {

@@ -6,6 +6,7 @@
  *   REPLICA_CATALOG_HOME/objects/ID       the object exists in the bucket
  *   REPLICA_CATALOG_HOME/locations/NAME   an extent of a content lies in an object
  *   REPLICA_CATALOG_HOME/retired/ID       the object counts for no commit any more, and will be deleted
+ *   REPLICA_CATALOG_HOME/lost/ID          the bucket has lost a content, and a repair has found no copy
  *
  * Entries are never replaced. The name of a location includes a hash of its value, so concurrent writers only add to
  * the set. Retirement is final. Pure. */
@@ -94,6 +95,14 @@ typedef int replica_catalog_retired_fn(void *context, const struct replica_id *o
 int replica_catalog_scan_retired(const struct replica_map *map, uint64_t seq, struct replica_buffer *position,
                                  size_t max, size_t *reads, replica_catalog_retired_fn *visit, void *context);
 
+/* Lost contents */
+int replica_catalog_is_lost(const struct replica_map *map, uint64_t seq,
+                            const struct replica_content_id *content, bool *ret_is);
+int replica_catalog_count_lost(const struct replica_map *map, uint64_t seq, uint64_t *ret_n);
+typedef int replica_catalog_lost_fn(void *context, const struct replica_content_id *content);
+int replica_catalog_scan_lost(const struct replica_map *map, uint64_t seq, struct replica_buffer *position,
+                              size_t max, size_t *reads, replica_catalog_lost_fn *visit, void *context);
+
 /* Writing. Each function adds one op to a list, and marks the list as a catalog commit. Errors: TOOBIG, NOMEM. */
 
 int replica_catalog_edit_add_object(struct replica_op_list *list, const struct replica_object *object);
@@ -103,6 +112,8 @@ int replica_catalog_edit_remove_location(struct replica_op_list *list,
                                          const struct replica_location *location);
 int replica_catalog_edit_retire(struct replica_op_list *list, const struct replica_id *id);
 int replica_catalog_edit_forget_retired(struct replica_op_list *list, const struct replica_id *id);
+int replica_catalog_edit_set_lost(struct replica_op_list *list, const struct replica_content_id *content,
+                                  bool is_lost);
 /* An op without any meaning, for a commit that is made only to get a stamp. */
 int replica_catalog_edit_mark(struct replica_op_list *list);
 

@@ -4,6 +4,7 @@
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/check/bucket_inventory.h"
 #include "bucket/owner/bucket_owner.h"
+#include "bucket/point/bucket_point.h"
 #include "gossip/scope.h"
 #include "replica/backlog.h"
 #include "volume/quorum/quorum.h"
@@ -22,6 +23,7 @@
 
 struct bucket_checker {
     struct check *checks[CHECKS_MAX];
+    struct check *automatic; /* NULL: none is running */
 };
 
 /* For the stages */
@@ -127,11 +129,21 @@ static int count_object(struct gossip_bucket *bucket, void *context, const struc
     return is_present ? 0 : bucket_check_note(bucket, check, &check->bad_objects, &object->id);
 }
 
+static int begin_inventory(struct gossip_bucket *bucket, void *context, const struct bucket_answer *ownership)
+{
+    struct check *check = context;
+    if (ownership != NULL && ownership->code != 0)
+        return bucket_check_on_done(bucket, check, ownership);
+    return bucket_inventory_start(bucket, bucket_entry(bucket, check->volume), count_object,
+                                  bucket_check_on_done, check);
+}
+
+/* A repair first checks the claim, because on the wrong server all objects would seem to be missing. */
 static int list_objects(struct gossip_bucket *bucket, struct check *check)
 {
-    const int rv = bucket_inventory_start(bucket, bucket_entry(bucket, check->volume), count_object,
-                                          bucket_check_on_done, check);
-    check->has_listed = true;
+    const int rv = check->totals.repairs ? bucket_owner_check(bucket, check->volume, begin_inventory, check)
+                                         : begin_inventory(bucket, check, NULL);
+    check->has_called = true;
     check->calls_n++;
     return rv != 0 ? rv : REPLICA_E_AGAIN;
 }
@@ -164,17 +176,72 @@ static int retire_some(struct gossip_bucket *bucket, struct check *check)
                : rv;
 }
 
+static int record_losses(struct gossip_bucket *bucket, struct check *check)
+{
+    struct replica_op_list list = {.op_count = 0};
+    int rv = 0;
+    while (rv == 0 && check->lost.size > 0 && list.op_count < RETIRED_MAX / 2) {
+        struct replica_content_id content;
+        check->lost.size -= sizeof content;
+        memcpy(&content, check->lost.data + check->lost.size, sizeof content);
+        const struct replica_id key = replica_catalog_content_id(&content);
+        if (bucket_id_set_add(&check->seen, &key) == 0) /* The second run may have repeated it. */
+            rv = replica_catalog_edit_set_lost(&list, &content, true);
+    }
+    if (rv == 0 && list.op_count > 0) {
+        check->calls_n++;
+        rv = bucket_call_commit(bucket, &check->volume->id, &list, bucket_check_on_done, check);
+    }
+    replica_op_list_close(&list);
+    return rv == 0 && check->calls_n > 0 ? REPLICA_E_AGAIN : rv;
+}
+
+static int on_metadata(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    static const char NAME[] = "(the recovery point)";
+    struct check *check = context;
+    const struct gossip_bucket_finding finding = {.kind = answer->code == 0 ? GOSSIP_BUCKET_FINDING_REPAIRED
+                                                                            : GOSSIP_BUCKET_FINDING_DAMAGED,
+                                                  .path = {NAME, sizeof NAME - 1},
+                                                  .tag = {"", 0},
+                                                  .reason = {answer->reason, strlen(answer->reason)}};
+    if (finding.reason.size == 0 || (answer->code != 0 && answer->code != REPLICA_E_MISMATCH))
+        return bucket_check_on_done(bucket, check, answer);
+    gossip_bucket_check_pack_finding(&check->findings, &finding);
+    check->totals.findings_n++;
+    check->totals.bad_objects++;
+    return bucket_check_on_done(bucket, check, &(struct bucket_answer){.reason = ""});
+}
+
+/* A recovery finds repaired data only through a point that has its new locations. */
+static int check_metadata(struct gossip_bucket *bucket, struct check *check)
+{
+    unsigned flags = check->is_automatic ? 0 : BUCKET_POINT_READ_ALL;
+    if (check->totals.repairs)
+        flags |= BUCKET_POINT_REPAIR;
+    if (check->has_uploaded)
+        flags |= BUCKET_POINT_FLUSH;
+    check->has_called = true;
+    check->calls_n++;
+    const int rv = bucket_point_verify(bucket, check->volume, flags, on_metadata, check);
+    return rv != 0 ? rv : REPLICA_E_AGAIN;
+}
+
 static int run_stage(struct gossip_bucket *bucket, struct check *check)
 {
     switch (check->stage) {
     case CHECK_LISTING:
-        return check->has_listed ? 0 : list_objects(bucket, check);
+        return check->has_called ? 0 : list_objects(bucket, check);
     case CHECK_READING:
-        return check->totals.repairs ? bucket_check_read(bucket, check) : 0;
+        return check->totals.repairs && !check->is_automatic ? bucket_check_read(bucket, check) : 0;
     case CHECK_FILES:
         return bucket_check_files(bucket, check);
     case CHECK_RETIRING:
         return check->totals.repairs ? retire_some(bucket, check) : 0;
+    case CHECK_RECORDING:
+        return record_losses(bucket, check);
+    case CHECK_METADATA:
+        return check->has_called ? 0 : check_metadata(bucket, check);
     default:
         return 0;
     }
@@ -197,6 +264,7 @@ static void end_check(struct gossip_bucket *bucket, struct check *check)
     bucket_id_set_clear(&check->damaged);
     bucket_id_set_clear(&check->unjudged);
     bucket_id_set_clear(&check->reread);
+    replica_buffer_close(&check->lost);
     check->stage = CHECK_ENDED;
 }
 
@@ -204,7 +272,8 @@ static void enter_next_stage(struct gossip_bucket *bucket, struct check *check)
 {
     close_stages(bucket, check);
     check->stage++;
-    if (check->stage == CHECK_ENDED && check->reread.n > 0 && !check->is_second_run) {
+    check->has_called = false;
+    if (check->stage == CHECK_RECORDING && check->reread.n > 0 && !check->is_second_run) {
         check->stage = CHECK_READING;
         check->is_second_run = true;
         check->retired_slot = 0;
@@ -270,6 +339,31 @@ static void remove_check(struct gossip_bucket *bucket, struct check **slot)
     *slot = NULL;
 }
 
+/* Nobody collects its findings. If it fails, the next collection asks for another. */
+static int tick_automatic(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct check *check = volume->checker == NULL ? NULL : volume->checker->automatic;
+    if (check == NULL && (!volume->needs_repair || !bucket_is_archiver(bucket, volume)))
+        return 0;
+    if (check == NULL) {
+        if (volume->checker == NULL)
+            volume->checker = calloc(1, sizeof *volume->checker);
+        if (volume->checker == NULL || (check = volume->checker->automatic = malloc(sizeof *check)) == NULL)
+            return REPLICA_E_NOMEM;
+        *check = (struct check){
+            .volume = volume, .is_automatic = true, .began_ms = bucket->time.now_ms, .totals.repairs = true};
+        volume->needs_repair = false;
+    }
+    const int rv = continue_check(bucket, check);
+    bucket->update->again |= check->findings.size > 0;
+    replica_buffer_clear(&check->findings);
+    if (check->stage == CHECK_ENDED) {
+        volume->has_failed_repair = check->code != 0;
+        remove_check(bucket, &volume->checker->automatic);
+    }
+    return rv;
+}
+
 static int tick_checks(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     const uint64_t now_ms = bucket->time.now_ms;
@@ -290,13 +384,15 @@ static int tick_checks(struct gossip_bucket *bucket, struct bucket_volume *volum
             gossip_update_wake(bucket->update,
                                check->asked_ms + (check->has_caller ? PAGE_MS : ABANDONED_MS));
     }
-    return 0;
+    return tick_automatic(bucket, volume);
 }
 
 static void close_checks(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     for (size_t i = 0; volume->checker != NULL && i < CHECKS_MAX; i++)
         remove_check(bucket, &volume->checker->checks[i]);
+    if (volume->checker != NULL)
+        remove_check(bucket, &volume->checker->automatic);
     free(volume->checker);
     volume->checker = NULL;
 }
@@ -308,7 +404,7 @@ size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_i
 {
     const struct attached_volume *attached = attached_volume_find(bucket->table, volume);
     const struct bucket_volume *found = bucket_find(bucket, volume);
-    bool is_repairing = false;
+    bool is_repairing = found != NULL && found->checker != NULL && found->checker->automatic != NULL;
     size_t n = 0, first;
     for (size_t i = 0; found != NULL && found->checker != NULL && i < CHECKS_MAX; i++) {
         const struct check *check = found->checker->checks[i];

@@ -5,9 +5,13 @@
  *   READING    reads the locations back, and turns good claims into verified locations        bucket_check_read.c
  *   FILES      finds the contents that sound objects do not cover, and uploads them again     bucket_check_files.c
  *   RETIRING   retires the bad objects, so that no later commit relies on them                bucket_check.c
+ *   RECORDING  records the contents that could not be repaired as lost                        bucket_check.c
+ *   METADATA   reads the newest recovery point back                                           bucket_point_verify.c
  *
- * Chunks cannot be judged while the ids of their content are bad. So the last three stages run a second time for the contents
- * whose ids have been repaired. A check without repairs has only LISTING and FILES, and changes nothing. A check keeps nothing on disk. */
+ * Chunks cannot be judged while the ids of their content are bad. So READING, FILES and RETIRING run a second time for the contents
+ * whose ids have been repaired. A check without repairs has only LISTING, FILES and METADATA.
+ *
+ * After the collector has missed an object, the archiver runs an *automatic* check, which repairs without READING. */
 #ifndef GOSSIP_SRC_BUCKET_CHECK_H
 #define GOSSIP_SRC_BUCKET_CHECK_H
 
@@ -20,7 +24,7 @@ void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct 
                                struct replica_buffer *out);
 /* BUCKET_METHOD_CHECK: id, page, repairs, path, the caller's applied vector → a page. */
 bucket_method_fn bucket_check_method;
-extern const struct bucket_part bucket_check_part;
+extern const struct bucket_part bucket_check_part, bucket_losses_part;
 
 /* Nodes whose caches may have what a running repair of the volume needs: first its caller, and then a random choice of the
  * nodes that have read the volume lately. Returns how many were written to ret_stores. */
@@ -33,7 +37,16 @@ size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_i
 #define CHECK_FINDINGS_BYTES                                                                                 \
     (BUCKET_PAYLOAD_MAX / 4) /* With more, a check pauses until they have been collected. */
 
-enum check_stage { CHECK_WAITING, CHECK_LISTING, CHECK_READING, CHECK_FILES, CHECK_RETIRING, CHECK_ENDED };
+enum check_stage {
+    CHECK_WAITING,
+    CHECK_LISTING,
+    CHECK_READING,
+    CHECK_FILES,
+    CHECK_RETIRING,
+    CHECK_RECORDING,
+    CHECK_METADATA,
+    CHECK_ENDED
+};
 
 struct check {
     struct bucket_volume *volume;
@@ -54,7 +67,10 @@ struct check {
     struct bucket_id_set seen;      /* contents that the walk of this stage has visited */
     struct replica_buffer position; /* of that walk */
     size_t retired_slot;            /* in bad_objects */
-    bool has_listed;
+    bool is_automatic;
+    bool has_called; /* The stage has started its only call. */
+    bool has_uploaded;
+    struct replica_buffer lost; /* content ids, for RECORDING */
     struct check_reading *reading;
     struct check_repair *repair;
 

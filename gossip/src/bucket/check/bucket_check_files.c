@@ -24,6 +24,7 @@ struct item {
     uint32_t slot;            /* the first one that has to be uploaded */
     struct replica_id object; /* a bad or retired one; zero: the content has a gap in any case */
     bool is_retired;
+    bool is_absent; /* The repair has failed for lack of the data. */
     enum gossip_bucket_finding_kind outcome;
     char failure[TEXT_MAX];
 };
@@ -133,8 +134,9 @@ static int collect_items(struct gossip_bucket *bucket, struct check *check)
 
 /* Repairing */
 
-static void give_up_item(struct item *item, const char *reason)
+static void give_up_item(struct item *item, int code, const char *reason)
 {
+    item->is_absent = code == REPLICA_E_ABSENT;
     item->outcome = GOSSIP_BUCKET_FINDING_LOST;
     snprintf(item->failure, sizeof item->failure, "%s", reason);
 }
@@ -144,7 +146,7 @@ static int on_probed_item(struct gossip_bucket *bucket, void *context, const str
 {
     struct item *item = context;
     if (answer->code != 0 && answer->code != REPLICA_E_BUSY && answer->code != REPLICA_E_NOSPACE)
-        give_up_item(item, "no node that can be reached has the data");
+        give_up_item(item, REPLICA_E_ABSENT, "no node that can be reached has the data");
     item->check->calls_n--;
     bucket->update->again = true;
     return 0;
@@ -186,7 +188,7 @@ static int on_repaired(struct gossip_bucket *bucket, void *context, const struct
     if (concerns_bucket(answer->code))
         return bucket_check_on_done(bucket, check, answer);
     if (batch->phase == PHASE_RETRYING && answer->code != 0)
-        give_up_item(&batch->items[batch->at - 1], answer->reason);
+        give_up_item(&batch->items[batch->at - 1], answer->code, answer->reason);
     if (batch->phase == PHASE_UPLOADING) {
         batch->phase = answer->code == 0 ? PHASE_REPORTING : PHASE_RETRYING;
         batch->at = 0;
@@ -214,6 +216,7 @@ static int upload_items(struct gossip_bucket *bucket, struct check *check)
         batch->at = 0;
         return 0;
     }
+    check->has_uploaded = true;
     check->calls_n++;
     return bucket_upload_run(bucket, check->volume, &batch->plan, on_repaired, check);
 }
@@ -270,6 +273,20 @@ static bool was_only_moved(const struct check *check, const struct item *item, b
            bucket_id_set_has(&check->damaged, &item->object);
 }
 
+/* Data that has never been in the bucket is not given up, because a voter that is offline may have it. */
+static int note_loss(struct gossip_bucket *bucket, struct check *check, const struct item *item)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, check->volume);
+    bool is_known;
+    if (!item->is_absent || replica_id_is_zero(&item->object) ||
+        check->lost.size == BUCKET_ID_SET_MAX * sizeof item->content)
+        return 0;
+    const int rv = replica_catalog_is_lost(
+        replica_volume_map(replica), replica_volume_state(replica)->applied_seq, &item->content, &is_known);
+    return rv != 0 || is_known ? rv
+                               : replica_buffer_append(&check->lost, &item->content, sizeof item->content);
+}
+
 static int report_item(struct gossip_bucket *bucket, struct check *check, const struct item *item)
 {
     const struct replica_id key = bucket_id_set_key(&item->content);
@@ -282,7 +299,7 @@ static int report_item(struct gossip_bucket *bucket, struct check *check, const 
     const bool is_repaired = item->outcome == GOSSIP_BUCKET_FINDING_REPAIRED;
     int rv = is_repaired && bucket_id_set_has(&check->unjudged, &key)
                  ? bucket_check_note(bucket, check, &check->reread, &key)
-                 : 0;
+                 : note_loss(bucket, check, item);
     if (rv != 0 || (is_repaired && check->is_second_run) || was_only_moved(check, item, has_wrong_bytes))
         return rv;
     rv = replica_map_reference_current_names(naming.map, &item->content, report_name, &naming);

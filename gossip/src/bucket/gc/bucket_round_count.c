@@ -63,6 +63,7 @@ static int add_listed(void *context, const struct bucket_page_entry *entry)
     tally->is_listed = true;
     if (!tally->is_registered)
         tally->size = entry->size;
+    round->volume->needs_repair |= tally->size != entry->size && tally->retired_hlc == 0;
     return 0;
 }
 
@@ -100,11 +101,21 @@ static int list_objects(struct bucket_round *round)
 
 /* Counting */
 
+static void note_missing(const struct bucket_round *round, const struct bucket_group *group)
+{
+    for (const struct replica_location *at = group->locations; at < group->locations + group->n; at++)
+        if (bucket_census_is_missing(bucket_census_find(&round->census, &at->object)) &&
+            (!at->is_retired || !bucket_usage_is_replaced(group, at)))
+            round->volume->needs_repair = true;
+}
+
 static int count_group(void *context, struct bucket_group *group)
 {
     struct bucket_round *round = context;
     bool is_referenced;
     int rv = bucket_usage_is_referenced(round->bucket, round->volume, group, &is_referenced);
+    if (rv == 0 && is_referenced)
+        note_missing(round, group);
     if (rv == 0 && is_referenced && round->mode == BUCKET_COLLECT_RETIRE_ALL)
         rv = bucket_ranges_add(&round->ranges, &round->census, group);
     return rv != 0 ? rv : bucket_census_count(&round->census, group, is_referenced, round->young_ms);
@@ -140,6 +151,7 @@ static int count_use(struct bucket_round *round)
     const int rv = bucket_usage_scan(round->bucket, round->volume, &round->usage, count_group, round);
     if (rv != 0)
         return rv;
+    round->volume->needs_repair |= round->volume->has_failed_repair;
     bucket_census_decide(
         &round->census, bucket->options.object_bytes,
         (struct bucket_census_times){.young_ms = round->young_ms,

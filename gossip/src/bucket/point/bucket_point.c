@@ -157,7 +157,7 @@ int bucket_point_flush(struct gossip_bucket *bucket, struct bucket_volume *volum
         return REPLICA_E_NOMEM;
     flush->job.close = close_flush;
     flush->caller = *caller;
-    return bucket_point_make(bucket, volume, on_flushed, flush);
+    return bucket_point_verify(bucket, volume, BUCKET_POINT_FLUSH | BUCKET_POINT_REPAIR, on_flushed, flush);
 }
 
 /* The schedule */

@@ -33,6 +33,18 @@ bool bucket_point_is_running(const struct bucket_volume *volume);
 extern const struct bucket_part bucket_points_part;
 bucket_method_fn bucket_point_flush;
 
+/* bucket_point_verify.c */
+
+enum bucket_point_flag {
+    BUCKET_POINT_FLUSH = 1,    /* A new point is written first. */
+    BUCKET_POINT_READ_ALL = 2, /* Otherwise all parts are listed, but only recently modified ones are read. */
+    BUCKET_POINT_REPAIR = 4,   /* Otherwise the repair is left to this voter's next round. */
+};
+/* Checks the newest point and its parts. The answer's code is MISMATCH if one is missing or damaged, or that of a request.
+ * After a success, the reason names the damage that was repaired, or is empty. */
+int bucket_point_verify(struct gossip_bucket *bucket, struct bucket_volume *volume, unsigned flags,
+                        bucket_done_fn *done, void *context);
+
 /* bucket_point_clean.c */
 
 /* Exports a new base, and deletes the points and parts of all earlier bases and epochs without a grace period. */

@@ -2,6 +2,7 @@
  *
  *   bucket_point.c         decides when a round runs, and tells those who wait for one
  *   bucket_point_round.c   a round: from the cut to the point
+ *   bucket_point_verify.c  reads the newest point back
  *   bucket_point_clean.c   deletes superseded metadata
  *   bucket_point_status.c  counts the lag and the objects
  *   bucket_point_stop.c    a voter's graceful stop */
@@ -33,7 +34,8 @@ struct bucket_points {
     bool needs_base;           /* The objects of `last` are damaged, or abandoned ones outweigh them. */
     struct point_round *round; /* NULL: none is running */
     bool is_cleaning;
-    uint64_t rounds; /* that have begun */
+    uint64_t verified_ms; /* the latest modification of a part that was read back, by the server's clock */
+    uint64_t rounds;      /* that have begun */
     uint64_t round_at_ms, clean_at_ms;
     char error[BUCKET_REASON_MAX],
         clean_error[BUCKET_REASON_MAX]; /* of the last round, and the last cleaning */

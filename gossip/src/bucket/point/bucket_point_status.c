@@ -25,6 +25,7 @@ struct status_caller {
 
 struct bucket_census {
     struct bucket_size size, partial;
+    uint64_t lost_files;
     uint64_t counted_seq; /* of `size` */
     uint64_t scan_seq;    /* of `partial`; 0: no scan is running */
     struct replica_buffer position;
@@ -44,6 +45,8 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
                                             .is_fenced = bucket_owner_is_fenced(bucket, volume)};
     if (error[0] == '\0' && points != NULL)
         error = points->error[0] != '\0' ? points->error : points->clean_error;
+    if (error[0] == '\0' && volume->has_failed_repair)
+        error = "data objects are missing, and their repair has failed; run `remora volume verify`";
     snprintf(status->error, sizeof status->error, "%s",
              error[0] == '\0' && backlog.code != 0 ? backlog.reason : error);
     if (points == NULL)
@@ -56,6 +59,7 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
     if (points->census != NULL) {
         status->objects = points->census->size.objects;
         status->bytes = points->census->size.bytes;
+        status->lost_files = points->census->lost_files;
     }
 }
 
@@ -170,7 +174,8 @@ static int take_census(struct gossip_bucket *bucket, const struct bucket_points 
     census->partial = (struct bucket_size){.objects = 0};
     census->scan_seq = 0;
     replica_buffer_clear(&census->position);
-    return 0;
+    return replica_catalog_count_lost(replica_volume_map(bucket_replica(bucket, points->volume)), applied_seq,
+                                      &census->lost_files);
 }
 
 static struct bucket_census *open_census(struct bucket_points *points)

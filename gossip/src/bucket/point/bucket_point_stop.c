@@ -195,11 +195,24 @@ static bool covers_voter(struct gossip_bucket *bucket, const struct point_stop *
     return true;
 }
 
+/* A flush repairs the point. */
+static int on_verified(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct point_stop *stop = job;
+    stop->is_covered = answer->code == 0;
+    if (stop->is_covered)
+        return poll_voters(bucket, stop);
+    return stop->flushes < FLUSHES_MAX && has_live_majority(bucket, &stop->job.entry.configuration)
+               ? flush_volume(bucket, stop)
+               : bucket_job_finish(bucket, job, answer);
+}
+
 static int on_found(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_stop *stop = job;
     stop->is_covered = answer->code == 0 && covers_voter(bucket, stop, (const void *)answer->data);
-    return stop->is_covered ? poll_voters(bucket, stop) : flush_volume(bucket, stop);
+    return stop->is_covered ? bucket_point_verify(bucket, stop->points->volume, 0, on_verified, job)
+                            : flush_volume(bucket, stop);
 }
 
 static int find_point(struct gossip_bucket *bucket, struct point_stop *stop)

@@ -199,7 +199,12 @@ int quorum_cover_count(const struct gossip_quorum *quorum, struct attached_volum
         return REPLICA_E_BUSY;
     }
     *ret_counts = is_here || covered;
-    return 0;
+    /* A lost content must hold up neither a new voter nor a tag. Any other commit may be writing it again. */
+    if (*ret_counts || (delta != NULL && delta->tag.action == REPLICA_TAG_NONE))
+        return 0;
+    update->reads++;
+    return replica_catalog_is_lost(replica_volume_map(attached->volume),
+                                   replica_volume_state(attached->volume)->applied_seq, content, ret_counts);
 }
 
 /* Closures that wait */

@@ -239,7 +239,7 @@ static void write_volumes(struct replica_buffer *page, const struct node *node)
 
 struct archive_figures {
     const char *name;
-    uint64_t bytes, objects, backlog, lag_s, lag_commits, point_s, is_failing, is_fenced;
+    uint64_t bytes, objects, backlog, lag_s, lag_commits, point_s, lost_files, is_failing, is_fenced;
 };
 
 #define ARCHIVE_FIGURE(field) offsetof(struct archive_figures, field)
@@ -254,6 +254,8 @@ static const struct volume_gauge ARCHIVE_GAUGES[] = {
     {"remora_volume_bucket_lag_commits", ARCHIVE_FIGURE(lag_commits), "Commits that no recovery point has."},
     {"remora_volume_bucket_recovery_point_timestamp_seconds", ARCHIVE_FIGURE(point_s),
      "Time of the newest recovery point; 0: there is none."},
+    {"remora_volume_bucket_lost_files", ARCHIVE_FIGURE(lost_files),
+     "Files and earlier versions whose data the bucket has lost."},
     {"remora_volume_bucket_failing", ARCHIVE_FIGURE(is_failing), "1 while the archiver reports an error."},
     {"remora_volume_bucket_fenced", ARCHIVE_FIGURE(is_fenced),
      "1 once another volume has taken over its prefix."},
@@ -278,6 +280,7 @@ static void write_archives(struct replica_buffer *page, const struct node *node)
                                          .lag_s = status.lag_ms / 1000,
                                          .lag_commits = status.lag_commits,
                                          .point_s = status.point_ms / 1000,
+                                         .lost_files = status.lost_files,
                                          .is_failing = !status.is_fenced && status.error[0] != '\0',
                                          .is_fenced = status.is_fenced};
     }

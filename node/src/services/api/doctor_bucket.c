@@ -24,6 +24,13 @@ static void examine_status(struct api_call *call, struct doctor_report *report,
 {
     char archiver[GOSSIP_NAME_MAX + 1];
     gossip_member_name(gossip_peer_member(api_peer(call)), &status->archiver, archiver);
+    if (status->lost_files > 0)
+        doctor_say(
+            report, "buckets", DOCTOR_WRONG,
+            "`remora volume fsck NAME` lists the files; write them again, or purge them",
+            "the bucket of volume %s is missing the data of %llu %s", volume->name,
+            (unsigned long long)status->lost_files,
+            replica_plural(status->lost_files, "file or earlier version", "files or earlier versions"));
     if (status->error[0] != '\0')
         doctor_say(report, "buckets", DOCTOR_WRONG,
                    "fix the cause on that node; until then, new commits are only on the voters",

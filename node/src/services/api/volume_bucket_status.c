@@ -78,6 +78,7 @@ void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_vo
     api_pack_uint(out, "lag_commits", status->lag_commits);
     api_pack_uint(out, "lag_ms", status->lag_ms);
     api_pack_uint_or_nil(out, "recovery_point_ms", status->point_ms != 0, status->point_ms);
+    api_pack_uint(out, "lost_files", status->lost_files);
     pack_text_or_nil(out, "error", status->error);
     pack_counters(out, node_orders_counters(api_node(call->api), &volume->id));
 }

@@ -4,6 +4,7 @@
 #include "metadata/map/map.h"
 #include "replica/coverage.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <stdio.h>
 
@@ -195,6 +196,7 @@ struct scan {
         replica_catalog_location_fn *location;
         replica_catalog_object_fn *object;
         replica_catalog_retired_fn *retired;
+        replica_catalog_lost_fn *lost;
     } visit;
     void *context;
     const struct replica_content_id *content; /* If it is not NULL, other contents are skipped. */
@@ -337,6 +339,58 @@ int replica_catalog_scan_retired(const struct replica_map *map, uint64_t seq, st
                                          .reads = reads,
                                          .take = take_retired,
                                          .visit.retired = visit,
+                                         .context = context});
+}
+
+/* Lost contents */
+
+static bool read_lost(const struct replica_version *version, struct replica_content_id *ret_content)
+{
+    struct replica_pack_reader reader = value_of(version);
+    return replica_pack_read_content_id(&reader, ret_content) == 0 &&
+           ret_content->length <= REPLICA_CONTENT_SIZE_MAX;
+}
+
+int replica_catalog_is_lost(const struct replica_map *map, uint64_t seq,
+                            const struct replica_content_id *content, bool *ret_is)
+{
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct replica_content_id found;
+    struct replica_version version;
+    replica_version_init(&version);
+    const int rv = get_by_id(map, seq, CATALOG_LOST, &id, &version);
+    *ret_is = rv == 0 && read_lost(&version, &found) && replica_content_id_equal(&found, content);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int replica_catalog_count_lost(const struct replica_map *map, uint64_t seq, uint64_t *ret_n)
+{
+    return replica_map_children(map, PATH(CATALOG_LOST), seq, ret_n);
+}
+
+static int take_lost(struct scan *scan, struct replica_path name, const struct replica_version *version)
+{
+    struct replica_content_id content;
+    struct replica_id id;
+    if (!read_name(name, &id) || !read_lost(version, &content))
+        return 0;
+    const struct replica_id expected = replica_catalog_content_id(&content);
+    return replica_id_equal(&id, &expected) ? scan->visit.lost(scan->context, &content) : 0;
+}
+
+int replica_catalog_scan_lost(const struct replica_map *map, uint64_t seq, struct replica_buffer *position,
+                              size_t max, size_t *reads, replica_catalog_lost_fn *visit, void *context)
+{
+    return scan_directory(&(struct scan){.map = map,
+                                         .seq = seq,
+                                         .directory = CATALOG_LOST,
+                                         .prefix = "",
+                                         .position = position,
+                                         .max = max,
+                                         .reads = reads,
+                                         .take = take_lost,
+                                         .visit.lost = visit,
                                          .context = context});
 }
 

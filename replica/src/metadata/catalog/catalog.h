@@ -7,6 +7,7 @@
 #define CATALOG_OBJECTS   REPLICA_CATALOG_HOME "/objects"
 #define CATALOG_LOCATIONS REPLICA_CATALOG_HOME "/locations"
 #define CATALOG_RETIRED   REPLICA_CATALOG_HOME "/retired"
+#define CATALOG_LOST      REPLICA_CATALOG_HOME "/lost"
 #define CATALOG_MARK      REPLICA_CATALOG_HOME "/mark"
 
 #define CATALOG_ROOT_BYTES 12 /* of a content's root in the name of a location; the value has the whole id */

@@ -105,6 +105,17 @@ int replica_catalog_edit_forget_retired(struct replica_op_list *list, const stru
     return add_op_by_id(list, CATALOG_RETIRED, id, NULL);
 }
 
+int replica_catalog_edit_set_lost(struct replica_op_list *list, const struct replica_content_id *content,
+                                  bool is_lost)
+{
+    const struct replica_id id = replica_catalog_content_id(content);
+    struct replica_buffer value = {.size = 0};
+    replica_pack_content_id(&value, content);
+    const int rv = add_op_by_id(list, CATALOG_LOST, &id, is_lost ? &value : NULL);
+    replica_buffer_close(&value);
+    return rv;
+}
+
 int replica_catalog_edit_mark(struct replica_op_list *list)
 {
     return add_op(list, CATALOG_MARK, NULL);

@@ -8,7 +8,7 @@
 int bookkeeping_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n)
 {
     static const char *const DIRECTORIES[] = {CATALOG_OBJECTS, CATALOG_LOCATIONS, CATALOG_RETIRED,
-                                              REPLICA_PURGE_RECORDS};
+                                              CATALOG_LOST, REPLICA_PURGE_RECORDS};
     uint64_t all = 0;
     for (size_t i = 0; i < sizeof DIRECTORIES / sizeof DIRECTORIES[0]; i++) {
         const struct replica_path directory = {DIRECTORIES[i], strlen(DIRECTORIES[i])};

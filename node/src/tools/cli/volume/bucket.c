@@ -81,6 +81,9 @@ static void print_status(const struct cli_value *status)
     printf("bucket size   %s in %llu %s\n", CLI_SIZE(cli_value_number(status, "size")), objects,
            replica_plural(objects, "object", "objects"));
     print_lag(status);
+    if (cli_value_number(status, "lost_files") > 0)
+        printf("lost files    %llu with missing data; `remora volume fsck` lists them\n",
+               cli_value_number(status, "lost_files"));
     print_text("archiver", status, "archiver");
     print_text("bucket error", status, "error");
     print_counters(status);

@@ -1,9 +1,8 @@
 /* The request GOSSIP_BUCKET_RECOVER, which makes a new volume from the newest recovery point below a prefix.
  * docs/protocol-buckets.md, "Recovery", describes its steps.
  *
- * Progress answers are [bytes of metadata that were read, their total], at least once a second. The final answer is [the volume's id, its epoch, the
- * time of the point in ms since 1970, whether the former owner was alive, the voters that it wants, the data objects that
- * are missing or have the wrong size, whether all could be listed]. Errors:
+ * Progress answers are [bytes of metadata that were read, their total], at least once a second. The final answer is a
+ * struct gossip_bucket_recovered. Errors:
  *   INVALID    The name is invalid, or the time lies outside the retained history.
  *   DENIED     This node may not vote or choose a bucket, lacks the bucket key, or the bucket refuses its credentials.
  *   EXISTS     The name is taken, or a rival has claimed the prefix.
@@ -25,7 +24,16 @@ struct gossip_bucket_recovery {
     bool has_time;
     uint64_t time_ms; /* Commits after this millisecond are left out. */
     bool force;
+    bool is_drill;         /* It only reads the bucket, ignores the owner, and creates no volume. */
     bool needs_encryption; /* Anybody who may write to the bucket can forge an unencrypted point. */
+};
+
+struct gossip_bucket_recovered {
+    struct replica_id id;
+    uint64_t epoch, point_ms, voters_wanted, files, bytes;
+    uint64_t missing_objects; /* data objects that are missing or have the wrong size */
+    uint64_t lost_files;      /* that the former owner could not repair */
+    bool is_fork, is_listed;  /* The former owner was alive; all data objects could be listed. */
 };
 
 #endif

@@ -7,6 +7,8 @@
  * The prefix is claimed only after the metadata has been read, so a recovery that fails on bad metadata or is interrupted
  * leaves the former owner alone. The point is looked up again after the claim, because only then can no newer one count.
  *
+ * A drill has only the first point, READING, SEALING and the inventory.
+ *
  * Invariant: the volume enters the registry last, when its only voter has all of it on disk. Until then nobody can read,
  * write, archive or collect it. Its other voters then learn it, as in any change of voters. */
 #include "bucket/recover/bucket_recover.h"
@@ -137,11 +139,33 @@ static bool has_older_member(const struct gossip_control *control, uint32_t feat
 
 /* Creating */
 
+static int succeed(struct gossip_bucket *bucket, struct recovery *recovery)
+{
+    const struct bucket_point *point = bucket_recover_replica_point(recovery->replica);
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &recovery->entry.id);
+    const struct replica_volume_state *state = replica_volume_state(replica);
+    struct gossip_bucket_recovered result = {.id = recovery->entry.id,
+                                             .epoch = recovery->entry.bucket.epoch,
+                                             .point_ms = replica_hlc_to_ms(point->archive.stamp.hlc),
+                                             .voters_wanted = point->voters_wanted,
+                                             .files = state->totals.files,
+                                             .bytes = state->totals.bytes,
+                                             .missing_objects = recovery->missing_objects,
+                                             .is_fork = recovery->is_fork,
+                                             .is_listed = recovery->is_listed};
+    const int rv =
+        replica_catalog_count_lost(replica_volume_map(replica), state->applied_seq, &result.lost_files);
+    if (rv != 0)
+        return rv;
+    gossip_update_answer(bucket->update, recovery->token, 0,
+                         &(struct replica_buffer){.data = (uint8_t *)&result, .size = sizeof result}, true);
+    end(bucket, recovery);
+    return 0;
+}
+
 static int take_created(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct recovery *recovery = context;
-    const struct bucket_point *point = bucket_recover_replica_point(recovery->replica);
-    struct replica_buffer payload = {.size = 0};
     if (answer->code == REPLICA_E_EXISTS)
         return fail(bucket, recovery, answer->code,
                     "a volume named %s was created during the recovery; recover under another name",
@@ -149,18 +173,7 @@ static int take_created(struct gossip_bucket *bucket, void *context, const struc
     if (answer->code != 0)
         return fail(bucket, recovery, answer->code, "the recovered volume cannot be registered: %s",
                     answer->reason);
-    replica_pack_array(&payload, 7);
-    replica_pack_id(&payload, &recovery->entry.id);
-    replica_pack_uint(&payload, recovery->entry.bucket.epoch);
-    replica_pack_uint(&payload, replica_hlc_to_ms(point->archive.stamp.hlc));
-    replica_pack_bool(&payload, recovery->is_fork);
-    replica_pack_uint(&payload, point->voters_wanted);
-    replica_pack_uint(&payload, recovery->missing_objects);
-    replica_pack_bool(&payload, recovery->is_listed);
-    gossip_update_answer(bucket->update, recovery->token, 0, &payload, true);
-    replica_buffer_close(&payload);
-    end(bucket, recovery);
-    return 0;
+    return succeed(bucket, recovery);
 }
 
 static int create(struct gossip_bucket *bucket, struct recovery *recovery)
@@ -214,8 +227,11 @@ static int count_missing(struct gossip_bucket *bucket, void *context, const stru
 
 static int take_inventory(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    ((struct recovery *)context)->is_listed = answer->code == 0;
-    return fence_and_create(bucket, context);
+    struct recovery *recovery = context;
+    recovery->is_listed = answer->code == 0;
+    if (!recovery->request.is_drill)
+        return fence_and_create(bucket, recovery);
+    return recovery->is_listed ? succeed(bucket, recovery) : fail_call(bucket, recovery, answer);
 }
 
 static int begin_inventory(struct gossip_bucket *bucket, struct recovery *recovery)
@@ -454,6 +470,8 @@ int bucket_recover_request(struct gossip_bucket *bucket, uint64_t token,
     if (!gossip_bucket_address_may_choose(bucket->principal))
         return fail(bucket, recovery, REPLICA_E_DENIED, NOT_A_VOTER);
     bucket->update->again = true;
+    if (request->is_drill)
+        return bucket_point_find(bucket, &recovery->entry, take_point, recovery);
     return call_control(
         bucket, recovery,
         &(struct gossip_control_request){.kind = GOSSIP_CONTROL_LOOKUP, .name = recovery->request.name},
@@ -495,8 +513,9 @@ static int advance(struct gossip_bucket *bucket, struct recovery *recovery)
     if (recovery->stage == SEALING)
         return begin_inventory(bucket, recovery);
     bucket->update->again = true;
-    recovery->stage = recovery->has_claimed ? SEALING : CALLING;
-    return recovery->has_claimed ? 0 : bucket_owner_read(bucket, &recovery->entry, take_ownership, recovery);
+    recovery->stage = recovery->has_claimed || recovery->request.is_drill ? SEALING : CALLING;
+    return recovery->stage == SEALING ? 0
+                                      : bucket_owner_read(bucket, &recovery->entry, take_ownership, recovery);
 }
 
 /* One recovery takes a step in each tick. */

@@ -27,6 +27,7 @@ static const struct api_method METHODS[] = {
     {"volume.create", api_volume_create, API_ON_NODE, NODE_RIGHT_NONE, false, API_GROWS},
     {"volume.clone", api_volume_clone, API_ON_NODE, NODE_RIGHT_NONE, false, API_GROWS},
     {"volume.recover", api_volume_recover, API_ON_NODE, NODE_RIGHT_ALL, false, API_GROWS},
+    {"volume.recover_drill", api_volume_recover_drill, API_ON_NODE, NODE_RIGHT_ALL, false, API_GROWS},
     {"volume.list", api_volume_list, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS},
     {"volume.info", api_volume_info, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.check", api_volume_check, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},

@@ -58,6 +58,7 @@ void api_volume_undelete(struct api_call *call);
 
 /* volume_recover.c */
 void api_volume_recover(struct api_call *call);
+void api_volume_recover_drill(struct api_call *call);
 
 /* volume_settings.c */
 void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *volume);

@@ -5,6 +5,7 @@
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,31 +35,28 @@ static int read_time(struct api_call *call, struct gossip_bucket_recovery *recov
 static void reply_recovered(struct api_call *call)
 {
     const struct recovering *recovering = call->state;
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    uint64_t epoch, point_ms, voters, missing;
-    struct replica_id id;
-    bool is_fork, is_listed;
-    replica_pack_read_id(&reader, &id);
-    replica_pack_read_uint(&reader, UINT64_MAX, &epoch);
-    replica_pack_read_uint(&reader, UINT64_MAX, &point_ms);
-    replica_pack_read_bool(&reader, &is_fork);
-    replica_pack_read_uint(&reader, GOSSIP_VOTERS_MAX, &voters);
-    replica_pack_read_uint(&reader, UINT64_MAX, &missing);
-    replica_pack_read_bool(&reader, &is_listed);
+    struct gossip_bucket_recovered result;
+    assert(call->answer_n == sizeof result);
+    memcpy(&result, call->answer, sizeof result);
     api_audit_call_ended(call, 0);
     api_pack_cstr(&call->result, "name", recovering->recovery.name);
-    api_pack_id(&call->result, "id", &id);
     api_pack_cstr(&call->result, "bucket", recovering->recovery.address);
-    api_pack_uint(&call->result, "bucket_epoch", epoch);
-    api_pack_uint(&call->result, "point_ms", point_ms);
-    api_pack_bool(&call->result, "forked", is_fork);
-    api_pack_uint(&call->result, "voters_wanted", voters);
-    api_pack_uint(&call->result, "missing_objects", missing);
-    api_pack_bool(&call->result, "data_listed", is_listed);
+    if (!recovering->recovery.is_drill) {
+        api_pack_id(&call->result, "id", &result.id);
+        api_pack_uint(&call->result, "bucket_epoch", result.epoch);
+        api_pack_bool(&call->result, "forked", result.is_fork);
+    }
+    api_pack_uint(&call->result, "point_ms", result.point_ms);
+    api_pack_uint(&call->result, "voters_wanted", result.voters_wanted);
+    api_pack_uint(&call->result, "files", result.files);
+    api_pack_uint(&call->result, "bytes", result.bytes);
+    api_pack_uint(&call->result, "missing_objects", result.missing_objects);
+    api_pack_uint(&call->result, "lost_files", result.lost_files);
+    api_pack_bool(&call->result, "data_listed", result.is_listed);
     api_call_reply(call);
 }
 
-static void request_recovery(struct api_call *call)
+static void request_recovery(struct api_call *call, bool is_drill)
 {
     struct recovering *recovering = api_call_state(call, sizeof *recovering, free);
     struct gossip_bucket_recovery *recovery;
@@ -66,6 +64,7 @@ static void request_recovery(struct api_call *call)
     if (recovering == NULL)
         return;
     recovery = &recovering->recovery;
+    recovery->is_drill = is_drill;
     if (API_PARAMS(call, API_NAME("name", recovery->name, sizeof recovery->name, API_REQUIRED)) != 0 ||
         api_volume_bucket_read_address(call, "from", true, recovery->address) != 0 ||
         read_time(call, recovery) != 0 ||
@@ -87,7 +86,16 @@ static void request_recovery(struct api_call *call)
 void api_volume_recover(struct api_call *call)
 {
     API_TASK (call) {
-        API_AWAIT(call, request_recovery(call));
+        API_AWAIT(call, request_recovery(call, false));
+        reply_recovered(call);
+    }
+}
+
+/* A drill is no parameter of volume.recover, because an older node would ignore that and take the prefix over. */
+void api_volume_recover_drill(struct api_call *call)
+{
+    API_TASK (call) {
+        API_AWAIT(call, request_recovery(call, true));
         reply_recovered(call);
     }
 }

@@ -125,6 +125,7 @@ static const struct cli_option VOLUME_RECOVER[] = {
     {0, "from", CLI_TEXT, "URL", "the volume's prefix, as s3://BUCKET/PREFIX (required)"},
     {0, "at", CLI_TEXT, "TIME",
      "recover the state at this time, such as 20270131T120000Z, and discard later commits"},
+    {0, "dry-run", CLI_FLAG, NULL, "only read the bucket, and report what would be recovered"},
     {0, "allow-unencrypted", CLI_FLAG, NULL,
      "accept an unencrypted bucket on a node that has a --bucket-key"},
     {0, "force", CLI_FLAG, NULL,

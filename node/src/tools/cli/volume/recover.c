@@ -25,7 +25,27 @@ static void print_recovered(const struct cli *cli, const struct cli_value *resul
     else if (!cli_value_bool(result, "data_listed"))
         cli_warn("the data objects could not be listed; run `remora volume fsck %s` to check them",
                  cli->args.words[0]);
+    if (cli_value_number(result, "lost_files") > 0)
+        cli_warn("the data of some files was already missing; `remora volume fsck %s` lists them",
+                 cli->args.words[0]);
     cli_print_answer(cli, result);
+}
+
+static int print_drill(const struct cli *cli, const struct cli_value *result)
+{
+    const unsigned long long files = cli_value_number(result, "files"),
+                             missing = cli_value_number(result, "missing_objects"),
+                             lost = cli_value_number(result, "lost_files");
+    cli_say(cli, "%llu %s (%s) would be recovered from the recovery point of %s", files,
+            replica_plural(files, "file", "files"), CLI_SIZE(cli_value_number(result, "bytes")),
+            CLI_TIME(cli_value_number(result, "point_ms")));
+    cli_print_answer(cli, result);
+    if (missing == 0 && lost == 0)
+        return 0;
+    return cli_fail(CLI_FAILED,
+                    "the recovery would be incomplete (missing or damaged objects: %llu, lost files: %llu); "
+                    "run `remora volume verify` on the volume",
+                    missing, lost);
 }
 
 int cli_verb_volume_recover(struct cli *cli)
@@ -41,9 +61,12 @@ int cli_verb_volume_recover(struct cli *cli)
         return cli_fail(CLI_REFUSED,
                         "--from is missing; give the volume's prefix as --from s3://BUCKET/PREFIX");
     cli_progress_begin(&cli->progress, "recover", 0, cli->terminal && !cli->quiet);
-    code = cli_call_method(cli, "volume.recover", params, &result);
+    code = cli_call_method(cli, cli_flag(cli, "dry-run") ? "volume.recover_drill" : "volume.recover", params,
+                           &result);
     cli_progress_hide(&cli->progress);
-    if (code == 0)
+    if (code == 0 && cli_flag(cli, "dry-run"))
+        code = print_drill(cli, result);
+    else if (code == 0)
         print_recovered(cli, result);
     cli_value_destroy(&result);
     return code;

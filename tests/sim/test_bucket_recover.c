@@ -268,6 +268,69 @@ static void failures_name_their_cause_and_claim_nothing(void **state)
     test_bucket_end(&test);
 }
 
+static void remove_all(struct test_bucket *test, const char *prefix)
+{
+    char path[WORLD_BUCKET_PATH_SIZE];
+    while (world_bucket_count(test->bucket, prefix) > 0) {
+        snprintf(path, sizeof path, "%s", world_bucket_object(test->bucket, prefix, 0)->path);
+        assert_true(world_bucket_remove(test->bucket, path));
+    }
+}
+
+static void a_stop_and_a_collection_repair_what_is_missing(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin(&test, 1);
+    struct world *world = test.three.world;
+    remove_all(&test, TEST_BUCKET_DATA);
+    world_run_for(world, 3 * TEST_BUCKET_COLLECT_MS);
+    remove_all(&test, TEST_BUCKET "/metadata/");
+    expect(world, test_point_start(world, 1, &test.three.volume, GOSSIP_BUCKET_STOP), 0, "");
+    lose_cluster(&test, 2);
+    recover(&test, 0);
+    test_bucket_see(&test, 3, "small", 1000, 1);
+    test_bucket_see(&test, 3, "large", LARGE, 2);
+    test_bucket_end(&test);
+}
+
+static void lost_files_hold_up_neither_points_nor_new_voters(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin(&test, 1);
+    remove_all(&test, TEST_BUCKET_DATA);
+    for (uint64_t seed = 2; seed <= 3; seed++) { /* The first heir records the losses for the second. */
+        lose_cluster(&test, seed);
+        recover(&test, 0);
+        assert_true(world_run_until(test.three.world, has_three_voters, test.three.world, WAIT_MS));
+        world_run_for(test.three.world, 6 * TEST_BUCKET_COLLECT_MS);
+        flush(&test);
+        assert_int_equal(test_point_status(test.three.world, 3, &test.three.volume).lost_files, 2);
+    }
+    test_bucket_publish(&test, 3, "small", 1000, 1);
+    test_bucket_publish(&test, 3, "large", LARGE, 2);
+    world_run_for(test.three.world, 5 * TEST_BUCKET_ARCHIVE_MS);
+    assert_int_equal(test_point_status(test.three.world, 3, &test.three.volume).lost_files, 0);
+    test_bucket_end(&test);
+}
+
+/* That is what a voter with the endpoint of another server sees. */
+static void an_empty_prefix_is_not_claimed_again(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin(&test, 1);
+    struct world *world = test.three.world;
+    remove_all(&test, TEST_BUCKET "/");
+    world_run_for(world, 2 * TEST_BUCKET_COLLECT_MS);
+    assert_int_equal(world_bucket_count(test.bucket, TEST_BUCKET "/owners/"), 0);
+    expect(world, test_point_start(world, 3, &test.three.volume, GOSSIP_BUCKET_FLUSH), REPLICA_E_IO,
+           "same endpoint");
+    world_destroy(&test.three.world);
+    test_bucket_end(&test);
+}
+
 static void a_cancelled_recovery_ends(void **state)
 {
     struct test_bucket test;
@@ -372,6 +435,9 @@ int main(void)
         cmocka_unit_test(force_fences_an_owner_in_the_same_cluster),
         cmocka_unit_test(an_object_whose_deletion_is_announced_is_retired),
         cmocka_unit_test(failures_name_their_cause_and_claim_nothing),
+        cmocka_unit_test(a_stop_and_a_collection_repair_what_is_missing),
+        cmocka_unit_test(lost_files_hold_up_neither_points_nor_new_voters),
+        cmocka_unit_test(an_empty_prefix_is_not_claimed_again),
         cmocka_unit_test(a_cancelled_recovery_ends),
         cmocka_unit_test(a_snapshot_and_a_large_commit_reach_all_voters),
         cmocka_unit_test(power_is_lost_at_any_moment),

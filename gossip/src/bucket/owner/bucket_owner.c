@@ -1,6 +1,6 @@
 /* A voter's part in the ownership of a volume's prefix.
  *
- *   UNKNOWN ──▶ CONFIRMED ──▶ LOST ──▶ fenced in the registry
+ *   UNKNOWN ◀─▶ CONFIRMED ──▶ LOST ──▶ fenced in the registry
  *      └──────────────────────▲
  *
  * Every check moves the state. The archiver checks every owner_ms, and then writes a sign of life. LOST is final: this
@@ -97,6 +97,10 @@ static int on_claims(struct gossip_bucket *bucket, void *context, const struct b
     }
     if (bucket_owner_is_fenced(bucket, volume))
         return bucket_job_fail(bucket, context, REPLICA_E_READONLY, "%s", bucket_owner_error(bucket, volume));
+    if (answer->code == REPLICA_E_MISMATCH) { /* Nothing may be written to this server. */
+        owner->state = OWNER_UNKNOWN;
+        return bucket_job_fail(bucket, context, REPLICA_E_IO, "%s", answer->reason);
+    }
     if (answer->code == 0 && owner->state == OWNER_UNKNOWN) {
         owner->state = OWNER_CONFIRMED;
         bucket->update->again = true;

@@ -93,7 +93,7 @@ static int refuse_if_empty(struct gossip_bucket *bucket, void *job, const struct
     const struct bucket_key key = {.kind = BUCKET_KEY_CLAIM, .epoch = entry->bucket.epoch, .id = entry->id};
     if (!claim->needs_trace)
         return list_claims(bucket, job, answer);
-    return bucket_job_fail(bucket, job, REPLICA_E_IO,
+    return bucket_job_fail(bucket, job, REPLICA_E_MISMATCH,
                            "%s has neither the volume's claim nor a recovery point; give all voters the same "
                            "endpoint. If the prefix was emptied, create the empty object %s in it",
                            entry->bucket.address, bucket_key_format(&key).text);

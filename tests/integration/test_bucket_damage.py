@@ -1,0 +1,106 @@
+"""Damage in a bucket is repaired or reported, and a restore drill tells what a recovery would get."""
+import itertools
+import json
+import os
+import unittest
+
+import buckets
+import remora
+from bucket_cluster import BucketCluster
+from test_mount import FUSE, mounted
+
+DATA = os.urandom(100_000)
+CHANGES = {"deleted": None, "truncated": lambda body: body[:-1], "changed": lambda body: body[:-4] + b"XXXX"}
+
+
+class Damage(unittest.TestCase):
+    """The node `drill` belongs to another cluster, and may only read the bucket."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(buckets.Minio())
+        cls.cluster = cls.enterClassContext(BucketCluster(1, server=cls.server))
+        cls.node = cls.cluster[1]
+        reader = cls.server.session_with(["s3:ListBucket", "s3:GetObject"])
+        cls.drill = cls.enterClassContext(BucketCluster(1, server=cls.server, environments={1: reader}))[1]
+
+    def create(self, name, data=DATA):
+        self.cluster.create(name)
+        self.node.cli("put", name, "-", "/a", input=data)
+        self.node.cli("volume", "bucket", name, "--wait")
+
+    def damage(self, prefix, change=None):
+        keys, s3 = self.cluster.objects(prefix), self.server.s3
+        self.assertTrue(keys)
+        for key in keys:
+            if change is None:
+                s3.delete_object(Bucket="bucket", Key=key)
+            else:
+                s3.put_object(Bucket="bucket", Key=key, Body=change(s3.get_object(Bucket="bucket", Key=key)["Body"].read()))
+
+    def rehearse(self, name, check=0):
+        return self.drill.cli("volume", "recover", name, "--from", f"s3://bucket/{name}", "--dry-run", "--json", check=check)
+
+    def test_a_recovery_after_verify_is_complete_whatever_was_damaged(self):
+        with BucketCluster(1, server=self.server) as heirs:
+            for kind, how in itertools.product(("data", "metadata", "points", "owners", "alive"), CHANGES):
+                with self.subTest(name := f"{kind}-{how}"):
+                    self.create(name, DATA + name.encode())
+                    self.damage(f"{name}/{kind}/", CHANGES[how])
+                    self.node.cli("volume", "verify", name)
+                    heirs[1].cli("volume", "recover", name, "--from", f"s3://bucket/{name}", "--force")
+                    self.assertTrue(heirs[1].cli("cat", name, "/a").stdout == DATA + name.encode())
+
+    def test_a_drill_needs_only_read_access_and_finds_damage(self):
+        self.create("drill")
+        result = json.loads(self.rehearse("drill").stdout)
+        self.assertEqual((result["files"], result["bytes"]), (1, len(DATA)))
+        self.assertEqual(self.drill.cli("volume", "list").stdout, b"")
+        self.damage("drill/metadata/", CHANGES["changed"])
+        self.assertIn(b"drill/metadata/", self.rehearse("drill", check=1).stderr)
+        self.node.cli("volume", "bucket", "drill", "--wait")
+        self.damage("drill/data/")
+        self.assertIn(b'"missing_objects"', self.rehearse("drill", check=1).stdout)
+        self.node.cli("volume", "gc", "drill")
+        remora.wait_for("the repair", lambda: self.rehearse("drill", check=None).returncode == 0)
+
+    def lose_and_rewrite(self, name, write):
+        def lost_files():
+            return json.loads(self.node.cli("volume", "bucket", name, "--wait", "--json").stdout)["lost_files"]
+
+        data = os.urandom(len(DATA))
+        self.create(name, data)
+        self.node.cli("evict", name)
+        self.damage(f"{name}/data/")
+        self.node.cli("volume", "verify", name, check=1)
+        self.assertEqual(lost_files(), 1)
+        self.assertIn(b"is missing the data of 1 file", self.node.cli("doctor", check=None).stdout)
+        self.rehearse(name, check=1)
+        self.node.cli("tag", name, "incomplete")
+        write(data)
+        remora.wait_for("the repair", lambda: lost_files() == 0 and self.rehearse(name, check=None).returncode == 0)
+
+    def test_put_repairs_a_lost_file(self):
+        self.lose_and_rewrite("put", lambda data: self.node.cli("put", "-f", "put", "-", "/a", input=data))
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_a_mount_repairs_a_lost_file(self):
+        def write(data):
+            with mounted(self.node, "mount") as path:
+                with open(f"{path}/a", "wb") as file:
+                    file.write(data)
+                self.node.cli("commit", path)
+
+        self.lose_and_rewrite("mount", write)
+
+    def test_a_purge_names_the_prefix_of_a_deleted_clone(self):
+        with BucketCluster(1, server=self.server) as cluster:
+            cluster.create("origin")
+            cluster[1].cli("put", "origin", "-", "/a", input=DATA)
+            cluster[1].cli("volume", "clone", "origin", "clone", "--bucket", "s3://bucket/clone")
+            cluster[1].cli("volume", "delete", "clone", "--yes")
+            self.assertIn(b"stay in s3://bucket/clone", cluster[1].cli("purge", "origin", "/a", "--force", check=4).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -18,6 +18,7 @@
 
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_owner.h"
+#include "gossip/answer.h"
 #include "replica/horizon.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
@@ -333,12 +334,7 @@ static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucke
 static int reload_volume(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_round *round = job;
-    struct replica_pack_reader reader;
-    size_t items;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_skip(&reader); /* the token */
-    replica_pack_read_id(&reader, &round->mark);
+    round->mark = GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).commit;
     if (REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
         return drain_cut(bucket, job, answer);
     return bucket_job_reload(bucket, job, bucket_job_then(job, drain_cut));

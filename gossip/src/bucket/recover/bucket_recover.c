@@ -17,6 +17,7 @@
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
 #include "cluster/control/control.h"
+#include "gossip/answer.h"
 #include "gossip/bucket_address.h"
 #include "replica/archive_import.h"
 #include "replica/hlc.h"
@@ -157,8 +158,7 @@ static int succeed(struct gossip_bucket *bucket, struct recovery *recovery)
         replica_catalog_count_lost(replica_volume_map(replica), state->applied_seq, &result.lost_files);
     if (rv != 0)
         return rv;
-    gossip_update_answer(bucket->update, recovery->token, 0,
-                         &(struct replica_buffer){.data = (uint8_t *)&result, .size = sizeof result}, true);
+    gossip_answer_give(bucket->update, recovery->token, &result, sizeof result, NULL, true);
     end(bucket, recovery);
     return 0;
 }

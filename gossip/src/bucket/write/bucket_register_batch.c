@@ -7,6 +7,7 @@
 
 #include "bucket/bucket_job.h"
 #include "bucket/write/bucket_quota.h"
+#include "gossip/answer.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
 
@@ -158,23 +159,11 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
 static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     const struct registration *first = context;
-    char text[GOSSIP_TOKEN_TEXT_MAX] = "";
-    struct replica_pack_reader reader;
-    struct gossip_token token;
-    const char *packed;
-    size_t n;
+    const struct gossip_committed committed =
+        GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size);
     first->volume->registrar->commits--;
-    if (answer->code != 0) {
-        end_batch(bucket, first->volume, first->batch, answer->code, answer->reason, NULL);
-        return 0;
-    }
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &n);
-    if (replica_pack_read_str(&reader, sizeof text - 1, &packed, &n) == 0)
-        memcpy(text, packed, n);
-    if (gossip_token_parse(text, &token) != 0)
-        return REPLICA_E_CORRUPT;
-    end_batch(bucket, first->volume, first->batch, 0, "", &token.dot);
+    end_batch(bucket, first->volume, first->batch, answer->code, answer->reason,
+              answer->code == 0 ? &committed.token.dot : NULL);
     return 0;
 }
 

@@ -1,11 +1,11 @@
 /* volume.recover: makes a new volume from the newest recovery point in a bucket. */
+#include "gossip/answer.h"
 #include "gossip/bucket.h"
 #include "gossip/bucket_recover.h"
 #include "services/api/audit.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -35,9 +35,8 @@ static int read_time(struct api_call *call, struct gossip_bucket_recovery *recov
 static void reply_recovered(struct api_call *call)
 {
     const struct recovering *recovering = call->state;
-    struct gossip_bucket_recovered result;
-    assert(call->answer_n == sizeof result);
-    memcpy(&result, call->answer, sizeof result);
+    const struct gossip_bucket_recovered result =
+        GOSSIP_ANSWER(struct gossip_bucket_recovered, call->answer, call->answer_n);
     api_audit_call_ended(call, 0);
     api_pack_cstr(&call->result, "name", recovering->recovery.name);
     api_pack_cstr(&call->result, "bucket", recovering->recovery.address);

@@ -28,7 +28,9 @@
 #include "gossip/request.h"
 #include "gossip/swarm.h"
 #include "replica/catalog.h"
+#include "replica/codec.h"
 #include "replica/error.h"
+#include "replica/list.h"
 #include "runtime/bucket_answer.h"
 
 #define BUCKET_PAYLOAD_MAX (288 * 1024) /* of a call between nodes, and of its answer */
@@ -217,6 +219,29 @@ void bucket_remote_answer(struct gossip_bucket *bucket, const struct bucket_call
                           const struct replica_buffer *payload);
 void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller *caller, int code,
                         const char *reason);
+
+/* The same calls with a payload that `code` encodes from `value` (replica/codec.h). The question is a struct. */
+#define BUCKET_ASK(bucket, question, code, value, done, context)                                             \
+    __extension__({                                                                                          \
+        struct replica_buffer payload_ = {.size = 0};                                                        \
+        struct bucket_question question_ = (question);                                                       \
+        question_.payload = &payload_;                                                                       \
+        REPLICA_ENCODE(&payload_, code, value);                                                              \
+        const int rv_ = bucket_remote_ask(bucket, &question_, done, context);                                \
+        replica_buffer_close(&payload_);                                                                     \
+        rv_;                                                                                                 \
+    })
+#define BUCKET_ANSWER(bucket, caller, code, value)                                                           \
+    do {                                                                                                     \
+        struct replica_buffer payload_ = {.size = 0};                                                        \
+        REPLICA_ENCODE(&payload_, code, value);                                                              \
+        bucket_remote_answer(bucket, caller, &payload_);                                                     \
+        replica_buffer_close(&payload_);                                                                     \
+    } while (0)
+/* Decodes the start of an answer's data. Errors: MALFORMED, also for a call that has failed. */
+#define BUCKET_READ(answer, code, value)                                                                     \
+    REPLICA_READ((&(struct replica_pack_reader){.data = (answer)->data, .size = (answer)->size}), code, value)
+
 /* Asks a voter on behalf of a local request, which gets the voter's answer. */
 int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_question *question,
                           uint64_t token);

@@ -12,14 +12,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CHECKS_MAX    4     /* of one volume at a time */
-#define PAGE_MS       500   /* for which a caller waits for a page */
-#define ABANDONED_MS  30000 /* after the last request */
-#define CATCH_UP_MS   30000
-#define POLL_MS       10
-#define WALK_RECORDS  16
-#define RETIRED_MAX   1000 /* in one commit, whose op list must fit into its record */
-#define REQUEST_ITEMS 5
+#define CHECKS_MAX   4     /* of one volume at a time */
+#define PAGE_MS      500   /* for which a caller waits for a page */
+#define ABANDONED_MS 30000 /* after the last request */
+#define CATCH_UP_MS  30000
+#define POLL_MS      10
+#define WALK_RECORDS 16
+#define RETIRED_MAX  1000 /* in one commit, whose op list must fit into its record */
 
 struct bucket_checker {
     struct check *checks[CHECKS_MAX];
@@ -428,18 +427,33 @@ size_t bucket_check_sources(struct gossip_bucket *bucket, const struct replica_i
 
 /* Requests */
 
+struct page_request {
+    struct gossip_bucket_check check;
+    struct replica_vector applied; /* by the caller */
+};
+
+static void code_request(struct replica_codec *c, struct page_request *request)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &request->check.id);
+    replica_codec_uint(c, &request->check.page, UINT64_MAX);
+    replica_codec_bool(c, &request->check.repairs);
+    replica_codec_str(c, &request->check.path.text, &request->check.path.size, REPLICA_PATH_MAX);
+    replica_codec_vector(c, &request->applied);
+    replica_codec_require(c, replica_path_is_canonical(request->check.path.text, request->check.path.size));
+    replica_codec_end(c);
+}
+
 void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct gossip_peer_request *request,
                                struct replica_buffer *out)
 {
-    const struct gossip_bucket_check *check = request->bucket->check;
+    struct page_request asked = {.check = *request->bucket->check};
     const struct replica_volume *replica = attached_volume_replica(bucket->table, &request->volume);
-    replica_pack_array(out, REQUEST_ITEMS);
-    replica_pack_id(out, &check->id);
-    replica_pack_uint(out, check->page);
-    replica_pack_bool(out, check->repairs);
-    replica_pack_str(out, check->path.size > 0 ? check->path.text : "", check->path.size);
-    replica_vector_pack(out, replica != NULL ? &replica_volume_state(replica)->applied
-                                             : &(struct replica_vector){.n = 0});
+    if (asked.check.path.size == 0)
+        asked.check.path.text = "";
+    if (replica != NULL)
+        asked.applied = replica_volume_state(replica)->applied;
+    REPLICA_ENCODE(out, code_request, &asked);
 }
 
 /* The slot of that check. Otherwise a free one, or else that of the check that has been over for the longest time. */
@@ -478,18 +492,11 @@ int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volu
                         struct replica_pack_reader *payload)
 {
     const struct gossip_volume *entry = bucket_entry(bucket, volume);
-    struct gossip_bucket_check request;
-    struct replica_vector target;
+    struct page_request asked;
     struct check **slot;
-    size_t n;
-    replica_pack_read_array(payload, SIZE_MAX, &n);
-    replica_pack_read_id(payload, &request.id);
-    replica_pack_read_uint(payload, UINT64_MAX, &request.page);
-    replica_pack_read_bool(payload, &request.repairs);
-    replica_pack_read_str(payload, REPLICA_PATH_MAX, &request.path.text, &request.path.size);
-    if (replica_vector_read(payload, &target) != 0 || payload->failed ||
-        !replica_path_is_canonical(request.path.text, request.path.size))
+    if (REPLICA_READ(payload, code_request, &asked) != 0)
         return REPLICA_E_MALFORMED;
+    const struct gossip_bucket_check request = asked.check;
     if (volume->checker == NULL && (volume->checker = calloc(1, sizeof *volume->checker)) == NULL)
         return REPLICA_E_NOMEM;
     slot = find_check_slot(volume->checker, &request.id);
@@ -507,7 +514,7 @@ int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volu
             return REPLICA_E_NOMEM;
         **slot = (struct check){.volume = volume,
                                 .id = request.id,
-                                .target = target,
+                                .target = asked.applied,
                                 .began_ms = bucket->time.now_ms,
                                 .totals.repairs = request.repairs && gossip_scope_allows(from, entry, true) &&
                                                   !entry->deleted && !bucket_owner_is_fenced(bucket, volume)};

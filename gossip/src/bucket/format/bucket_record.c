@@ -3,22 +3,27 @@
 #include "bucket/format/bucket_record.h"
 
 #include "replica/catalog.h"
+#include "replica/codec.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
 
 #define FORMAT_VERSION     1
-#define HEADER_ITEMS       2
 #define POINT_MAGIC        "remora point"
-#define POINT_FIELDS       13
-#define PART_ITEMS         3
 #define ANNOUNCEMENT_MAGIC "remora deletion"
 
-static void begin_record(struct replica_buffer *out, const char *magic, size_t fields_n)
+/* Opens the record. Errors: VERSION. The codec keeps any other failure. */
+static int code_header(struct replica_codec *c, const char *magic)
 {
-    replica_pack_array(out, HEADER_ITEMS + fields_n);
-    replica_pack_cstr(out, magic);
-    replica_pack_uint(out, FORMAT_VERSION);
+    const char *text = magic;
+    size_t n = strlen(magic);
+    uint64_t version = FORMAT_VERSION;
+    replica_codec_begin(c);
+    replica_codec_str(c, &text, &n, strlen(magic));
+    replica_codec_uint(c, &version, UINT64_MAX);
+    const bool has_magic =
+        replica_codec_require(c, replica_bytes_compare(text, n, magic, strlen(magic)) == 0);
+    return has_magic && version != FORMAT_VERSION ? REPLICA_E_VERSION : 0;
 }
 
 static void end_record(struct replica_buffer *out)
@@ -28,29 +33,18 @@ static void end_record(struct replica_buffer *out)
     replica_buffer_append(out, hash.bytes, sizeof hash.bytes);
 }
 
-/* Leaves the reader at the first field. */
-static int open_record(const uint8_t *data, size_t n, const char *magic, size_t fields_n,
-                       struct replica_pack_reader *reader)
+/* Leaves the codec at the first field. */
+static int open_record(const uint8_t *data, size_t n, const char *magic, struct replica_codec *c)
 {
     struct replica_hash hash;
-    const char *text;
-    size_t items, text_n;
-    uint64_t version;
     if (n <= sizeof hash.bytes)
         return REPLICA_E_MISMATCH;
     n -= sizeof hash.bytes;
     replica_merkle_hash_bytes(data, n, &hash);
     if (memcmp(hash.bytes, data + n, sizeof hash.bytes) != 0)
         return REPLICA_E_MISMATCH;
-    replica_pack_reader_init(reader, data, n);
-    replica_pack_read_array(reader, SIZE_MAX, &items);
-    replica_pack_read_str(reader, n, &text, &text_n);
-    replica_pack_read_uint(reader, UINT64_MAX, &version);
-    if (reader->failed || replica_bytes_compare(text, text_n, magic, strlen(magic)) != 0)
-        return REPLICA_E_MALFORMED;
-    if (version != FORMAT_VERSION)
-        return REPLICA_E_VERSION;
-    return items < HEADER_ITEMS + fields_n ? REPLICA_E_MALFORMED : 0;
+    replica_pack_reader_init(c->reader, data, n);
+    return code_header(c, magic);
 }
 
 /* Points */
@@ -99,113 +93,69 @@ bool bucket_record_part_is_intact(const struct bucket_point_part *part, const ui
     return memcmp(hash.bytes, part->hash.bytes, sizeof hash.bytes) == 0;
 }
 
-/* Whether the record has a further field for them. */
-static bool has_safeguards(const struct bucket_point *point)
+static void code_settings(struct replica_codec *c, struct bucket_point *point)
 {
-    return (point->features & GOSSIP_FEATURE_SAFEGUARDS) != 0;
+    replica_codec_text(c, point->name, sizeof point->name);
+    replica_codec_uint(c, &point->version, 2);
+    replica_codec_uint(c, &point->voters_wanted, GOSSIP_VOTERS_MAX);
+    replica_codec_uint(c, &point->features, UINT32_MAX);
+    replica_codec_uint(c, &point->created_ms, UINT64_MAX);
+    replica_codec_uint(c, &point->history_ms, UINT64_MAX);
+    replica_codec_bool(c, &point->frees_history);
+    replica_codec_require(c,
+                          gossip_volume_name_valid(point->name, strlen(point->name)) && point->version >= 1);
+    replica_codec_require(c, point->history_ms <= GOSSIP_HISTORY_MS_MAX ||
+                                 point->history_ms == GOSSIP_HISTORY_DEFAULT);
+}
+
+static void code_part(struct replica_codec *c, struct bucket_point_part *part)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &part->id);
+    replica_codec_uint(c, &part->size, REPLICA_ARCHIVE_PART_MAX);
+    replica_codec_bytes(c, part->hash.bytes, sizeof part->hash.bytes);
+    replica_codec_end_exact(c);
+}
+
+/* The fields after the header. Decoding allocates the parts. Errors: NOMEM. */
+static int code_point(struct replica_codec *c, struct bucket_point *point)
+{
+    size_t n = (size_t)point->archive.parts_n;
+    replica_codec_uint(c, &point->epoch, UINT64_MAX);
+    replica_codec_uint(c, &point->base_hlc, UINT64_MAX);
+    code_settings(c, point);
+    replica_archive_code(c, &point->archive);
+    replica_codec_vector(c, &point->vector);
+    replica_codec_uint(c, &point->base_parts_n, point->archive.parts_n);
+    replica_codec_list(c, &n, BUCKET_POINT_PARTS_MAX, 1);
+    replica_codec_require(c, n == point->archive.parts_n);
+    if (replica_codec_is_decoding(c) && n > 0 && (point->parts = calloc(n, sizeof *point->parts)) == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; replica_codec_next(c, i, n); i++)
+        code_part(c, &point->parts[i]);
+    if ((point->features & GOSSIP_FEATURE_SAFEGUARDS) != 0)
+        replica_codec_uint(c, &point->safeguards, UINT32_MAX);
+    replica_codec_end(c);
+    return 0;
 }
 
 void bucket_record_pack_point(struct replica_buffer *out, const struct bucket_point *point)
 {
-    begin_record(out, POINT_MAGIC, POINT_FIELDS + has_safeguards(point));
-    replica_pack_uint(out, point->epoch);
-    replica_pack_uint(out, point->base_hlc);
-    replica_pack_cstr(out, point->name);
-    replica_pack_uint(out, point->version);
-    replica_pack_uint(out, point->voters_wanted);
-    replica_pack_uint(out, point->features);
-    replica_pack_uint(out, point->created_ms);
-    replica_pack_uint(out, point->history_ms);
-    replica_pack_bool(out, point->frees_history);
-    replica_archive_pack(out, &point->archive);
-    replica_vector_pack(out, &point->vector);
-    replica_pack_uint(out, point->base_parts_n);
-    replica_pack_array(out, (size_t)point->archive.parts_n);
-    for (size_t i = 0; i < point->archive.parts_n; i++) {
-        replica_pack_array(out, PART_ITEMS);
-        replica_pack_id(out, &point->parts[i].id);
-        replica_pack_uint(out, point->parts[i].size);
-        replica_pack_bin(out, point->parts[i].hash.bytes, REPLICA_HASH_SIZE);
-    }
-    if (has_safeguards(point))
-        replica_pack_uint(out, point->safeguards);
+    struct replica_codec c = {.out = out};
+    (void)code_header(&c, POINT_MAGIC);
+    (void)code_point(&c, (struct bucket_point *)point);
     end_record(out);
-}
-
-static uint32_t read_u32(struct replica_pack_reader *reader)
-{
-    uint64_t value;
-    replica_pack_read_uint(reader, UINT32_MAX, &value);
-    return (uint32_t)value;
-}
-
-static int read_settings(struct replica_pack_reader *reader, struct bucket_point *point)
-{
-    const char *name;
-    size_t n;
-    replica_pack_read_str(reader, GOSSIP_VOLUME_NAME_MAX, &name, &n);
-    point->version = read_u32(reader);
-    point->voters_wanted = read_u32(reader);
-    point->features = read_u32(reader);
-    replica_pack_read_uint(reader, UINT64_MAX, &point->created_ms);
-    replica_pack_read_uint(reader, UINT64_MAX, &point->history_ms);
-    replica_pack_read_bool(reader, &point->frees_history);
-    if (reader->failed || !gossip_volume_name_valid(name, n) || point->version < 1 || point->version > 2 ||
-        point->voters_wanted > GOSSIP_VOTERS_MAX ||
-        (point->history_ms > GOSSIP_HISTORY_MS_MAX && point->history_ms != GOSSIP_HISTORY_DEFAULT))
-        return REPLICA_E_MALFORMED;
-    memcpy(point->name, name, n);
-    return 0;
-}
-
-static int read_part(struct replica_pack_reader *reader, struct bucket_point_part *part)
-{
-    const uint8_t *hash;
-    size_t items, n;
-    replica_pack_read_array(reader, PART_ITEMS, &items);
-    replica_pack_read_id(reader, &part->id);
-    replica_pack_read_uint(reader, REPLICA_ARCHIVE_PART_MAX, &part->size);
-    replica_pack_read_bin(reader, REPLICA_HASH_SIZE, &hash, &n);
-    if (reader->failed || items != PART_ITEMS || n != REPLICA_HASH_SIZE)
-        return REPLICA_E_MALFORMED;
-    memcpy(part->hash.bytes, hash, n);
-    return 0;
-}
-
-static int read_parts(struct replica_pack_reader *reader, struct bucket_point *point)
-{
-    size_t n, capacity = 0;
-    int rv = 0;
-    replica_pack_read_uint(reader, point->archive.parts_n, &point->base_parts_n);
-    replica_pack_read_array(reader, BUCKET_POINT_PARTS_MAX, &n);
-    if (reader->failed || n != point->archive.parts_n)
-        return REPLICA_E_MALFORMED;
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        rv = replica_grow(&point->parts, i, &capacity, sizeof *point->parts);
-        if (rv == 0)
-            rv = read_part(reader, &point->parts[i]);
-    }
-    return rv;
 }
 
 int bucket_record_read_point(const uint8_t *data, size_t n, struct bucket_point *ret_point)
 {
     struct bucket_point point = {.epoch = 0};
     struct replica_pack_reader reader;
-    int rv = open_record(data, n, POINT_MAGIC, POINT_FIELDS, &reader);
+    struct replica_codec c = {.reader = &reader};
+    int rv = open_record(data, n, POINT_MAGIC, &c);
     if (rv != 0)
         return rv;
-    replica_pack_read_uint(&reader, UINT64_MAX, &point.epoch);
-    replica_pack_read_uint(&reader, UINT64_MAX, &point.base_hlc);
-    rv = read_settings(&reader, &point);
-    if (rv == 0)
-        rv = replica_archive_read(&reader, &point.archive);
-    if (rv == 0)
-        rv = replica_vector_read(&reader, &point.vector);
-    if (rv == 0)
-        rv = read_parts(&reader, &point);
-    if (rv == 0 && has_safeguards(&point))
-        point.safeguards = read_u32(&reader);
+    rv = code_point(&c, &point);
     if (rv != 0 || reader.failed) {
         bucket_record_close_point(&point);
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_MALFORMED;
@@ -218,8 +168,10 @@ int bucket_record_read_point(const uint8_t *data, size_t n, struct bucket_point 
 
 void bucket_record_pack_announcement(struct replica_buffer *out, const struct replica_buffer *keys)
 {
-    begin_record(out, ANNOUNCEMENT_MAGIC, 1);
-    replica_buffer_append(out, keys->data, keys->size);
+    struct replica_codec c = {.out = out};
+    (void)code_header(&c, ANNOUNCEMENT_MAGIC);
+    replica_codec_raw(&c, &(const uint8_t *){keys->data}, &(size_t){keys->size});
+    replica_codec_end(&c);
     out->failed |= keys->failed;
     end_record(out);
 }
@@ -237,16 +189,16 @@ static bool parse_data_key(const char *key, size_t n, struct replica_id *ret_id)
 int bucket_record_read_announcement(const uint8_t *data, size_t n, struct replica_buffer *ids)
 {
     struct replica_pack_reader reader;
+    struct replica_codec c = {.reader = &reader};
     size_t keys_n;
-    const int rv = open_record(data, n, ANNOUNCEMENT_MAGIC, 1, &reader);
+    const int rv = open_record(data, n, ANNOUNCEMENT_MAGIC, &c);
     if (rv != 0)
         return rv;
-    replica_pack_read_array(&reader, n, &keys_n);
-    for (size_t i = 0; i < keys_n && !reader.failed; i++) {
+    REPLICA_CODEC_EACH (&c, i, &keys_n, n) {
         struct replica_id id;
         const char *key;
         size_t key_n;
-        replica_pack_read_str(&reader, GOSSIP_BUCKET_KEY_MAX, &key, &key_n);
+        replica_codec_str(&c, &key, &key_n, GOSSIP_BUCKET_KEY_MAX);
         if (parse_data_key(key, key_n, &id))
             replica_buffer_append(ids, id.bytes, sizeof id.bytes);
     }

@@ -13,8 +13,6 @@
 #define INTEREST_FILES 3
 #define INTEREST_MS    10000
 
-#define REQUEST_ITEMS 7
-
 struct bucket_lease {
     uint64_t key;             /* 0: the entry is free */
     struct replica_id lessee; /* zero: the unit has not been granted yet */
@@ -53,98 +51,63 @@ static struct replica_id choose_tracker(const struct gossip_bucket *bucket, cons
     return configuration->voters[best];
 }
 
-static void pack_request(struct replica_buffer *out, const struct bucket_lease_request *request)
+static void code_request(struct replica_codec *c, struct bucket_lease_request *request)
 {
-    replica_pack_array(out, REQUEST_ITEMS);
-    replica_pack_content_id(out, &request->content);
-    replica_pack_id(out, &request->object);
-    replica_pack_array(out, request->units_n);
-    for (size_t i = 0; i < request->units_n; i++)
-        replica_pack_uint(out, request->units[i]);
-    replica_pack_uint(out, request->most);
-    replica_pack_uint(out, request->interest);
-    replica_pack_array(out, request->known_n);
-    for (size_t i = 0; i < request->known_n; i++) {
-        replica_pack_array(out, 2);
-        replica_pack_id(out, &request->known[i].store);
-        replica_pack_uint(out, request->known[i].age_ms);
+    replica_codec_begin(c);
+    replica_codec_content_id(c, &request->content);
+    replica_codec_id(c, &request->object);
+    REPLICA_CODEC_EACH (c, i, &request->units_n, BUCKET_LEASE_UNITS_MAX)
+        replica_codec_uint(c, &request->units[i], UINT32_MAX);
+    replica_codec_uint(c, &request->most, UINT32_MAX);
+    replica_codec_uint(c, &request->interest, UINT64_MAX);
+    REPLICA_CODEC_EACH (c, i, &request->known_n, BUCKET_LEASE_STORES_MAX) {
+        replica_codec_begin(c);
+        replica_codec_id(c, &request->known[i].store);
+        replica_codec_uint(c, &request->known[i].age_ms, UINT32_MAX);
+        replica_codec_end_exact(c);
     }
-    replica_pack_uint(out, request->age_ms);
+    replica_codec_uint(c, &request->age_ms, UINT32_MAX);
+    replica_codec_require(c, request->units_n > 0 && request->most > 0);
+    replica_codec_end(c);
+}
+
+static void code_answer(struct replica_codec *c, struct bucket_lease_answer *answer)
+{
+    replica_codec_begin(c);
+    const uint8_t *verdicts = answer->verdicts;
+    replica_codec_bin(c, &verdicts, &answer->n, BUCKET_LEASE_UNITS_MAX);
+    REPLICA_CODEC_EACH (c, i, &answer->stores_n, BUCKET_LEASE_STORES_MAX)
+        replica_codec_id(c, &answer->stores[i]);
+    for (size_t i = 0; replica_codec_is_decoding(c) && i < answer->n; i++) {
+        answer->verdicts[i] = verdicts[i];
+        replica_codec_require(c, verdicts[i] < BUCKET_LEASE_REFERRED + answer->stores_n);
+    }
+    replica_codec_end(c);
 }
 
 int bucket_lease_ask(struct gossip_bucket *bucket, const struct gossip_volume *entry,
                      const struct bucket_lease_request *request, const struct replica_id *skipped,
                      uint32_t silence_ms, bucket_done_fn *done, void *context)
 {
-    struct replica_buffer payload = {.size = 0};
     const struct bucket_question question = {
         .volume = entry->id,
         .to = choose_tracker(bucket, entry, hash_subject(request), skipped),
         .method = BUCKET_METHOD_LEASE,
-        .payload = &payload,
         .silence_ms = silence_ms};
-    int rv;
     assert(request->units_n > 0);
     assert(request->most > 0);
-    pack_request(&payload, request);
-    rv = bucket_remote_ask(bucket, &question, done, context);
-    replica_buffer_close(&payload);
-    return rv;
+    return BUCKET_ASK(bucket, question, code_request, request, done, context);
 }
 
 void bucket_lease_read_answer(const struct bucket_answer *answer, size_t n, uint32_t most,
                               struct bucket_lease_answer *ret_answer)
 {
-    struct replica_pack_reader reader;
-    const uint8_t *verdicts = NULL;
-    size_t items;
     *ret_answer = (struct bucket_lease_answer){.n = 0};
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_read_bin(&reader, n, &verdicts, &ret_answer->n);
-    replica_pack_read_array(&reader, BUCKET_LEASE_STORES_MAX, &ret_answer->stores_n);
-    for (size_t i = 0; !reader.failed && i < ret_answer->stores_n; i++)
-        replica_pack_read_id(&reader, &ret_answer->stores[i]);
-    for (size_t i = 0; !reader.failed && i < ret_answer->n; i++) {
-        ret_answer->verdicts[i] = verdicts[i];
-        reader.failed = verdicts[i] >= BUCKET_LEASE_REFERRED + ret_answer->stores_n;
-    }
-    if (answer->code != 0 || reader.failed || ret_answer->n == 0)
+    if (BUCKET_READ(answer, code_answer, ret_answer) != 0 || ret_answer->n == 0 || ret_answer->n > n)
         *ret_answer = (struct bucket_lease_answer){.n = n < most ? n : most};
 }
 
 /* Tracking */
-
-static uint32_t read_u32(struct replica_pack_reader *reader)
-{
-    uint64_t value = 0;
-    replica_pack_read_uint(reader, UINT32_MAX, &value);
-    return (uint32_t)value;
-}
-
-static int read_request(struct replica_pack_reader *reader, struct bucket_lease_request *request)
-{
-    size_t items = 0, pair = 0;
-    replica_pack_read_array(reader, SIZE_MAX, &items);
-    replica_pack_read_content_id(reader, &request->content);
-    replica_pack_read_id(reader, &request->object);
-    replica_pack_read_array(reader, BUCKET_LEASE_UNITS_MAX, &request->units_n);
-    for (size_t i = 0; i < request->units_n; i++)
-        request->units[i] = read_u32(reader);
-    request->most = read_u32(reader);
-    replica_pack_read_uint(reader, UINT64_MAX, &request->interest);
-    replica_pack_read_array(reader, BUCKET_LEASE_STORES_MAX, &request->known_n);
-    for (size_t i = 0; i < request->known_n; i++) {
-        replica_pack_read_array(reader, 2, &pair);
-        replica_pack_read_id(reader, &request->known[i].store);
-        request->known[i].age_ms = read_u32(reader);
-        reader->failed = reader->failed || pair != 2;
-    }
-    request->age_ms = read_u32(reader);
-    return reader->failed || items < REQUEST_ITEMS || request->units_n == 0 || request->most == 0
-               ? REPLICA_E_MALFORMED
-               : 0;
-}
 
 static uint64_t hash_zone(const struct gossip_bucket *bucket, const struct replica_id *store)
 {
@@ -248,9 +211,8 @@ int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
     struct bucket_reads *reads = bucket_read_urls_state(volume);
     struct bucket_lease_request request = {.units_n = 0};
     struct bucket_lease_answer answer = {.n = 0};
-    struct replica_buffer out = {.size = 0};
     (void)from;
-    if (read_request(payload, &request) != 0)
+    if (REPLICA_READ(payload, code_request, &request) != 0)
         return REPLICA_E_MALFORMED;
     if (reads != NULL && reads->leases == NULL)
         reads->leases = calloc((size_t)SETS * WAYS, sizeof *reads->leases);
@@ -260,12 +222,6 @@ int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
         (void)refer(&answer, &bucket->self);
     else
         decide(bucket, reads->leases, &request, &caller->store, &answer);
-    replica_pack_array(&out, 2);
-    replica_pack_bin(&out, answer.verdicts, answer.n);
-    replica_pack_array(&out, answer.stores_n);
-    for (size_t i = 0; i < answer.stores_n; i++)
-        replica_pack_id(&out, &answer.stores[i]);
-    bucket_remote_answer(bucket, caller, &out);
-    replica_buffer_close(&out);
+    BUCKET_ANSWER(bucket, caller, code_answer, &answer);
     return 0;
 }

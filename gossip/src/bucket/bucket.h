@@ -38,7 +38,7 @@
 /* An attached volume that has a bucket. Each part keeps its own state behind a pointer, which is NULL at first. */
 struct bucket_volume {
     struct replica_id id;
-    struct bucket_uploads *uploads;
+    struct replica_list uploads; /* from the oldest on */
     struct bucket_stages *stages;
     struct bucket_registrar *registrar;
     struct bucket_reads *reads;
@@ -86,10 +86,10 @@ struct gossip_bucket {
     struct bucket_calls *calls;
     uint64_t next_token;
     struct bucket_remote *remote;
-    struct bucket_probe *probes;
+    struct replica_list probes;
     struct bucket_recoveries *recoveries;
-    struct bucket_job *jobs; /* a list: bucket_job.h */
-    bool is_stopping;        /* The node is shutting down. */
+    struct replica_list jobs; /* bucket_job.h */
+    bool is_stopping;         /* The node is shutting down. */
 };
 
 /* A part of the module. Any function may be NULL. An error is IO, CORRUPT or NOMEM, and stops the node. */

@@ -17,10 +17,7 @@ void *bucket_job_new(struct gossip_bucket *bucket, size_t size, const struct gos
     job->entry = *entry;
     job->done = done;
     job->context = context;
-    job->next = bucket->jobs;
-    if (job->next != NULL)
-        job->next->previous = job;
-    bucket->jobs = job;
+    replica_list_prepend(&bucket->jobs, &job->link);
     return job;
 }
 
@@ -35,22 +32,12 @@ void *bucket_job_serve(struct gossip_bucket *bucket, size_t size, struct bucket_
     return job;
 }
 
-static void unlink_job(struct gossip_bucket *bucket, const struct bucket_job *job)
-{
-    if (job->next != NULL)
-        job->next->previous = job->previous;
-    if (job->previous != NULL)
-        job->previous->next = job->next;
-    else
-        bucket->jobs = job->next;
-}
-
 static struct bucket_job *find_job(const struct gossip_bucket *bucket, const void *context)
 {
-    struct bucket_job *job = bucket->jobs;
-    while (job != NULL && job->context != context)
-        job = job->next;
-    return job;
+    REPLICA_LIST_EACH (struct bucket_job, job, &bucket->jobs, link)
+        if (job->context == context)
+            return job;
+    return NULL;
 }
 
 static void answer_caller(struct gossip_bucket *bucket, struct bucket_job *job,
@@ -81,15 +68,15 @@ void bucket_job_cancel(struct gossip_bucket *bucket, const void *context)
     for (struct bucket_job *job = find_job(bucket, context); job != NULL; job = find_job(bucket, context)) {
         for (struct bucket_job *child = find_job(bucket, job); child != NULL; child = find_job(bucket, job))
             job = child;
-        unlink_job(bucket, job);
+        replica_list_remove(&bucket->jobs, &job->link);
         free_job(bucket, job);
     }
 }
 
 static void close_jobs(struct gossip_bucket *bucket)
 {
-    while (bucket->jobs != NULL)
-        bucket_job_cancel(bucket, bucket->jobs->context);
+    while (bucket->jobs.n > 0)
+        bucket_job_cancel(bucket, REPLICA_ITEM(bucket->jobs.first, struct bucket_job, link)->context);
 }
 
 void bucket_job_set_timer(struct gossip_bucket *bucket, struct bucket_job *job, uint32_t delay_ms,
@@ -107,19 +94,20 @@ void bucket_job_set_timer(struct gossip_bucket *bucket, struct bucket_job *job, 
 static int run_timers(struct gossip_bucket *bucket)
 {
     int rv = 0;
-    for (struct bucket_job *job = bucket->jobs; job != NULL && rv == 0;) {
+    for (struct replica_link *at = bucket->jobs.first; at != NULL && rv == 0;) {
+        struct bucket_job *job = REPLICA_ITEM(at, struct bucket_job, link);
         bucket_done_fn *step = job->on_timer;
         if (step == NULL || bucket->time.now_ms < job->timer_ms) {
             if (step != NULL)
                 gossip_update_wake(bucket->update, job->timer_ms);
-            job = job->next;
+            at = at->next;
         } else if (bucket->update->reads >= GOSSIP_STEP_READS_MAX) {
             bucket->update->again = true;
             break;
         } else {
             job->on_timer = NULL;
             rv = step(bucket, job, NULL);
-            job = bucket->jobs;
+            at = bucket->jobs.first;
         }
     }
     return rv;
@@ -137,7 +125,7 @@ int bucket_job_finish(struct gossip_bucket *bucket, void *job, const struct buck
 {
     struct bucket_job *self = job;
     int rv;
-    unlink_job(bucket, self);
+    replica_list_remove(&bucket->jobs, &self->link);
     bucket_job_cancel(bucket, self);
     answer_caller(bucket, self, answer);
     rv = self->done == NULL ? 0 : self->done(bucket, self->context, answer);

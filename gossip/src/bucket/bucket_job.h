@@ -22,7 +22,7 @@ struct bucket_job {
     void *context;
     void (*close)(struct gossip_bucket *bucket, void *job); /* frees what the job owns; may be NULL */
     /* Private: */
-    struct bucket_job *previous, *next;
+    struct replica_link link;
     bucket_done_fn *step, *on_timer;
     uint64_t timer_ms;
     bool has_caller;

@@ -1,6 +1,7 @@
 #include "bucket/gc/bucket_audit.h"
 
 #include "bucket/gc/bucket_usage.h"
+#include "replica/array.h"
 #include "replica/mutant.h"
 #include "retention/retention.h"
 
@@ -107,11 +108,6 @@ struct bucket_audit {
     struct replica_id objects[];
 };
 
-static int compare_objects(const void *a, const void *b)
-{
-    return replica_id_compare(a, b);
-}
-
 static void answer_needs(const struct bucket_audit *audit)
 {
     struct replica_buffer payload = {.size = 0};
@@ -186,7 +182,7 @@ int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volu
 
 static const struct replica_id *find_audited(const struct bucket_audit *audit, const struct replica_id *id)
 {
-    return bsearch(id, audit->objects, audit->n, sizeof *id, compare_objects);
+    return bsearch(id, audit->objects, audit->n, sizeof *id, replica_array_by_id);
 }
 
 static void mark_needed(struct bucket_audit *audit, const struct replica_id *audited, uint64_t bytes)

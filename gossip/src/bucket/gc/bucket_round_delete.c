@@ -9,6 +9,7 @@
 
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
+#include "replica/array.h"
 #include "replica/mutant.h"
 
 #include <stdio.h>
@@ -180,11 +181,6 @@ static int on_audited(struct gossip_bucket *bucket, void *context, const struct 
 
 /* Batches */
 
-static int compare_due(const void *a, const void *b)
-{
-    return replica_id_compare(a, b);
-}
-
 int bucket_round_delete(struct bucket_round *round)
 {
     struct bucket_poll *poll = &round->poll;
@@ -203,6 +199,6 @@ int bucket_round_delete(struct bucket_round *round)
         bucket_round_enter(round, ROUND_UNLOCATING);
         return REPLICA_E_AGAIN;
     }
-    qsort(poll->objects, poll->n, sizeof *poll->objects, compare_due);
+    qsort(poll->objects, poll->n, sizeof *poll->objects, replica_array_by_id);
     return start_audit(round, on_audited);
 }

@@ -21,7 +21,7 @@ enum step { STEP_LIST, STEP_PUT, STEP_GET, STEP_DELETE, STEP_KEY_ID };
 
 /* Either a local request, which has a token, or the work of this voter for a caller. */
 struct bucket_probe {
-    struct bucket_probe *next;
+    struct replica_link link;
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1];
     int code; /* the first failure */
     char reason[REASON_MAX];
@@ -45,26 +45,20 @@ static int add_probe(struct gossip_bucket *bucket, const char *address, size_t n
                      struct bucket_probe **ret_probe)
 {
     struct bucket_probe *probe;
-    size_t probes_n = 0;
-    for (probe = bucket->probes; probe != NULL; probe = probe->next)
-        probes_n++;
-    if (probes_n == PROBES_MAX)
+    if (bucket->probes.n == PROBES_MAX)
         return REPLICA_E_BUSY;
     probe = calloc(1, sizeof *probe);
     if (probe == NULL)
         return REPLICA_E_NOMEM;
     memcpy(probe->address, address, n);
-    probe->next = bucket->probes;
-    *ret_probe = bucket->probes = probe;
+    replica_list_prepend(&bucket->probes, &probe->link);
+    *ret_probe = probe;
     return 0;
 }
 
 static void remove_probe(struct gossip_bucket *bucket, struct bucket_probe *probe)
 {
-    struct bucket_probe **at = &bucket->probes;
-    while (*at != probe)
-        at = &(*at)->next;
-    *at = probe->next;
+    replica_list_remove(&bucket->probes, &probe->link);
     bucket_call_forget(bucket, probe);
     bucket_job_cancel(bucket, probe);
     free(probe);
@@ -72,8 +66,8 @@ static void remove_probe(struct gossip_bucket *bucket, struct bucket_probe *prob
 
 static void close_node(struct gossip_bucket *bucket)
 {
-    while (bucket->probes != NULL)
-        remove_probe(bucket, bucket->probes);
+    REPLICA_LIST_EACH (struct bucket_probe, probe, &bucket->probes, link)
+        remove_probe(bucket, probe);
 }
 
 /* The voter */
@@ -400,9 +394,8 @@ int bucket_probe_request(struct gossip_bucket *bucket, const struct gossip_peer_
 /* A firewall that drops packets makes a voter wait for minutes before its request fails. */
 static int expire_probes(struct gossip_bucket *bucket)
 {
-    for (struct bucket_probe *probe = bucket->probes, *next; probe != NULL; probe = next) {
+    REPLICA_LIST_EACH (struct bucket_probe, probe, &bucket->probes, link) {
         char reason[REASON_MAX / 4];
-        next = probe->next;
         if (probe->waiting_n == 0)
             continue;
         if (bucket->time.now_ms < probe->deadline_ms) {

@@ -12,7 +12,7 @@
 struct point_waiter {
     struct bucket_job job;
     struct bucket_points *points;
-    struct point_waiter *next;
+    struct replica_link link;
     uint64_t round;
 };
 
@@ -74,12 +74,9 @@ void bucket_point_set_last(struct gossip_bucket *bucket, struct bucket_points *p
 
 static void close_waiter(struct gossip_bucket *bucket, void *job)
 {
-    const struct point_waiter *waiter = job;
-    struct point_waiter **link = &waiter->points->waiters;
+    struct point_waiter *waiter = job;
     (void)bucket;
-    while (*link != waiter)
-        link = &(*link)->next;
-    *link = waiter->next;
+    replica_list_remove(&waiter->points->waiters, &waiter->link);
 }
 
 int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
@@ -94,8 +91,7 @@ int bucket_point_make(struct gossip_bucket *bucket, struct bucket_volume *volume
     waiter->job.close = close_waiter;
     waiter->points = points;
     waiter->round = points->rounds + 1;
-    waiter->next = points->waiters;
-    points->waiters = waiter;
+    replica_list_prepend(&points->waiters, &waiter->link);
     bucket->update->again = true;
     return 0;
 }
@@ -106,58 +102,31 @@ static int tell_waiters(struct gossip_bucket *bucket, struct bucket_points *poin
 {
     const struct bucket_answer result = {.code = answer->code, .reason = answer->reason};
     int rv = 0;
-    for (struct point_waiter *waiter = points->waiters; rv == 0 && waiter != NULL;) {
+    for (struct replica_link *at = points->waiters.first; rv == 0 && at != NULL;) {
+        struct point_waiter *waiter = REPLICA_ITEM(at, struct point_waiter, link);
         if (waiter->round > points->rounds) {
-            waiter = waiter->next;
+            at = at->next;
             continue;
         }
         rv = bucket_job_finish(bucket, waiter, &result);
-        waiter = points->waiters;
+        at = points->waiters.first;
     }
     return rv;
 }
 
 /* FLUSH */
 
-struct flush {
-    struct bucket_job job;
-    struct bucket_caller caller;
-    bool is_answered;
-};
-
-static void close_flush(struct gossip_bucket *bucket, void *job)
-{
-    const struct flush *flush = job;
-    if (!flush->is_answered)
-        bucket_remote_fail(bucket, &flush->caller, REPLICA_E_DELETED, "the volume has left this voter");
-}
-
-static int on_flushed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct flush *flush = job;
-    flush->is_answered = true;
-    if (answer->code == 0)
-        bucket_remote_answer(bucket, &flush->caller, NULL);
-    else
-        bucket_remote_fail(bucket, &flush->caller, answer->code, answer->reason);
-    return bucket_job_succeed(bucket, job, answer);
-}
-
 int bucket_point_flush(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct bucket_caller *caller, const struct gossip_principal *from,
                        struct replica_pack_reader *payload)
 {
-    struct bucket_points *points = bucket_point_open(volume);
-    struct flush *flush =
-        points == NULL ? NULL
-                       : bucket_job_new(bucket, sizeof *flush, bucket_entry(bucket, volume), NULL, points);
+    struct bucket_job *job = bucket_job_serve(bucket, sizeof *job, volume, caller);
     (void)from;
     (void)payload;
-    if (flush == NULL)
+    if (job == NULL)
         return REPLICA_E_NOMEM;
-    flush->job.close = close_flush;
-    flush->caller = *caller;
-    return bucket_point_verify(bucket, volume, BUCKET_POINT_FLUSH | BUCKET_POINT_REPAIR, on_flushed, flush);
+    return bucket_point_verify(bucket, volume, BUCKET_POINT_FLUSH | BUCKET_POINT_REPAIR, bucket_job_finish,
+                               job);
 }
 
 /* The schedule */
@@ -202,7 +171,7 @@ static int start_round(struct gossip_bucket *bucket, struct bucket_points *point
     assert(points->round == NULL);
     points->rounds++;
     points->round_at_ms = bucket->time.now_ms + bucket->options.archive_ms;
-    return bucket_point_round_start(bucket, points, points->waiters != NULL, on_round);
+    return bucket_point_round_start(bucket, points, points->waiters.n > 0, on_round);
 }
 
 static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volume)
@@ -214,7 +183,7 @@ static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volum
         return is_archiver ? REPLICA_E_NOMEM : 0;
     if (points->round != NULL)
         rv = bucket_point_round_tick(bucket, points->round);
-    else if (points->waiters != NULL ||
+    else if (points->waiters.n > 0 ||
              (is_archiver && wants_round(bucket, points) && has_come(bucket, points->round_at_ms)))
         rv = start_round(bucket, points);
     else if (!is_archiver)
@@ -248,8 +217,9 @@ static void close_points(struct gossip_bucket *bucket, struct bucket_volume *vol
     if (points == NULL)
         return;
     bucket_job_cancel(bucket, points);
-    while (points->waiters != NULL)
-        bucket_job_cancel(bucket, points->waiters->job.context);
+    while (points->waiters.n > 0)
+        bucket_job_cancel(bucket,
+                          REPLICA_ITEM(points->waiters.first, struct point_waiter, link)->job.context);
     bucket_point_status_close(bucket, points);
     bucket_record_close_point(&points->last);
     free(points);

@@ -13,6 +13,7 @@
 #include "bucket/point/bucket_point_state.h"
 
 #include "bucket/owner/bucket_owner.h"
+#include "replica/array.h"
 #include "replica/mutant.h"
 
 #include <stdlib.h>
@@ -84,21 +85,15 @@ static void visit_point(struct gossip_bucket *bucket, void *job, const struct bu
     }
 }
 
-static int compare_parts(const void *a, const void *b)
-{
-    return replica_id_compare(&((const struct bucket_point_part *)a)->id,
-                              &((const struct bucket_point_part *)b)->id);
-}
-
 static void visit_part(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
 {
     struct cleaning *cleaning = job;
     const struct bucket_point *point = &cleaning->point;
     const struct bucket_point_part wanted = {.id = listed->key.id};
     const struct bucket_point_part *part =
-        point->parts == NULL
-            ? NULL
-            : bsearch(&wanted, point->parts, (size_t)point->archive.parts_n, sizeof wanted, compare_parts);
+        point->parts == NULL ? NULL
+                             : bsearch(&wanted, point->parts, (size_t)point->archive.parts_n, sizeof wanted,
+                                       replica_array_by_id);
     if (bucket_key_has_newer_base(&cleaning->newest, &listed->key)) {
         add_to_batch(cleaning, &listed->key);
     } else if (part != NULL && part->size == listed->size) {
@@ -221,7 +216,7 @@ static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning)
     if (bucket_record_copy_point(&cleaning->points->last, point) != 0)
         return REPLICA_E_NOMEM;
     if (point->parts != NULL)
-        qsort(point->parts, (size_t)point->archive.parts_n, sizeof *point->parts, compare_parts);
+        qsort(point->parts, (size_t)point->archive.parts_n, sizeof *point->parts, replica_array_by_id);
     return bucket_job_list(bucket, &cleaning->job, BUCKET_KEY_POINT, NULL, visit_point, list_parts);
 }
 

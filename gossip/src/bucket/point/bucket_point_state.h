@@ -39,7 +39,7 @@ struct bucket_points {
     uint64_t round_at_ms, clean_at_ms;
     char error[BUCKET_REASON_MAX],
         clean_error[BUCKET_REASON_MAX]; /* of the last round, and the last cleaning */
-    struct point_waiter *waiters;
+    struct replica_list waiters;
     struct bucket_lag lag;
     struct bucket_census *census;
     struct point_stop *stop; /* NULL: none is running */

@@ -20,6 +20,7 @@
 #include "gossip/answer.h"
 #include "gossip/bucket_address.h"
 #include "replica/archive_import.h"
+#include "replica/array.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
@@ -341,11 +342,6 @@ static int take_point(struct gossip_bucket *bucket, void *context, const struct 
 
 /* Ownership */
 
-static int compare_ids(const void *a, const void *b)
-{
-    return memcmp(a, b, REPLICA_ID_SIZE);
-}
-
 static int take_claim(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct recovery *recovery = context;
@@ -356,7 +352,7 @@ static int take_claim(struct gossip_bucket *bucket, void *context, const struct 
     if (replica_buffer_append(&recovery->announced, answer->data, answer->size) != 0)
         return REPLICA_E_NOMEM;
     if (answer->size > 0)
-        qsort(recovery->announced.data, answer->size / REPLICA_ID_SIZE, REPLICA_ID_SIZE, compare_ids);
+        qsort(recovery->announced.data, answer->size / REPLICA_ID_SIZE, REPLICA_ID_SIZE, replica_array_by_id);
     return bucket_point_find(bucket, &recovery->entry, take_point, recovery);
 }
 

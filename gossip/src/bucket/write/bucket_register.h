@@ -37,7 +37,7 @@ extern const struct bucket_part bucket_register_part;
 
 /* A request that this voter works on. */
 struct registration {
-    struct registration *next;
+    struct replica_link link;
     struct bucket_volume *volume;
     struct bucket_caller caller;
     enum { REGISTRATION_CHECKING, REGISTRATION_READY, REGISTRATION_COMMITTING } stage;

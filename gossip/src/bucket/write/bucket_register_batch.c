@@ -32,10 +32,10 @@ struct copy {
 };
 
 struct bucket_registrar {
-    struct registration *first, **end; /* in the order of their arrival */
-    size_t queued;                     /* their locations */
-    size_t commits;                    /* in flight */
-    uint64_t batch;                    /* the number of the next one */
+    struct replica_list queue; /* in the order of their arrival */
+    size_t queued;             /* their locations */
+    size_t commits;            /* in flight */
+    uint64_t batch;            /* the number of the next one */
     uint64_t crowded_until_ms;
     struct bucket_quota quota;
     struct copy copies[COPIES_MAX]; /* a ring */
@@ -56,8 +56,7 @@ struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, str
 {
     struct registration *registration = NULL;
     if (volume->registrar == NULL && (volume->registrar = calloc(1, sizeof *volume->registrar)) != NULL)
-        *volume->registrar = (struct bucket_registrar){.end = &volume->registrar->first,
-                                                       .quota.locations_max = BUCKET_QUOTA_LOCATIONS_MAX};
+        volume->registrar->quota.locations_max = BUCKET_QUOTA_LOCATIONS_MAX;
     if (volume->registrar != NULL && volume->registrar->queued + n <= QUEUED_MAX)
         registration = calloc(1, sizeof *registration + n * sizeof *registration->locations);
     if (registration == NULL) {
@@ -67,8 +66,7 @@ struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, str
     registration->volume = volume;
     registration->caller = *caller;
     registration->locations_n = n;
-    *volume->registrar->end = registration;
-    volume->registrar->end = &registration->next;
+    replica_list_append(&volume->registrar->queue, &registration->link);
     volume->registrar->queued += n;
     return registration;
 }
@@ -76,12 +74,7 @@ struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, str
 void bucket_register_batch_remove(struct registration *registration)
 {
     struct bucket_registrar *registrar = registration->volume->registrar;
-    struct registration **at = &registrar->first;
-    while (*at != registration)
-        at = &(*at)->next;
-    *at = registration->next;
-    if (*at == NULL)
-        registrar->end = at;
+    replica_list_remove(&registrar->queue, &registration->link);
     registrar->queued -= registration->locations_n;
     free(registration);
 }
@@ -118,13 +111,14 @@ static bool is_crowded(const struct bucket_registrar *registrar)
 {
     bool is_seen[CROWD_BITS] = {false};
     size_t writers = 0;
-    for (const struct registration *at = registrar->first; at != NULL && writers < CROWD_WRITERS;
-         at = at->next) {
+    REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
         const size_t bit = gossip_mix(replica_u64_decode(at->caller.store.bytes)) % CROWD_BITS;
         writers += !is_seen[bit];
         is_seen[bit] = true;
+        if (writers == CROWD_WRITERS)
+            return true;
     }
-    return writers == CROWD_WRITERS;
+    return false;
 }
 
 /* Answers all registrations of a commit that has ended. dot: NULL if there was nothing to commit. */
@@ -143,8 +137,7 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
     replica_pack_array(&payload, 2);
     replica_vector_pack(&payload, &vector);
     replica_pack_bool(&payload, bucket->time.now_ms < volume->registrar->crowded_until_ms);
-    for (struct registration *at = volume->registrar->first, *next; at != NULL; at = next) {
-        next = at->next;
+    REPLICA_LIST_EACH (struct registration, at, &volume->registrar->queue, link) {
         if (at->stage != REGISTRATION_COMMITTING || at->batch != batch)
             continue;
         if (code == 0)
@@ -359,11 +352,13 @@ static int list_locations(struct batch *batch)
 /* Whether another request is committing the same object. */
 static bool is_in_flight(const struct bucket_registrar *registrar, const struct registration *registration)
 {
-    const struct registration *other = replica_id_is_zero(&registration->object.id) ? NULL : registrar->first;
-    while (other != NULL && (other->stage != REGISTRATION_COMMITTING ||
-                             !replica_id_equal(&other->object.id, &registration->object.id)))
-        other = other->next;
-    return other != NULL;
+    if (replica_id_is_zero(&registration->object.id))
+        return false;
+    REPLICA_LIST_EACH (const struct registration, other, &registrar->queue, link)
+        if (other->stage == REGISTRATION_COMMITTING &&
+            replica_id_equal(&other->object.id, &registration->object.id))
+            return true;
+    return false;
 }
 
 /* Inherited locations wait for all commits in flight, because the map does not show these yet. */
@@ -372,7 +367,7 @@ static bool is_commit_due(const struct bucket_registrar *registrar)
     size_t ops = 0;
     if (registrar->commits == 0 || registrar->commits == COMMITS_IN_FLIGHT_MAX)
         return registrar->commits == 0;
-    for (const struct registration *at = registrar->first; at != NULL; at = at->next) {
+    REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
         if (at->stage == REGISTRATION_READY && replica_id_is_zero(&at->object.id))
             return false;
         ops += at->stage == REGISTRATION_READY ? 1 + at->locations_n : 0;
@@ -383,9 +378,8 @@ static bool is_commit_due(const struct bucket_registrar *registrar)
 static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
 {
     int rv = 0;
-    for (struct registration *at = registrar->first, *next; at != NULL && rv == 0; at = next) {
-        next = at->next;
-        if (at->stage == REGISTRATION_READY && !is_in_flight(registrar, at))
+    REPLICA_LIST_EACH (struct registration, at, &registrar->queue, link) {
+        if (rv == 0 && at->stage == REGISTRATION_READY && !is_in_flight(registrar, at))
             rv = batch->list.op_count + batch->n + 1 + at->locations_n > BATCH_OPS_MAX ||
                          bucket->update->reads >= GOSSIP_STEP_READS_MAX
                      ? REPLICA_E_AGAIN
@@ -400,15 +394,15 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     struct bucket_registrar *registrar = volume->registrar;
     struct batch batch = {.n = 0};
-    struct registration *first;
+    struct registration *first = NULL;
     int rv;
     if (registrar == NULL || !is_commit_due(registrar))
         return 0;
     rv = fill_batch(bucket, registrar, &batch);
     free(batch.locations);
-    first = registrar->first;
-    while (first != NULL && (first->stage != REGISTRATION_COMMITTING || first->batch != registrar->batch))
-        first = first->next;
+    REPLICA_LIST_EACH (struct registration, at, &registrar->queue, link)
+        if (first == NULL && at->stage == REGISTRATION_COMMITTING && at->batch == registrar->batch)
+            first = at;
     registrar->batch++;
     if (rv == 0 && batch.list.op_count > 0) {
         registrar->commits++;
@@ -422,14 +416,14 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 
 static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
-    while (volume->registrar != NULL && volume->registrar->first != NULL) {
-        bucket_call_forget(bucket, volume->registrar->first);
-        bucket_job_cancel(bucket, volume->registrar->first);
-        bucket_register_batch_fail(bucket, volume->registrar->first, REPLICA_E_DELETED,
-                                   "the volume was deleted");
+    if (volume->registrar == NULL)
+        return;
+    REPLICA_LIST_EACH (struct registration, at, &volume->registrar->queue, link) {
+        bucket_call_forget(bucket, at);
+        bucket_job_cancel(bucket, at);
+        bucket_register_batch_fail(bucket, at, REPLICA_E_DELETED, "the volume was deleted");
     }
-    if (volume->registrar != NULL)
-        bucket_id_set_clear(&volume->registrar->quota.full);
+    bucket_id_set_clear(&volume->registrar->quota.full);
     free(volume->registrar);
     volume->registrar = NULL;
 }

@@ -60,7 +60,7 @@ struct item {
 };
 
 struct stage {
-    struct stage *next;
+    struct replica_link link;
     struct bucket_volume *volume;
     struct replica_id commit; /* zero: offers */
     struct replica_id origin;
@@ -93,7 +93,7 @@ struct written {
 };
 
 struct bucket_stages {
-    struct stage *first;
+    struct replica_list all;
     struct replica_table uploading; /* items */
     uint64_t releases;              /* how often items have left that table */
     struct replica_table written;
@@ -220,32 +220,28 @@ static bool is_offer(const struct stage *stage)
 /* A zero id finds the stage that collects offers. */
 static struct stage *find_stage(const struct bucket_volume *volume, const struct replica_id *commit)
 {
-    struct stage *stage = volume->stages == NULL ? NULL : volume->stages->first;
-    while (stage != NULL &&
-           (!replica_id_equal(&stage->commit, commit) || (is_offer(stage) && stage->phase != ADDING)))
-        stage = stage->next;
-    return stage;
+    if (volume->stages == NULL)
+        return NULL;
+    REPLICA_LIST_EACH (struct stage, stage, &volume->stages->all, link)
+        if (replica_id_equal(&stage->commit, commit) && (!is_offer(stage) || stage->phase == ADDING))
+            return stage;
+    return NULL;
 }
 
 static struct stage *open_stage(struct bucket_volume *volume, const struct replica_id *commit)
 {
-    struct stage *stage = find_stage(volume, commit), **end;
+    struct stage *stage = find_stage(volume, commit);
     if (stage != NULL || open_stages(volume) == NULL || (stage = calloc(1, sizeof *stage)) == NULL)
         return stage;
     stage->volume = volume;
     stage->commit = *commit;
-    for (end = &volume->stages->first; *end != NULL;)
-        end = &(*end)->next;
-    *end = stage;
+    replica_list_append(&volume->stages->all, &stage->link);
     return stage;
 }
 
 static void remove_stage(struct gossip_bucket *bucket, struct stage *stage)
 {
-    struct stage **at = &stage->volume->stages->first;
-    while (*at != stage)
-        at = &(*at)->next;
-    *at = stage->next;
+    replica_list_remove(&stage->volume->stages->all, &stage->link);
     if (stage->phase != DONE)
         release_items(bucket, stage, false);
     bucket_upload_cancel(bucket, stage->volume, stage);
@@ -621,7 +617,7 @@ bool bucket_stage_status(const struct bucket_volume *volume, const struct replic
     ret_status->has_rest = stage->n > 0;
     ret_status->progress.is_moving = stage->phase != UPLOADING && stage->phase != CATCHING_UP &&
                                      !(stage->phase == CONFIRMING && stage->confirm.is_stalled);
-    for (const struct stage *other = volume->stages->first; other != NULL; other = other->next)
+    REPLICA_LIST_EACH (const struct stage, other, &volume->stages->all, link)
         if (other == stage || (stage->has_deferred && is_offer(other))) {
             const struct bucket_upload_progress progress = bucket_upload_progress(volume, other);
             ret_status->progress.bytes += progress.bytes;
@@ -716,7 +712,7 @@ static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volu
     if (bucket->time.now_ms >= stages->last_offered_ms + bucket->options.grace_ms)
         stages->offered_ms = 0;
     since_ms = stages->offered_ms;
-    for (const struct stage *stage = stages->first; stage != NULL; stage = stage->next)
+    REPLICA_LIST_EACH (const struct stage, stage, &stages->all, link)
         if (stage->began_ms != 0 && (since_ms == 0 || stage->began_ms < since_ms))
             since_ms = stage->began_ms;
     if (since_ms == 0 || bucket->time.wall_ms < since_ms + bucket->options.grace_ms / KEEP_AFTER_SHARE)
@@ -727,10 +723,10 @@ static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volu
 static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     size_t offers = 0;
-    int rv = 0;
-    for (struct stage *stage = volume->stages == NULL ? NULL : volume->stages->first, *next;
-         stage != NULL && rv == 0; stage = next) {
-        next = stage->next;
+    if (volume->stages == NULL)
+        return 0;
+    REPLICA_LIST_EACH (struct stage, stage, &volume->stages->all, link) {
+        int rv = 0;
         if (stage->phase == WAITING && stage->releases != volume->stages->releases && !is_offer(stage))
             begin_scan(bucket, stage);
         if (stage->phase == MATCHING)
@@ -742,12 +738,12 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
         if (rv == 0 && is_offer(stage))
             rv = tend_offer(bucket, stage, offers);
         offers += rv == 0 && is_offer(stage);
-        if (rv == 1) {
+        if (rv == 1)
             remove_stage(bucket, stage);
-            rv = 0;
-        }
+        else if (rv != 0)
+            return rv;
     }
-    return rv != 0 || volume->stages == NULL ? rv : keep_objects(bucket, volume);
+    return keep_objects(bucket, volume);
 }
 
 static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
@@ -755,8 +751,8 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
     struct bucket_stages *stages = volume->stages;
     if (stages == NULL)
         return;
-    while (stages->first != NULL)
-        remove_stage(bucket, stages->first);
+    REPLICA_LIST_EACH (struct stage, stage, &stages->all, link)
+        remove_stage(bucket, stage);
     while (stages->oldest != NULL)
         forget_oldest(stages);
     replica_table_close(&stages->uploading);

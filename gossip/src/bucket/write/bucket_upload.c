@@ -15,10 +15,6 @@
 #define QUIET_MS      2000  /* enough for the registrations, or the commits, of a crowd */
 #define APPLY_WAIT_MS 30000 /* without any commit being applied */
 
-struct bucket_uploads {
-    struct upload *first; /* the oldest */
-};
-
 /* What the transfers of a volume occupy. */
 struct load {
     size_t sending, fetching;
@@ -92,10 +88,7 @@ static int compare_sources(const void *left, const void *right)
 int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume, struct bucket_plan *plan,
                       bucket_done_fn *done, void *context)
 {
-    struct upload *upload, **end;
-    if (volume->uploads == NULL)
-        volume->uploads = calloc(1, sizeof *volume->uploads);
-    upload = volume->uploads == NULL ? NULL : calloc(1, sizeof *upload);
+    struct upload *upload = calloc(1, sizeof *upload);
     if (upload == NULL) {
         bucket_upload_close_plan(plan);
         return REPLICA_E_NOMEM;
@@ -112,9 +105,7 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
     for (size_t i = 0; i < plan->reused_n; i++)
         upload->total_bytes += replica_extent_size(&plan->reused[i].extent);
     *plan = (struct bucket_plan){.spans = NULL};
-    for (end = &volume->uploads->first; *end != NULL;)
-        end = &(*end)->next;
-    *end = upload;
+    replica_list_append(&volume->uploads, &upload->link);
     bucket->update->again = true;
     return upload->plan.catches_up ? bucket_upload_transfer_add_reused(bucket, upload, 0, NULL) : 0;
 }
@@ -150,12 +141,9 @@ static void pull(struct gossip_bucket *bucket, const struct upload *upload)
 
 static void remove_upload(struct gossip_bucket *bucket, struct upload *upload)
 {
-    struct upload **at = &upload->volume->uploads->first;
-    while (*at != upload)
-        at = &(*at)->next;
-    *at = upload->next;
-    while (upload->transfers != NULL)
-        bucket_upload_transfer_remove(bucket, upload->transfers);
+    replica_list_remove(&upload->volume->uploads, &upload->link);
+    REPLICA_LIST_EACH (struct transfer, transfer, &upload->transfers, link)
+        bucket_upload_transfer_remove(bucket, transfer);
     bucket_call_forget(bucket, upload);
     bucket_job_cancel(bucket, upload);
     bucket_upload_close_plan(&upload->plan);
@@ -166,10 +154,10 @@ static void remove_upload(struct gossip_bucket *bucket, struct upload *upload)
 
 static struct upload *find_upload(const struct bucket_volume *volume, const void *context)
 {
-    struct upload *upload = volume->uploads == NULL ? NULL : volume->uploads->first;
-    while (upload != NULL && upload->context != context)
-        upload = upload->next;
-    return upload;
+    REPLICA_LIST_EACH (struct upload, upload, &volume->uploads, link)
+        if (upload->context == context)
+            return upload;
+    return NULL;
 }
 
 void bucket_upload_cancel(struct gossip_bucket *bucket, struct bucket_volume *volume, const void *context)
@@ -207,8 +195,8 @@ static int end_upload(struct gossip_bucket *bucket, struct upload *upload)
 static bool is_over(struct gossip_bucket *bucket, struct upload *upload)
 {
     const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, upload->volume));
-    if (upload->transfers != NULL || (upload->code == 0 && (upload->reused < upload->plan.reused_n ||
-                                                            upload->packer.span < upload->plan.spans_n)))
+    if (upload->transfers.n > 0 || (upload->code == 0 && (upload->reused < upload->plan.reused_n ||
+                                                          upload->packer.span < upload->plan.spans_n)))
         return false;
     if (upload->apply_until_ms == 0)
         pull(bucket, upload);
@@ -295,7 +283,7 @@ static int on_owner_checked(struct gossip_bucket *bucket, void *context, const s
 static size_t count_undigested(const struct upload *upload)
 {
     size_t n = 0;
-    for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
+    REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link)
         n += transfer->stage <= TRANSFER_DIGESTING;
     return n;
 }
@@ -373,29 +361,26 @@ static int add_transfer(struct gossip_bucket *bucket, struct upload *upload)
     return rv;
 }
 
-/* Returns the number of all its transfers. */
-static size_t add_load(const struct upload *upload, struct load *load)
+static void add_load(const struct upload *upload, struct load *load)
 {
-    size_t n = 0;
-    for (const struct transfer *transfer = upload->transfers; transfer != NULL;
-         transfer = transfer->next, n++) {
+    REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link) {
         load->sending += transfer->stage != TRANSFER_REGISTERING;
         load->fetching += transfer->stage != TRANSFER_REGISTERING && transfer->has_fetched;
     }
-    return n;
 }
 
 /* Older uploads come first, but each may have one transfer, so that a small commit does not wait for a large one. */
 static int add_transfers(struct gossip_bucket *bucket, struct upload *upload, struct load *load)
 {
     struct load own = {.sending = 0};
-    size_t n = add_load(upload, &own);
     int rv = 0;
-    while (rv == 0 && n < TRANSFERS_MAX && (own.sending == 0 || load->sending < bucket->options.requests)) {
+    add_load(upload, &own);
+    while (rv == 0 && upload->transfers.n < TRANSFERS_MAX &&
+           (own.sending == 0 || load->sending < bucket->options.requests)) {
         const size_t before = own.sending;
         rv = add_transfer(bucket, upload);
         own.sending = 0;
-        n = add_load(upload, &own);
+        add_load(upload, &own);
         load->sending += own.sending - before;
     }
     return rv == REPLICA_E_AGAIN ? 0 : rv;
@@ -404,9 +389,10 @@ static int add_transfers(struct gossip_bucket *bucket, struct upload *upload, st
 static int run_transfers(struct gossip_bucket *bucket, struct upload *upload, struct load *load)
 {
     int rv = 0;
-    for (struct transfer *transfer = upload->transfers, *next; transfer != NULL && rv == 0; transfer = next) {
+    REPLICA_LIST_EACH (struct transfer, transfer, &upload->transfers, link) {
         const bool had_fetched = transfer->has_fetched;
-        next = transfer->next;
+        if (rv != 0)
+            break;
         if (upload->code != 0 && (transfer->is_due || transfer->stage != TRANSFER_REGISTERING)) {
             bucket_upload_transfer_remove(bucket, transfer);
         } else if (transfer->is_due && bucket->time.now_ms < transfer->due_ms) {
@@ -424,12 +410,12 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
     struct load load = {.sending = 0};
     const char *reason;
     int refusal, rv = 0;
-    if (volume->uploads == NULL)
+    if (volume->uploads.n == 0)
         return 0;
     refusal = quorum_bucket_refusal(bucket_entry(bucket, volume), &reason);
-    for (const struct upload *upload = volume->uploads->first; upload != NULL; upload = upload->next)
-        (void)add_load(upload, &load);
-    for (struct upload *upload = volume->uploads->first; upload != NULL && rv == 0; upload = upload->next) {
+    REPLICA_LIST_EACH (const struct upload, upload, &volume->uploads, link)
+        add_load(upload, &load);
+    REPLICA_LIST_EACH (struct upload, upload, &volume->uploads, link) {
         if (refusal != 0 && upload->code == 0)
             bucket_upload_fail(bucket, upload, refusal, reason);
         if (upload->code == 0)
@@ -438,6 +424,8 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
             rv = run_transfers(bucket, upload, &load);
         if (rv == 0 && is_over(bucket, upload))
             return end_upload(bucket, upload);
+        if (rv != 0)
+            break;
     }
     return rv;
 }
@@ -449,7 +437,7 @@ struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume 
     if (upload == NULL)
         return progress;
     progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes, upload->is_packer_waiting};
-    for (const struct transfer *transfer = upload->transfers; transfer != NULL; transfer = transfer->next)
+    REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link)
         if (transfer->stage != TRANSFER_ASKING && transfer->stage != TRANSFER_REGISTERING)
             progress.is_moving = true;
     return progress;
@@ -457,17 +445,15 @@ struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume 
 
 static int note(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct gossip_note *note)
 {
-    if (note->kind == GOSSIP_NOTE_APPLIED && volume->uploads != NULL && volume->uploads->first != NULL)
+    if (note->kind == GOSSIP_NOTE_APPLIED && volume->uploads.n > 0)
         bucket->update->again = true;
     return 0;
 }
 
 static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
-    while (volume->uploads != NULL && volume->uploads->first != NULL)
-        remove_upload(bucket, volume->uploads->first);
-    free(volume->uploads);
-    volume->uploads = NULL;
+    REPLICA_LIST_EACH (struct upload, upload, &volume->uploads, link)
+        remove_upload(bucket, upload);
 }
 
 const struct bucket_part bucket_upload_part = {.tick = tick, .note = note, .close = close_volume};

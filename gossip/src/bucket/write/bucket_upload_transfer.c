@@ -23,12 +23,10 @@ static void schedule(struct gossip_bucket *bucket, struct transfer *transfer, en
 
 static struct transfer *add(struct gossip_bucket *bucket, struct upload *upload, enum transfer_stage stage)
 {
-    struct transfer *transfer = calloc(1, sizeof *transfer), **end = &upload->transfers;
+    struct transfer *transfer = calloc(1, sizeof *transfer);
     if (transfer == NULL)
         return NULL;
-    while (*end != NULL)
-        end = &(*end)->next;
-    *end = transfer;
+    replica_list_append(&upload->transfers, &transfer->link);
     transfer->upload = upload;
     schedule(bucket, transfer, stage, 0);
     return transfer;
@@ -69,10 +67,7 @@ int bucket_upload_transfer_add_reused(struct gossip_bucket *bucket, struct uploa
 
 void bucket_upload_transfer_remove(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    struct transfer **at = &transfer->upload->transfers;
-    while (*at != transfer)
-        at = &(*at)->next;
-    *at = transfer->next;
+    replica_list_remove(&transfer->upload->transfers, &transfer->link);
     bucket_call_forget(bucket, transfer);
     replica_buffer_close(&transfer->index);
     free(transfer->extents);

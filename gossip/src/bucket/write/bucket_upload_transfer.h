@@ -31,7 +31,7 @@ enum transfer_stage {
 
 /* One new object, one copied object, or one batch of inherited locations. */
 struct transfer {
-    struct transfer *next;
+    struct replica_link link;
     struct upload *upload;
     enum transfer_stage stage;
     bool is_due; /* The stage is not running, and a tick begins it at due_ms. */
@@ -54,7 +54,7 @@ struct transfer {
 };
 
 struct upload {
-    struct upload *next;
+    struct replica_link link;
     struct bucket_volume *volume;
     bucket_done_fn *done;
     void *context;
@@ -63,7 +63,7 @@ struct upload {
     size_t reused;          /* of the plan's locations: the next one to get a transfer */
     bool is_packer_waiting; /* for a page of ids, or for the check of the prefix's owner */
     uint64_t pack_at_ms, busy_since_ms;
-    struct transfer *transfers;
+    struct replica_list transfers;
     struct replica_vector registered; /* covers the commits of its locations */
     struct replica_id registrar;      /* the voter that answered last */
     bool is_crowded;                  /* A voter has said that many writers register at once. */

@@ -30,9 +30,9 @@ class Damage(unittest.TestCase):
         self.node.cli("volume", "bucket", name, "--wait")
 
     def damage(self, prefix, change=None):
-        keys, s3 = self.cluster.objects(prefix), self.server.s3
-        self.assertTrue(keys)
-        for key in keys:
+        s3 = self.server.s3
+        remora.wait_for(f"an object in {prefix}", lambda: self.cluster.objects(prefix))
+        for key in self.cluster.objects(prefix):
             if change is None:
                 s3.delete_object(Bucket="bucket", Key=key)
             else:
@@ -92,6 +92,17 @@ class Damage(unittest.TestCase):
                 self.node.cli("commit", path)
 
         self.lose_and_rewrite("mount", write)
+
+    def test_a_voter_with_another_endpoint_writes_nothing_there(self):
+        with buckets.Minio() as other, BucketCluster(arguments=["--bucket-direct-size", "64K"], server=self.server) as cluster:
+            cluster.create("split")
+            cluster[1].cli("volume", "bucket", "split", "--wait")
+            cluster[3].stop()
+            cluster[3].environment = other.environment()
+            cluster[3].start().wait_cluster()
+            cluster[3].cli("put", "split", "-", "/a", input=DATA)
+            remora.wait_for("another voter uploads the file", lambda: cluster.objects("split/data/"))
+            self.assertNotIn("Contents", other.s3.list_objects_v2(Bucket="bucket"))
 
     def test_a_purge_names_the_prefix_of_a_deleted_clone(self):
         with BucketCluster(1, server=self.server) as cluster:

@@ -8,6 +8,7 @@
  * winner from yielding to a loser's claim later. */
 #include "bucket/format/bucket_record.h"
 #include "bucket/owner/bucket_owner.h"
+#include "gossip/bucket_status.h"
 #include "replica/mutant.h"
 #include "volume/replication/attached_volume.h"
 
@@ -17,13 +18,16 @@
 /* An hour's announcements of 1000 objects each. A recovery needs none of them to be safe, since its point has every
  * retirement that was announced. */
 #define ANNOUNCEMENTS_MAX 4096
+#define STATUS_SILENCE_MS 2000
 
 struct claim {
     struct bucket_job job;
     bucket_done_fn *on_won;
     bool has_claimed, has_won;
-    bool needs_trace; /* The volume has used the prefix, but no listing has shown a claim or a point yet. */
-    struct bucket_key rival; /* of the highest epoch; epoch 0: none */
+    bool has_trace;                                  /* A listing has shown a claim or a point. */
+    enum { USE_UNKNOWN, USE_NONE, USE_EARLIER } use; /* of the prefix by this volume */
+    size_t asked_n;                                  /* voters */
+    struct bucket_key rival;                         /* of the highest epoch; epoch 0: none */
     struct bucket_key *announcements;
     size_t announcements_n, announcements_capacity;
     struct replica_buffer announced; /* ids */
@@ -42,7 +46,7 @@ static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bu
     struct claim *claim = job;
     const struct gossip_volume *entry = &claim->job.entry;
     (void)bucket;
-    claim->needs_trace = false;
+    claim->has_trace = true;
     if (listed->key.epoch == entry->bucket.epoch && replica_id_equal(&listed->key.id, &entry->id))
         claim->has_won |= listed->key.kind == BUCKET_KEY_OWNER;
     else if (listed->key.epoch >= entry->bucket.epoch && listed->key.epoch > claim->rival.epoch)
@@ -82,7 +86,7 @@ static void visit_point(struct gossip_bucket *bucket, void *job, const struct bu
 {
     (void)bucket;
     (void)listed;
-    ((struct claim *)job)->needs_trace = false;
+    ((struct claim *)job)->has_trace = true;
 }
 
 /* Claiming an empty prefix again would split the volume's data between two servers. */
@@ -91,12 +95,49 @@ static int refuse_if_empty(struct gossip_bucket *bucket, void *job, const struct
     const struct claim *claim = job;
     const struct gossip_volume *entry = &claim->job.entry;
     const struct bucket_key key = {.kind = BUCKET_KEY_CLAIM, .epoch = entry->bucket.epoch, .id = entry->id};
-    if (!claim->needs_trace)
+    if (claim->has_trace)
         return list_claims(bucket, job, answer);
     return bucket_job_fail(bucket, job, REPLICA_E_MISMATCH,
                            "%s has neither the volume's claim nor a recovery point; give all voters the same "
                            "endpoint. If the prefix was emptied, create the empty object %s in it",
                            entry->bucket.address, bucket_key_format(&key).text);
+}
+
+/* Asks the other voters in turn whether they know a point. answer is NULL at first. The claims are then listed again, because
+ * the first use may have begun only after the last listing. */
+static int ask_for_point(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct claim *claim = job;
+    const struct gossip_configuration *configuration = &claim->job.entry.configuration;
+    struct bucket_question question = {
+        .volume = claim->job.entry.id, .method = BUCKET_METHOD_STATUS, .silence_ms = STATUS_SILENCE_MS};
+    struct gossip_bucket_status status;
+    if (answer != NULL &&
+        gossip_bucket_status_read(&(struct replica_pack_reader){.data = answer->data, .size = answer->size},
+                                  &status) == 0 &&
+        status.point_ms != 0)
+        claim->use = USE_EARLIER;
+    while (claim->use == USE_NONE && claim->asked_n < configuration->voters_n) {
+        question.to = configuration->voters[claim->asked_n++];
+        if (!replica_id_equal(&question.to, &bucket->self) &&
+            gossip_member_is_alive(bucket->member, &question.to))
+            return bucket_remote_ask(bucket, &question, ask_for_point, job);
+    }
+    return list_claims(bucket, job, NULL);
+}
+
+/* No voter commits to the catalog before the volume has won its prefix. But the catalog may have become empty again. */
+static int find_use(struct gossip_bucket *bucket, void *job, const struct bucket_answer *reloaded)
+{
+    struct claim *claim = job;
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &claim->job.entry.id);
+    const uint64_t seq = replica == NULL ? 0 : replica_volume_state(replica)->applied_seq;
+    bool is_used = false;
+    const int rv = seq == 0 ? 0 : replica_catalog_is_in_use(replica_volume_map(replica), seq, &is_used);
+    if (rv != 0)
+        return rv;
+    claim->use = is_used ? USE_EARLIER : USE_NONE;
+    return seq == 0 ? list_claims(bucket, job, reloaded) : ask_for_point(bucket, job, NULL);
 }
 
 static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
@@ -106,7 +147,9 @@ static int judge_claims(struct gossip_bucket *bucket, void *job, const struct bu
         return yield(bucket, claim);
     if (claim->has_won)
         return claim->on_won(bucket, claim, answer);
-    if (claim->needs_trace)
+    if (!claim->has_trace && claim->use == USE_UNKNOWN)
+        return bucket_job_reload(bucket, job, bucket_job_then(job, find_use));
+    if (!claim->has_trace && claim->use == USE_EARLIER)
         return bucket_job_list(bucket, job, BUCKET_KEY_POINT, NULL, visit_point, refuse_if_empty);
     if (claim->has_claimed)
         return put_claim(bucket, claim, BUCKET_KEY_OWNER, claim->on_won);
@@ -121,17 +164,6 @@ static int list_claims(struct gossip_bucket *bucket, void *job, const struct buc
     return bucket_job_list(bucket, job, BUCKET_KEY_CLAIM, NULL, visit_claim, judge_claims);
 }
 
-/* No voter commits to the catalog before the volume has won its prefix. */
-static int has_used_prefix(const struct gossip_bucket *bucket, const struct gossip_volume *entry,
-                           bool *ret_has)
-{
-    const struct replica_volume *replica = attached_volume_replica(bucket->table, &entry->id);
-    *ret_has = false;
-    return replica == NULL ? 0
-                           : replica_catalog_is_in_use(replica_volume_map(replica),
-                                                       replica_volume_state(replica)->applied_seq, ret_has);
-}
-
 static int start_claim(struct gossip_bucket *bucket, const struct gossip_volume *entry,
                        bucket_done_fn *on_won, bucket_done_fn *done, void *context)
 {
@@ -140,8 +172,9 @@ static int start_claim(struct gossip_bucket *bucket, const struct gossip_volume 
         return REPLICA_E_NOMEM;
     claim->job.close = close_claim;
     claim->on_won = on_won;
-    const int rv = has_used_prefix(bucket, entry, &claim->needs_trace);
-    return rv != 0 ? rv : list_claims(bucket, claim, NULL);
+    if (entry->deleted || gossip_control_volume(bucket->control, &entry->id) == NULL)
+        claim->use = USE_NONE; /* It cannot be reloaded. */
+    return list_claims(bucket, claim, NULL);
 }
 
 int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_volume *entry,

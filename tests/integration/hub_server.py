@@ -4,8 +4,20 @@
         sha = hub.publish("owner/name", {"config.json": b"{}", "model.safetensors": weights})
         ...  # HF_ENDPOINT=hub.url
 
-Like the Hub, it redirects large files to expiring URLs on another host and small files to a relative URL, compresses small files unless
-the client asks for `identity`, and pages its listings. The listing of a gated repository is public; a private one looks absent.
+Its profile of the Hub is always on. No rule was observed on the Hub itself; the sources are in github.com/huggingface:
+
+    rule                                                            source
+    Large files redirect to expiring URLs on another host.          datasets/issues/7685
+    Such a URL is bound to the request's Range, if it had one.      inferred from the "invalid range" in xet-core/issues/897
+    One response has at most 50 GB; a request for more gets 400.    huggingface_hub/pull/2991, xet-core/issues/238
+    Small files redirect to a relative URL, and may be compressed.  huggingface_hub: file_download.py
+    A listing has pages, with absolute links.                       huggingface_hub: utils/_pagination.py
+    Each token, and the anonymous callers together, have one quota  hub-docs: docs/hub/rate-limits.md
+      for the API and one for files. `RateLimit` has the reset time.
+    An invalid token gets 401 (assumed also for public files).      huggingface_hub: utils/_http.py
+    A private repository looks absent. X-Error-Code names errors.   huggingface_hub: utils/_http.py
+    A gated repository has a public listing.                        huggingface.js/issues/945
+    Repositories are models, data sets, kernels or Spaces.          huggingface_hub: constants.py
 """
 import collections
 import dataclasses
@@ -23,11 +35,13 @@ from http_servers import Pace, Request, Server
 PIECE = 64 * 1024
 LFS_SUFFIXES = (".safetensors", ".bin", ".gguf", ".parquet", ".onnx", ".pt")
 LFS_SIZE_MIN = 10 * 1000 * 1000
+RESPONSE_SIZE_MAX = 50 * 1000 ** 3
+INVALID_TOKEN = "hf_invalid"
 NAME = r"(?P<name>[^/]+(?:/[^/]+)??)"
-API = re.compile(rf"/api/(?P<kind>models|datasets)/{NAME}"
+API = re.compile(rf"/api/(?P<kind>models|datasets|kernels|spaces)/{NAME}"
                  r"(?:/(?P<route>revision|tree|refs|paths-info|auth-check)(?:/(?P<revision>[^/]+)(?:/(?P<path>.*))?)?)?")
-RESOLVE = re.compile(rf"(?:/(?P<kind>datasets))?/{NAME}/(?P<route>resolve)/(?P<revision>[^/]+)/(?P<path>.+)")
-SMALL_FILE = re.compile(rf"/api/(?P<route>resolve-cache)/(?P<kind>models|datasets)/{NAME}/(?P<revision>[0-9a-f]{{40}})/(?P<path>.+)")
+RESOLVE = re.compile(rf"(?:/(?P<kind>datasets|kernels|spaces))?/{NAME}/(?P<route>resolve)/(?P<revision>[^/]+)/(?P<path>.+)")
+SMALL_FILE = re.compile(rf"/api/(?P<route>resolve-cache)/(?P<kind>models|datasets|kernels|spaces)/{NAME}/(?P<revision>[0-9a-f]{{40}})/(?P<path>.+)")
 
 
 def git_blob_id(data):
@@ -113,11 +127,13 @@ class Hub(Host):
         self.xet = False  # advertises Xet, which is not served
         self.omitted_keys = ()  # of a repository's information, as on some mirrors
         self.rate_limited = 0  # the number of next requests that get 429
+        self.spent = {}  # ("api" or "resolvers", token or ""): the seconds until that quota is reset
+        self.signs = lambda request: request.headers["Range"]  # what a redirect is bound to, unless it is None
         self.url_lifetime_s = 3600
         # Returns what is sent for a piece of a file. It may block, change the bytes, or raise OSError to cut the connection.
         self.filter = lambda path, offset, piece: piece
         self.sent = collections.Counter()  # path: bytes of file data
-        self.signed = {}  # signature: (file, expiry)
+        self.signed = {}  # signature: (file, expiry, binding)
         self.lock = threading.Lock()
 
     def __enter__(self):
@@ -130,7 +146,7 @@ class Hub(Host):
 
     def publish(self, name, files, branch="main", **access):
         """Moves a branch to a commit with exactly these files ({path: bytes}), and returns its sha. access: gated, private, tokens."""
-        repository = self.repositories.setdefault(name, Repository(name.removeprefix("datasets/")))
+        repository = self.repositories.setdefault(name, Repository(re.sub("^(datasets|kernels|spaces)/", "", name)))
         vars(repository).update(access)
         commit = {path: File(path, data) for path, data in files.items()}
         sha = git_blob_id(json.dumps([name, len(repository.commits), [file.entry for file in commit.values()]]).encode())
@@ -146,11 +162,20 @@ class Hub(Host):
         """The requests that count toward the Hub's API quota."""
         return [request for request in self.requests if request.target.startswith("/api/") and "/resolve-cache/" not in request.target]
 
-    def serve_hub(self, handler, request):
+    def admit(self, request):
+        token = request.headers.get("Authorization", "").removeprefix("Bearer ")
+        quota = "resolvers" if "/resolve" in request.target else "api"
+        if token == INVALID_TOKEN:
+            raise Refusal(401, None, "Invalid credentials in Authorization header")
         with self.lock:
-            if self.rate_limited > 0:
-                self.rate_limited -= 1
-                raise Refusal(429, None, "Too many requests", {"RateLimit": '"api";r=0;t=1', "RateLimit-Policy": '"fixed window";"api";q=500;w=300'})
+            reset_s = 1 if self.rate_limited else self.spent.get((quota, token))
+            self.rate_limited = max(0, self.rate_limited - 1)
+        if reset_s:
+            headers = {"RateLimit": f'"{quota}";r=0;t={reset_s}', "RateLimit-Policy": f'"fixed window";"{quota}";q=500;w=300'}
+            raise Refusal(429, None, "Too many requests", headers)
+
+    def serve_hub(self, handler, request):
+        self.admit(request)
         url = urllib.parse.urlsplit(request.target)
         match = SMALL_FILE.fullmatch(url.path) or API.fullmatch(url.path) or RESOLVE.fullmatch(url.path)
         if not match or request.method not in (("POST",) if match["route"] == "paths-info" else ("GET", "HEAD")):
@@ -178,7 +203,7 @@ class Hub(Host):
         elif path not in files:
             raise Refusal(404, "EntryNotFound", "Entry not found", {"X-Repo-Commit": sha})
         elif route == "resolve":
-            self.redirect(handler, f"{kind}/{repository.name}", sha, files[path])
+            self.redirect(handler, request, f"{kind}/{repository.name}", sha, files[path])
         elif query.get("etag") != files[path].etag:
             raise Refusal(400, None, "The query of the redirect is missing")
         else:
@@ -209,11 +234,11 @@ class Hub(Host):
         link = f'<{self.url}{url_path}?{urllib.parse.urlencode({**query, "cursor": end})}>; rel="next"'
         send_json(handler, entries[first:end], headers={"Link": link} if end < len(entries) else None)
 
-    def redirect(self, handler, repository, sha, file):
+    def redirect(self, handler, request, repository, sha, file):
         headers = {"X-Repo-Commit": sha, "X-Linked-Etag": f'"{file.etag}"', "Accept-Ranges": "bytes"}
         if file.lfs:
             signature = secrets.token_hex(16)
-            self.signed[signature] = file, time.monotonic() + self.url_lifetime_s
+            self.signed[signature] = file, time.monotonic() + self.url_lifetime_s, self.signs(request)
             headers.update({"X-Linked-Size": len(file.data), "Location": f"{self.cdn.url}/{file.etag}?Signature={signature}"})
             if self.xet:
                 headers.update({"X-Xet-Hash": file.etag[::-1], "Link": f'<{self.url}/api/{repository}/xet-read-token/{sha}>; rel="xet-auth"'})
@@ -224,9 +249,11 @@ class Hub(Host):
     def serve_cdn(self, handler, request):
         if "Authorization" in request.headers:
             raise Refusal(400, None, "The token was sent to another host")
-        file, expiry = self.signed.get(request.target.partition("?Signature=")[2], (None, 0))
+        file, expiry, binding = self.signed.get(request.target.partition("?Signature=")[2], (None, 0, None))
         if time.monotonic() > expiry:
             raise Refusal(403, None, "The URL has expired")
+        if binding not in (None, self.signs(request)):
+            raise Refusal(403, None, "The URL is signed for another request")
         self.send_file(handler, file, {"ETag": f'"{file.etag[:32]}-2"'})  # not a hash of the data
 
     def send_file(self, handler, file, headers):
@@ -237,6 +264,8 @@ class Hub(Host):
         elif not file.lfs and "gzip" in handler.headers.get("Accept-Encoding", "gzip"):
             data = gzip.compress(data, 1)
             end, headers["Content-Encoding"] = len(data), "gzip"
+        if end - first > RESPONSE_SIZE_MAX:
+            raise Refusal(400, None, "The response would be too large")
         handler.send_head(status, {"Content-Length": end - first, "Accept-Ranges": "bytes", **headers}.items())
         if handler.command == "HEAD":
             return

@@ -3,14 +3,16 @@ import concurrent.futures
 import hashlib
 import http.client
 import json
+import mmap
 import os
 import subprocess
 import threading
 import unittest
 
+import imports
 import remora
 from hub_endpoint import Endpoint, endpoints, resolve
-from hub_server import Hub, send_json
+from hub_server import INVALID_TOKEN, RESPONSE_SIZE_MAX, Hub, send_json
 
 MIB = 1 << 20
 DATA = os.urandom(3 * MIB + 17)
@@ -48,7 +50,7 @@ class Protocol(HubTest):
         _, first, second = self.start(*QUICK, caches=2)
         files = {"config.json": b"{}", "empty": b"", "a b/c+d é%.txt": b"odd", "a b/deep/copy.json": b"{}", "model.bin": DATA}
         self.hub.xet = True
-        for name in ("owner/name", "ownerless", "datasets/owner/name"):
+        for name in ("owner/name", "ownerless", "kernels/owner/name", "datasets/owner/name"):
             self.hub.down = False
             commit = self.hub.publish(name, files)
             self.hub.publish(name, {"other": b"1"}, branch="refs/pr/1")
@@ -260,6 +262,84 @@ class Downloads(HubTest):
         with concurrent.futures.ThreadPoolExecutor(3) as pool:
             self.assertTrue(all(pool.map(lambda endpoint: endpoint.get(MODEL, timeout=10, retries=False) == shard, nodes)))
         self.assertEqual(self.hub.sent["model.bin"], len(shard))
+
+
+class Rules(HubTest):
+    def test_clients_learn_when_the_rate_limit_ends(self):
+        endpoint, = self.start()
+        for quota, name in ("api", "o/other"), ("resolvers", "o/m"):
+            self.hub.spent = {(quota, ""): 200}
+            with endpoint.open(resolve(name), retries=False) as response:
+                self.assertEqual((response.status, response.headers["Retry-After"], response.headers["RateLimit"]), (429, "200", '"api";r=0;t=200'))
+
+    def test_a_token_brings_its_own_quota_and_opens_nothing_to_others(self):
+        endpoint, = self.start(*QUICK)
+        self.assertEqual(endpoint.get(MODEL, token=INVALID_TOKEN), DATA)
+        self.hub.spent = {("api", ""): 200, ("resolvers", ""): 200}
+        for data, private in (b"new", False), (b"secret", True):
+            commit = self.hub.publish("o/m", {"model.bin": data}, private=private, tokens=("good",))
+            remora.wait_for("the push arrives", lambda: endpoint.status(MODEL, retries=False) and endpoint.get(MODEL, token="good") == data)
+            self.assertEqual(endpoint.status(resolve("o/m", revision=commit), retries=False), 429 if private else 200)
+
+    def test_a_large_repository_is_listed_only_after_many_questions(self):
+        voter, cache = self.start("--hub-refresh", "1h", caches=1)
+        self.hub.page_size = 400
+        many = [f"many/{i:0250}" for i in range(4000)]
+        self.hub.publish("o/m", {"few/a b+c": b"1", **dict.fromkeys(many, b"2")})
+        for endpoint in voter, cache:
+            remora.wait_for("the file arrives", lambda: endpoint.get(resolve("o/m", "few/a b+c")) == b"1")
+            self.assertEqual(endpoint.status(MODEL), 404)
+            for directory, paths in ("", ["few", "many"]), ("/few", ["few/a b+c"]):
+                self.assertEqual([entry["path"] for entry in json.loads(endpoint.get(f"/api/models/o/m/tree/main{directory}"))], paths)
+            self.hub.down = True
+        self.assertEqual(len(self.hub.api_requests), 1 + 2 + 4, "the revision, two pages, and the questions")
+        self.hub.down = False
+        self.assertEqual({voter.status(resolve("o/m", path), method="HEAD") for path in many[:60]}, {200})
+        self.assertEqual(len(self.hub.api_requests), 1 + 2 + 32 + 11, "after 32 questions, all pages")
+
+    def test_a_file_above_50_gb_is_requested_in_bounded_ranges(self):
+        endpoint, = self.start()
+        file = self.hub.repositories["o/m"].commits[self.commit]["model.bin"]
+        file.data = mmap.mmap(-1, RESPONSE_SIZE_MAX + 1, mmap.MAP_PRIVATE, mmap.PROT_READ)  # Its zeros take no memory.
+        file.entry["size"] = len(file.data)
+        self.stall()
+        self.addCleanup(setattr, self.hub, "down", True)
+        self.assertEqual(set(self.begin(endpoint)[1]), {0})
+
+    @remora.full("it downloads 1 GiB, and waits for 20 s")
+    def test_a_download_continues_with_its_next_range_after_a_long_rate_limit(self):
+        endpoint, = self.start()
+        commit = self.hub.publish("o/m", {"model.bin": bytes(1025 * MIB)})
+
+        def limit_second_range(handler, request):
+            is_second = sum("/resolve/" in seen.target for seen in self.hub.requests) == 2
+            self.hub.spent = {("resolvers", ""): 20 if is_second else 0}
+            self.hub.serve_hub(handler, request)
+        self.hub.route = limit_second_range
+        with endpoint.open(MODEL) as response:
+            self.assertEqual(hashlib.file_digest(response, "sha256").hexdigest(), self.hub.repositories["o/m"].commits[commit]["model.bin"].etag)
+        self.assertEqual(self.hub.cdn.requests[-1].headers["Range"], f"bytes={1024 * MIB}-{1025 * MIB - 1}")
+
+    def test_the_error_for_a_redirecting_mirror_names_the_remedy(self):
+        endpoint, = self.start()
+        self.hub.route = lambda handler, _: send_json(handler, "Moved", 308, {"Location": self.hub.cdn.url + "/secret"})
+        with endpoint.open(MODEL) as response:
+            self.assertIn(f"{self.hub.cdn.url}; if you trust that host, set --hub-upstream", response.headers["X-Error-Message"])
+
+    @remora.full("it waits for the endpoint's 429")
+    def test_an_import_waits_for_the_endpoints_download(self):
+        endpoint, = self.start()
+        self.hub.publish("o/m", {"model.bin": 2 * DATA})
+        endpoint.node.cli("volume", "create", "v")
+        go_on = self.stall()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            importing = pool.submit(endpoint.node.cli, "import", "v", "hf://o/m", env=imports.environment(endpoint.url))
+            for _ in range(2):
+                with endpoint.open(MODEL, Range="bytes=1-2", retries=False) as response:
+                    self.assertEqual((response.status, response.headers["X-Remora-Pending"]), (429, "1"))
+            go_on.set()
+            self.assertNotIn(b"rate limit", importing.result().stderr)
+        self.assertEqual(endpoint.node.cli("cat", "v", "model.bin").stdout, 2 * DATA)
 
 
 class Access(HubTest):

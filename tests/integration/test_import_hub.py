@@ -1,4 +1,5 @@
 """`remora import` from a stand-in for the Hub, and what all sources share: patterns, --delete, resuming and the lease."""
+import json
 import os
 import pathlib
 import signal
@@ -6,6 +7,7 @@ import unittest
 
 import buckets
 import remora
+from hub_server import Refusal
 from imports import RANGE, ImportTest
 from terminal import Terminal
 
@@ -73,6 +75,22 @@ class Files(ImportTest):
         self.imports(SOURCE, "/m", "--delete")
         self.assert_tree({**below("m", SMALL), "outside/file": b"2"})
 
+    def manifest(self, commit):
+        path = f"models--lab--model/trees/{commit}.json"
+        return {path: self.node.cli("cat", self.volume, path).stdout}
+
+    def test_a_pinned_import_has_the_listing_of_its_whole_commit(self):
+        self.hub.page_size = 1000
+        files = {**SMALL, 'a "b"': b"", **{f"{i:0250}": b"" for i in range(4000)}}  # The listing exceeds 1 MiB.
+        commit = self.hub.publish("lab/model", files)
+        self.imports(SOURCE, "--hub-cache", "--include", "empty")
+        self.assert_tree({"refs/main": commit.encode(), f"snapshots/{commit}/empty": b""}, "models--lab--model/")
+        self.imports(f"{SOURCE}@{commit}", "--hub-cache", "--include", "empty")
+        listed = json.loads(*self.manifest(commit).values())["files"]
+        self.assertEqual(set(listed), set(files))
+        file = self.hub.repositories["lab/model"].commits[commit]["onnx/model.onnx"]
+        self.assertEqual(listed[file.path], {"size": 70000, "blob_id": file.entry["oid"], "lfs_sha256": file.etag, "lfs_size": 70000})
+
     def test_a_hub_cache_shares_files_between_revisions(self):
         first = self.hub.publish("lab/model", SMALL)
         self.put("models--other/file", b"1")
@@ -81,7 +99,8 @@ class Files(ImportTest):
         second = self.hub.publish("lab/model", newer)
         self.assertEqual(self.imports(SOURCE, "--hub-cache")["downloaded"], 3)
         cache = {"models--other/file": b"1", "models--lab--model/refs/main": second.encode(), **below(f"models--lab--model/snapshots/{second}", newer)}
-        self.assert_tree({**cache, **below(f"models--lab--model/snapshots/{first}", SMALL)})
+        cache |= self.manifest(second)
+        self.assert_tree({**cache, **self.manifest(first), **below(f"models--lab--model/snapshots/{first}", SMALL)})
         self.assertIsNone(self.imports(f"{SOURCE}@{first}", "--hub-cache")["commit"])
         kept = {"models--lab--model/refs/v2": second.encode(), "models--lab--model/blobs/1": b"linked by other tools"}
         for path, data in {**kept, "models--lab--model/refs/v1": first.encode()}.items():
@@ -169,6 +188,32 @@ class Faults(ImportTest):
         self.assertEqual(self.imports(SOURCE, "--timeout", str(5 * remora.SLOW))["source"], f"{SOURCE}@{self.sha}")
         self.assert_tree(MODEL)
 
+    def test_ranges_share_a_redirect_however_it_is_signed(self):
+        ranges = 24
+        self.hub.publish("kernels/lab/model", {"large.bin": bytes(ranges * RANGE)})
+        for signs, most in (self.hub.signs, 1), (lambda request: request.method, ranges - 1), (lambda request: str(request.headers["Range"]), ranges + 1):
+            self.hub.signs = signs
+            self.hub.requests.clear()
+            self.assertEqual(self.imports("hf://kernels/lab/model", f"/{most}")["downloaded"], ranges * RANGE)
+            self.assertLessEqual(sum("/resolve/" in request.target for request in self.hub.requests), most)
+
+    def test_throttling_does_not_use_up_the_attempts(self):
+        refusals = {file.etag: [refusal] * 6 for file, refusal in zip(
+            (file for file in self.hub.repositories["lab/model"].commits[self.sha].values() if file.lfs),
+            (Refusal(503, None, "Slow down"), Refusal(429, None, "Wait", {"Retry-After": 1})))}
+
+        def throttle(handler, request):
+            left = refusals[request.target[1:].partition("?")[0]]
+            if left:
+                raise left.pop()
+            self.hub.serve_cdn(handler, request)
+
+        self.hub.cdn.route = throttle
+        self.imports(SOURCE)
+        self.assert_tree(MODEL)
+        self.hub.spent["api", ""] = 3600
+        self.fails(3, "rate limit", SOURCE)
+
     def test_an_interrupted_import_resumes_inside_a_file_after_a_restart(self):
         self.interrupt()
         self.node.cli("commit", self.volume, check=1)
@@ -225,7 +270,7 @@ class Fleet(ImportTest):
         commit = self.finish(first).split()[-1]
         for waiter in waiters:
             self.assertRegex(self.finish(waiter), f"n2 imported .* commit {commit}")
-        self.assertEqual(self.hub.sent.total(), sum(map(len, MODEL.values())) + 1)  # A probe takes one byte.
+        self.assertEqual(self.hub.sent.total(), sum(map(len, MODEL.values())))
         self.assertEqual(len(self.hub.api_requests), 2)
         self.assert_tree(MODEL)
 

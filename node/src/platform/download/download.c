@@ -1,15 +1,19 @@
 #include "platform/download/download.h"
 
 #include "platform/http/format.h"
+#include "platform/http/url.h"
 
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/param.h>
 
-#define TICK_MS       100
-#define REDIRECTS_MAX 10
-#define BODY_MAX      (32u << 20) /* The Hub's information about a revision names every file. */
+#define TICK_MS        100
+#define REDIRECTS_MAX  10
+#define BACKOFF_MS_MIN 1000
+#define BACKOFF_MS_MAX 20000
+#define RANGE_MAX      ((uint64_t)1 << 30) /* The Hub's CDN refuses to send tens of GB in one response. */
+#define BODY_MAX       (32u << 20)         /* The Hub's information about a revision names every file. */
 
 static void send_request(struct download *download);
 
@@ -52,16 +56,23 @@ static bool choose_range(struct http_request *http)
     http->range_offset =
         download->lacks_ranges ? 0 : download->offset + MIN(download->received, download->sink.size - 1);
     size = download->offset + download->sink.size - http->range_offset;
+    if (download->is_immutable && !download->lacks_ranges)
+        size = MIN(size, RANGE_MAX);
     http->sink = (struct http_data){
         .kind = HTTP_DATA_STREAM, .size = size, .write = receive_bytes, .context = download};
     http->is_ranged = size != download->file_size;
     return true;
 }
 
-/* The pause that a 429 asks for, or 0. */
+static bool is_throttled(const struct http_response *response)
+{
+    return response->status == 429 || response->status == 503;
+}
+
+/* The pause that a throttling server asks for, or 0. */
 static uint64_t requested_pause_ms(const struct http_response *response)
 {
-    return response->status == 429 ? MIN(http_response_pause_s(response), UINT32_MAX) * 1000 : 0;
+    return is_throttled(response) ? MIN(http_response_pause_s(response), UINT32_MAX) * 1000 : 0;
 }
 
 /* A requested pause may last minutes, so the downloader takes it, and its caller can tell the user. */
@@ -73,15 +84,23 @@ static bool is_worth_retrying(struct http_request *http)
 static bool pause_if_throttled(struct download *download)
 {
     struct downloader *downloader = download->downloader;
-    const uint64_t now_ms = node_now_ms(), pause_ms = requested_pause_ms(&download->http.response);
-    if (pause_ms == 0)
+    const struct http_response *response = &download->http.response;
+    const bool is_pending = http_response_header(response, DOWNLOAD_PENDING_HEADER) != NULL;
+    const uint64_t now_ms = node_now_ms();
+    const uint64_t patience_ms = download->received > 0 ? DOWNLOAD_PATIENCE_MS : downloader->patience_ms;
+    uint64_t pause_ms = requested_pause_ms(response);
+    if (!is_throttled(response))
         return false;
-    if (download->throttled_ms == 0)
+    if (download->throttled_ms == 0 || is_pending)
         download->throttled_ms = now_ms;
-    if (now_ms + pause_ms > download->throttled_ms + downloader->patience_ms)
+    if (pause_ms == 0)
+        pause_ms = MIN(BACKOFF_MS_MAX, BACKOFF_MS_MIN + (now_ms - download->throttled_ms) / 2);
+    if (now_ms + pause_ms > download->throttled_ms + patience_ms)
         return false;
     download->state = DOWNLOAD_PAUSED;
-    download->resume_ms = downloader->paused_until_ms = now_ms + pause_ms;
+    download->resume_ms = now_ms + pause_ms;
+    if (!is_pending)
+        downloader->paused_until_ms = download->resume_ms;
     replica_list_append(&downloader->paused, &download->link);
     return true;
 }
@@ -91,13 +110,36 @@ static bool review_shortcut(struct download *download)
 {
     struct downloader *downloader = download->downloader;
     const struct http_response *response = &download->http.response;
-    const bool is_refused = download->shortcut.size > 0 && response->status / 100 == 4;
-    if (is_refused && is_same_text(&download->shortcut, &downloader->shortcut))
-        replica_buffer_clear(&downloader->shortcut);
-    else if (http_response_is_success(response) && response->foreign_url != NULL &&
-             is_same_text(&download->url, &downloader->located))
-        replace_text(&downloader->shortcut, response->foreign_url);
+    const bool is_refused =
+        download->shortcut.size > 0 && response->status / 100 == 4 && !is_throttled(response);
+    const bool is_success = http_response_is_success(response);
+    if (!is_same_text(&download->url, &downloader->located))
+        return is_refused;
+    if (downloader->shortcut.size == 0) {
+        if (response->foreign_url != NULL &&
+            (download->is_head || (is_success && downloader->shortcuts == DOWNLOAD_FROM_GET)))
+            replace_text(&downloader->shortcut, response->foreign_url);
+        downloader->has_shortcut_worked = false;
+    } else if (is_same_text(&download->shortcut, &downloader->shortcut)) {
+        assert(downloader->shortcuts != DOWNLOAD_FROM_NOWHERE);
+        downloader->has_shortcut_worked |= is_success;
+        if (is_refused)
+            replica_buffer_clear(&downloader->shortcut);
+        if (is_refused && !downloader->has_shortcut_worked)
+            downloader->shortcuts++;
+    }
     return is_refused;
+}
+
+static bool drop_refused_token(struct download *download)
+{
+    struct downloader *downloader = download->downloader;
+    const struct http_response *response = &download->http.response;
+    if (!downloader->is_token_optional || downloader->authorization[0] == '\0' ||
+        response->foreign_url != NULL || (response->status != 401 && response->status != 403))
+        return false;
+    downloader->authorization = "";
+    return true;
 }
 
 static bool ignores_range(const struct http_request *http)
@@ -109,7 +151,7 @@ static bool ignores_range(const struct http_request *http)
 static bool prepare_next_request(struct download *download)
 {
     const struct http_request *http = &download->http;
-    if (review_shortcut(download))
+    if (review_shortcut(download) || drop_refused_token(download))
         return true;
     if (!download->is_immutable)
         return false;
@@ -145,7 +187,9 @@ static void send_request(struct download *download)
     replace_text(&download->shortcut, has_shortcut ? http_format_text(&downloader->shortcut) : "");
     http_response_close(&http->response);
     *http = (struct http_request){
-        .method = "GET",
+        .method = download->form != NULL ? "POST"
+                  : download->is_head    ? "HEAD"
+                                         : "GET",
         .url = http_format_text(has_shortcut ? &download->shortcut : &download->url),
         .headers = download->headers,
         .body_max = BODY_MAX,
@@ -160,6 +204,12 @@ static void send_request(struct download *download)
     if (downloader->authorization[0] != '\0' && !has_shortcut)
         download->headers[http->headers_n++] =
             (struct http_header){"Authorization", downloader->authorization};
+    if (download->form != NULL) {
+        download->headers[http->headers_n++] =
+            (struct http_header){"Content-Type", "application/x-www-form-urlencoded"};
+        http->source = (struct http_data){
+            .kind = HTTP_DATA_MEMORY, .memory = (char *)download->form, .size = strlen(download->form)};
+    }
     if (download->url.failed || download->shortcut.failed ||
         (downloader->client == NULL &&
          http_client_new(downloader->loop, &downloader->options, &downloader->client, http->message) != 0))
@@ -198,6 +248,7 @@ static enum download_outcome judge_response(struct download *download)
     const struct http_request *http = &download->http;
     const unsigned status = http->response.status;
     struct http_range range;
+    struct http_url target;
     if (status == 200 && http_response_range(&http->response, &range) && range.size != range.total)
         return explain_outcome(download, DOWNLOAD_FAILED,
                                "the server sent a part of the file as if it were the whole");
@@ -209,6 +260,12 @@ static enum download_outcome judge_response(struct download *download)
                                "the server answered HTTP %u instead of sending the file", status);
     if (http->failure != HTTP_OK)
         return http->failure == HTTP_NETWORK ? DOWNLOAD_UNAVAILABLE : DOWNLOAD_FAILED;
+    if (status == 401 && http->response.foreign_url != NULL &&
+        http_url_parse(http->response.foreign_url, &target) == 0)
+        return explain_outcome(download, DOWNLOAD_DENIED,
+                               "the server redirects to %s, which denies access (HTTP 401); a token does not "
+                               "follow redirects, so use that host directly",
+                               target.authority);
     if (status == 401 || status == 403)
         return explain_outcome(download, DOWNLOAD_DENIED, "the server denies access (HTTP %u)", status);
     if (http_client_is_transient(status))
@@ -273,17 +330,20 @@ bool download_step(struct downloader *downloader)
 
 void download_locate(struct downloader *downloader, const struct replica_buffer *url)
 {
-    uint8_t byte;
-    struct download probe = {.sink = {.kind = HTTP_DATA_MEMORY, .memory = &byte, .size = 1},
-                             .file_size = DOWNLOAD_SIZE_UNKNOWN};
-    if (is_same_text(url, &downloader->located))
+    struct download probe = {.is_head = true};
+    if (!is_same_text(url, &downloader->located)) {
+        replace_text(&downloader->located, http_format_text(url));
+        replica_buffer_clear(&downloader->shortcut);
+        downloader->shortcuts = DOWNLOAD_FROM_HEAD;
+    }
+    if (downloader->shortcut.size > 0 || downloader->shortcuts != DOWNLOAD_FROM_HEAD)
         return;
-    replace_text(&downloader->located, http_format_text(url));
-    replica_buffer_clear(&downloader->shortcut);
     replace_text(&probe.url, http_format_text(url));
     download_start(downloader, &probe);
     (void)download_wait(&probe);
     download_close(&probe);
+    if (downloader->shortcut.size == 0)
+        downloader->shortcuts = DOWNLOAD_FROM_GET;
 }
 
 void download_start(struct downloader *downloader, struct download *download)

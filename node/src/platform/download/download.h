@@ -14,14 +14,17 @@
 #include "platform/http/client.h"
 #include "replica/list.h"
 
-#define DOWNLOAD_SIZE_UNKNOWN UINT64_MAX
-#define DOWNLOAD_PATIENCE_MS  (15 * 60 * 1000) /* three of the Hub's rate limit windows */
+/* The endpoint's 429 has this header while its own download runs, which may take any time. */
+#define DOWNLOAD_PENDING_HEADER "X-Remora-Pending"
+#define DOWNLOAD_SIZE_UNKNOWN   UINT64_MAX
+#define DOWNLOAD_PATIENCE_MS    (15 * 60 * 1000) /* without progress: three of the Hub's rate limit windows */
 
 /* The caller sets the first group of fields before the first download, and zeroes the others. */
 struct downloader {
     struct http_options options;
     const char *authorization;       /* borrowed, or "". It is sent only to the origin of a download's URL. */
-    uint32_t patience_ms;            /* how long a download waits for a rate limit */
+    bool is_token_optional;          /* If the server refuses the authorization, continue without it. */
+    uint32_t patience_ms;            /* replaces DOWNLOAD_PATIENCE_MS until a download has its first byte */
     bool (*may_wait)(void *context); /* is called ten times a second; false ends the wait */
     void *context;
     _Atomic uint64_t *requests, *bytes; /* optional counters; only the bytes for sinks count */
@@ -33,8 +36,12 @@ struct downloader {
     struct node_timer *tick;
     struct http_client *client;
     struct replica_list paused;
-    struct replica_buffer located,
-        shortcut; /* the URL of download_locate, and its target on another origin */
+    struct replica_buffer located;  /* the URL of download_locate */
+    struct replica_buffer shortcut; /* its target on another origin, or empty */
+    bool has_shortcut_worked;
+    /* Where shortcuts come from. The Hub signs a redirect for the request's range, if it has one, and other servers sign for
+ * its method. So a shortcut that never works leads to the next way. */
+    enum { DOWNLOAD_FROM_HEAD, DOWNLOAD_FROM_GET, DOWNLOAD_FROM_NOWHERE } shortcuts;
 };
 
 enum download_outcome {
@@ -49,6 +56,7 @@ enum download_outcome {
 /* The caller sets the first group of fields, and zeroes the others. It must not move until it is closed. */
 struct download {
     struct replica_buffer url; /* owned */
+    const char *form;          /* borrowed; the body of a POST, or NULL */
     struct http_data sink;     /* Without one, the body is in http.response. */
     uint64_t offset;           /* of the sink's first byte in the file */
     uint64_t file_size;
@@ -60,7 +68,8 @@ struct download {
 
     /* private */
     struct downloader *downloader;
-    struct http_header headers[1];
+    struct http_header headers[2];
+    bool is_head;
     struct replica_buffer shortcut;     /* that the request uses, or empty */
     uint64_t received, received_before; /* in the sink: now, and when the request began */
     bool lacks_ranges;                  /* The server sends only whole files. */
@@ -76,7 +85,7 @@ void download_close_downloader(struct downloader *downloader);
 bool download_step(struct downloader *downloader);
 
 /* Finds where the URL redirects, so that its next downloads go straight there: the Hub counts each redirect toward a
- * quota. It blocks, unless the previous call had the same URL. Those downloads report any failure. */
+ * quota. It blocks, unless the answer is known. Those downloads report any failure. */
 void download_locate(struct downloader *downloader, const struct replica_buffer *url);
 
 /* A download without a sink may be started again after it has ended. */

@@ -8,9 +8,23 @@
 #include <ctype.h>
 #include <stdio.h>
 
-static const char *kind_of(const struct hub_repo *repo)
+static const char *const TYPES[] = {
+    [HUB_MODEL] = "models/", [HUB_DATASET] = "datasets/", [HUB_KERNEL] = "kernels/", [HUB_SPACE] = "spaces/"};
+
+bool hub_repo_skip_type(const char **text, enum hub_type *ret_type)
 {
-    return repo->is_dataset ? "datasets" : "models";
+    for (size_t i = 0; i < sizeof TYPES / sizeof *TYPES; i++)
+        if (strncmp(*text, TYPES[i], strlen(TYPES[i])) == 0) {
+            *text += strlen(TYPES[i]);
+            *ret_type = (enum hub_type)i;
+            return true;
+        }
+    return false;
+}
+
+const char *hub_repo_prefix(const struct hub_repo *repo)
+{
+    return repo->type == HUB_MODEL ? "" : TYPES[repo->type];
 }
 
 /* "--" separates the words of a folder's name, so no two repositories share a folder. */
@@ -24,17 +38,17 @@ static bool is_word(const char *text, size_t n)
     return memmem(text, n, "--", 2) == NULL && memmem(text, n, "..", 2) == NULL;
 }
 
-int hub_repo_init(struct hub_repo *repo, bool is_dataset, const char *name, size_t n)
+int hub_repo_init(struct hub_repo *repo, enum hub_type type, const char *name, size_t n)
 {
     const char *slash = memchr(name, '/', n);
     const size_t first_n = slash ? (size_t)(slash - name) : n;
     const size_t second_n = slash ? n - first_n - 1 : 0;
     if (!is_word(name, first_n) || (slash && !is_word(slash + 1, second_n)))
         return REPLICA_E_INVALID;
-    *repo = (struct hub_repo){.is_dataset = is_dataset};
+    *repo = (struct hub_repo){.type = type};
     memcpy(repo->name, name, n);
-    snprintf(repo->folder, sizeof repo->folder, "%s--%.*s%s%.*s", kind_of(repo), (int)first_n, name,
-             slash ? "--" : "", (int)second_n, name + n - second_n);
+    snprintf(repo->folder, sizeof repo->folder, "%.*s--%.*s%s%.*s", (int)strlen(TYPES[type]) - 1, TYPES[type],
+             (int)first_n, name, slash ? "--" : "", (int)second_n, name + n - second_n);
     return 0;
 }
 
@@ -69,7 +83,7 @@ void hub_repo_api_url(struct replica_buffer *out, const char *base, const struct
                       const char *route, const char *revision)
 {
     append_base(out, base);
-    http_format(out, "/api/%s/%s/%s%s", kind_of(repo), repo->name, route, revision ? "/" : "");
+    http_format(out, "/api/%s%s/%s%s", TYPES[repo->type], repo->name, route, revision ? "/" : "");
     if (revision)
         http_url_encode(out, revision);
 }
@@ -85,6 +99,6 @@ void hub_repo_file_url(struct replica_buffer *out, const char *base, const struc
                        const char *commit, const char *path)
 {
     append_base(out, base);
-    http_format(out, "/%s%s/resolve/%s/", repo->is_dataset ? "datasets/" : "", repo->name, commit);
+    http_format(out, "/%s%s/resolve/%s/", hub_repo_prefix(repo), repo->name, commit);
     http_url_encode_path(out, path);
 }

@@ -14,8 +14,10 @@
 #define HUB_SHA1_HEX     40   /* a commit, or a git blob */
 #define HUB_SHA256_HEX   64   /* a file in LFS */
 
+enum hub_type { HUB_MODEL, HUB_DATASET, HUB_KERNEL, HUB_SPACE };
+
 struct hub_repo {
-    bool is_dataset;
+    enum hub_type type;
     char name[HUB_NAME_MAX + 1]; /* "owner/name"; old repositories have no owner */
     /* In HF_HUB_CACHE: "models--owner--name". It holds plain files as snapshots/COMMIT/PATH, and refs/BRANCH with the
      * commit and no newline. Clients need no blobs/. */
@@ -23,7 +25,12 @@ struct hub_repo {
 };
 
 /* Errors: INVALID for a name that the Hub does not allow. */
-int hub_repo_init(struct hub_repo *repo, bool is_dataset, const char *name, size_t n);
+int hub_repo_init(struct hub_repo *repo, enum hub_type type, const char *name, size_t n);
+
+/* Skips "models/", "datasets/" or the like at *text. False: there is no such prefix, and nothing has changed. */
+bool hub_repo_skip_type(const char **text, enum hub_type *ret_type);
+/* That prefix as in the URL of a file, where it is empty for a model. Static storage. */
+const char *hub_repo_prefix(const struct hub_repo *repo);
 
 /* Whether text consists of exactly that many lower-case hex digits. */
 bool hub_repo_is_hex(const char *text, size_t digits);

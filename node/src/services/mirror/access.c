@@ -13,13 +13,14 @@ static struct mirror_document *request_verdict(struct mirror *mirror, const stru
                                                const char *authorization, bool has_fallback)
 {
     struct mirror_document *verdict = mirror_cache_new_document(node_wall_ms());
-    struct replica_buffer url = {0}, body = {0};
+    struct mirror_request request = {
+        .authorization = authorization, .tests_token = true, .has_fallback = has_fallback};
+    struct replica_buffer body = {0};
     if (verdict == NULL)
         return NULL;
-    hub_repo_api_url(&url, mirror->config->upstream, repo, "auth-check", NULL);
+    hub_repo_api_url(&request.url, mirror->config->upstream, repo, "auth-check", NULL);
     /* A proxy's login or maintenance page can have the status 200. */
-    if (mirror_upstream_get(mirror, &url, authorization, has_fallback, &body, &verdict->failure) &&
-        memchr(body.data, '<', body.size))
+    if (mirror_upstream_get(mirror, request, &body, &verdict->failure) && memchr(body.data, '<', body.size))
         mirror_failure_set(&verdict->failure, 502,
                            "the upstream answered with a web page; check --hub-upstream");
     replica_buffer_close(&body);
@@ -64,10 +65,12 @@ static bool check_token(struct mirror *mirror, const struct hub_repo *repo, cons
 bool mirror_access_check(struct mirror *mirror, const struct hub_repo *repo, const char *authorization,
                          struct mirror_access *ret_access, struct mirror_failure *ret_failure)
 {
-    const struct mirror_query query = {MIRROR_DOCUMENT_PUBLIC, repo, "main", ""};
+    const struct mirror_query query = {
+        .kind = MIRROR_DOCUMENT_PUBLIC, .repo = repo, .revision = "main", .authorization = authorization};
     struct mirror_document *info = mirror_document_get(mirror, &query, ret_failure);
     const bool is_public = info != NULL && info->revision.is_public;
-    *ret_access = (struct mirror_access){is_public ? "" : authorization, info};
+    /* A repository with stale information may have become private, and a token would then fetch its files for everybody. */
+    *ret_access = (struct mirror_access){is_public && info->is_stale ? "" : authorization, info};
     if (info == NULL && authorization[0] == '\0' && ret_failure->refusal != HUB_REFUSAL_REVISION)
         return false;
     return is_public || check_token(mirror, repo, authorization, ret_failure);

@@ -1,6 +1,6 @@
 /* access: who may read a repository.
  *
- * A repository is public only if the Hub, asked without a token, says that it is neither private nor gated. In every other
+ * A repository is public only if the Hub (see MIRROR_DOCUMENT_PUBLIC) says that it is neither private nor gated. In every other
  * case the Hub must accept the caller's own token. Each node remembers that verdict in memory, under a keyed hash. */
 #ifndef MIRROR_ACCESS_H
 #define MIRROR_ACCESS_H
@@ -8,8 +8,8 @@
 #include "services/mirror/document.h"
 
 struct mirror_access {
-    const char *authorization;    /* for requests to the Hub: the caller's, or "" in a public repository */
-    struct mirror_document *main; /* the information about "main", if the Hub gives it to anybody */
+    const char *authorization;    /* for requests to the Hub: the caller's, or "" */
+    struct mirror_document *main; /* the information about "main", or NULL */
 };
 
 /* Blocks. authorization is borrowed. The caller releases ret_access->main, also after a failure. */

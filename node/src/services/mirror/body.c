@@ -121,6 +121,14 @@ static bool await_data(struct mirror_body *body, uint64_t held_back, uint32_t wa
     return true;
 }
 
+static bool fail_as_pending(struct mirror_body *body)
+{
+    mirror_failure_set(&body->failure, 429, "the cluster is still downloading %s; try again",
+                       body->file.path);
+    body->failure.is_pending = true;
+    return false;
+}
+
 static bool prepare_body(struct mirror_body *body)
 {
     struct mirror_failure ignored;
@@ -130,10 +138,7 @@ static bool prepare_body(struct mirror_body *body)
     if (!find_data(body))
         return false;
     if (!is_settled(body))
-        return await_data(body, 1, FIRST_BYTE_MS) &&
-               (count_ready(body, 1) > 0 ||
-                mirror_failure_set(&body->failure, 429, "the cluster is still downloading %s; try again",
-                                   body->file.path));
+        return await_data(body, 1, FIRST_BYTE_MS) && (count_ready(body, 1) > 0 || fail_as_pending(body));
     /* The fetch completes the layout: it links a blob that another commit shares, or assembles abandoned pieces. */
     if (!mirror_session_has(&body->session, mirror_layout_link(&body->file).text))
         ensure_fetch(body, &ignored);

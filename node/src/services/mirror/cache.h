@@ -11,10 +11,12 @@
 #define MIRROR_CACHE_ENTRIES_MAX 2048 /* in each table */
 #define MIRROR_CACHE_BYTES_MAX   ((size_t)256 << 20)
 
-/* One response of the Hub. It does not change once it is in the cache. */
+/* One response of the Hub. Only its atomic fields change once it is in the cache. */
 struct mirror_document {
     atomic_uint references;
-    uint64_t fetched_ms; /* since 1970 */
+    atomic_bool is_stale;    /* It has expired, and the Hub was unavailable. */
+    atomic_bool needs_token; /* The last refresh had no token, and met the rate limit. */
+    uint64_t fetched_ms;     /* since 1970 */
     struct mirror_failure failure;
     struct replica_buffer body;
     struct hub_revision revision; /* of a revision's information */

@@ -1,5 +1,7 @@
 #include "services/mirror/document.h"
 
+#include "platform/http/format.h"
+#include "platform/http/url.h"
 #include "platform/process/log.h"
 #include "services/mirror/claim.h"
 #include "services/mirror/refs.h"
@@ -8,6 +10,7 @@
 #include "services/mirror/usage.h"
 
 #include <jansson.h>
+#include <sodium.h>
 
 #define WAIT_MS      60000 /* for another node's request, before this node sends its own */
 #define NO_QUORUM_MS 10000
@@ -22,7 +25,19 @@ struct lookup {
     struct mirror_document *stored;   /* the volume's copy, or NULL */
     struct mirror_document *document; /* the best so far, or NULL */
     bool is_unreadable;               /* The volume has a copy whose data this node cannot get. */
+    bool has_committed;
 };
+
+static struct mirror_path part_path(const struct mirror_query *query)
+{
+    const char *text = query->form != NULL ? query->form : query->directory;
+    const char *type = query->form != NULL ? "paths" : query->is_recursive ? "tree" : "directory";
+    struct replica_id hash;
+    char hex[2 * sizeof hash + 1];
+    crypto_generichash(hash.bytes, sizeof hash.bytes, (const uint8_t *)text, strlen(text), NULL, 0);
+    replica_id_format(&hash, hex);
+    return mirror_layout_path("%s/%s.%s", mirror_layout_parts(query->repo, query->revision).text, hex, type);
+}
 
 static struct mirror_path document_path(const struct mirror_query *query)
 {
@@ -30,7 +45,10 @@ static struct mirror_path document_path(const struct mirror_query *query)
                                         [MIRROR_DOCUMENT_REVISION] = "revision",
                                         [MIRROR_DOCUMENT_TREE] = "tree",
                                         [MIRROR_DOCUMENT_REFS] = "refs"};
-    struct mirror_path name = mirror_layout_path("%s-%s.json", NAMES[query->kind], query->revision);
+    struct mirror_path name;
+    if (query->kind == MIRROR_DOCUMENT_PART)
+        return part_path(query);
+    name = mirror_layout_path("%s-%s.json", NAMES[query->kind], query->revision);
     for (char *slash = name.text; (slash = strchr(slash, '/')) != NULL;)
         *slash = ':'; /* No revision contains a colon. */
     return mirror_layout_path(MIRROR_REPOS "/%s/%s", query->repo->folder, name.text);
@@ -59,7 +77,7 @@ static bool parse_document(const struct mirror_query *query, struct mirror_docum
 {
     const struct replica_buffer *body = &document->body;
     bool ok;
-    if (query->kind == MIRROR_DOCUMENT_TREE)
+    if (query->kind == MIRROR_DOCUMENT_TREE || query->kind == MIRROR_DOCUMENT_PART)
         return mirror_tree_parse(&document->tree, body->data, body->size, &document->failure);
     if (query->kind == MIRROR_DOCUMENT_REFS) {
         json_t *refs = json_loadb((const char *)body->data, body->size, 0, NULL);
@@ -130,11 +148,10 @@ static void load_stored(struct lookup *lookup, enum remora_reload_mode mode)
         adopt_document(lookup, mirror_cache_retain(lookup->stored));
 }
 
-static void note_moved_branch(const struct lookup *lookup, struct mirror_session *session)
+static void note_branch(const struct lookup *lookup, struct mirror_session *session)
 {
     const char *commit = lookup->document->revision.commit;
-    if (commit[0] != '\0' && !is_about_commit(lookup->query) &&
-        (lookup->stored == NULL || strcmp(lookup->stored->revision.commit, commit) != 0))
+    if (commit[0] != '\0' && !is_about_commit(lookup->query))
         mirror_refs_note(session, lookup->query->repo, lookup->query->revision, commit);
 }
 
@@ -152,14 +169,14 @@ static bool commit_document(const struct lookup *lookup, struct mirror_session *
         rv = mirror_session_put(session, lookup->path.text, body->data, body->size,
                                 lookup->document->fetched_ms);
     if (rv == 0) {
-        note_moved_branch(lookup, session);
+        note_branch(lookup, session);
         rv = mirror_session_commit(session);
     }
     return mirror_session_check(session, note_quorum(lookup->mirror, rv), ret_failure);
 }
 
 /* After a failure the document is served from memory, and a later lookup tries again. */
-static void store_document(const struct lookup *lookup)
+static void store_document(struct lookup *lookup)
 {
     struct mirror_session session = {
         .mirror = lookup->mirror, .writes = true, .timeout_ms = MIRROR_SESSION_SHORT_MS};
@@ -167,7 +184,8 @@ static void store_document(const struct lookup *lookup)
     if (lookup->document == lookup->stored ||
         (lookup->document->failure.status != 0 && lookup->stored == NULL))
         return;
-    if (!commit_document(lookup, &session, &failure))
+    lookup->has_committed = commit_document(lookup, &session, &failure);
+    if (!lookup->has_committed)
         node_log(NODE_LOG_WARNING, "hub_not_stored", "repository=%s text=\"%s\"", lookup->query->repo->name,
                  failure.text);
     mirror_session_close(&session);
@@ -181,29 +199,59 @@ static bool has_fallback(const struct lookup *lookup)
            !mirror_cache_is_revoked(lookup->mirror->cache, lookup->key, lookup->stored->fetched_ms);
 }
 
-/* failure: what another node has just been told, or NULL to ask the Hub. */
+static bool has_token(const struct mirror_query *query)
+{
+    return query->authorization[0] != '\0';
+}
+
+static struct replica_buffer document_url(const char *base, const struct mirror_query *query)
+{
+    struct replica_buffer url = {0};
+    if (query->kind == MIRROR_DOCUMENT_TREE) {
+        hub_repo_tree_url(&url, base, query->repo, query->revision);
+    } else if (query->kind == MIRROR_DOCUMENT_REFS) {
+        hub_repo_api_url(&url, base, query->repo, "refs", NULL);
+    } else if (query->kind != MIRROR_DOCUMENT_PART) {
+        hub_repo_api_url(&url, base, query->repo, "revision", query->revision);
+    } else if (query->form != NULL) {
+        hub_repo_api_url(&url, base, query->repo, "paths-info", query->revision);
+    } else {
+        hub_repo_api_url(&url, base, query->repo, "tree", query->revision);
+        http_format(&url, "%s", query->directory[0] != '\0' ? "/" : "");
+        http_url_encode_path(&url, query->directory);
+        http_format(&url, "?recursive=%s", query->is_recursive ? "true" : "false");
+    }
+    return url;
+}
+
+static void ask_hub(const struct lookup *lookup, const char *authorization)
+{
+    const struct mirror_query *query = lookup->query;
+    const struct mirror_request request = {.url = document_url(lookup->mirror->config->upstream, query),
+                                           .form = query->form,
+                                           .authorization = authorization,
+                                           .has_fallback = has_fallback(lookup),
+                                           .must_be_small = query->must_be_small};
+    struct mirror_document *document = lookup->document;
+    document->failure = (struct mirror_failure){0};
+    if (mirror_upstream_get(lookup->mirror, request, &document->body, &document->failure))
+        parse_document(query, document);
+}
+
+/* failure: what another node has just been told, or NULL to ask the Hub. Each token has a rate limit of its own. */
 static void request_document(struct lookup *lookup, const struct mirror_failure *failure)
 {
     const struct mirror_query *query = lookup->query;
-    const char *base = lookup->mirror->config->upstream;
-    struct mirror_document *document = mirror_cache_new_document(node_wall_ms());
-    struct replica_buffer url = {0};
-    adopt_document(lookup, document);
-    if (document == NULL)
+    const bool uses_token = failure == NULL && query->kind != MIRROR_DOCUMENT_PUBLIC;
+    adopt_document(lookup, mirror_cache_new_document(node_wall_ms()));
+    if (lookup->document == NULL)
         return;
-    if (failure != NULL) {
-        document->failure = *failure;
-        return;
-    }
-    if (query->kind == MIRROR_DOCUMENT_TREE)
-        hub_repo_tree_url(&url, base, query->repo, query->revision);
-    else if (query->kind == MIRROR_DOCUMENT_REFS)
-        hub_repo_api_url(&url, base, query->repo, "refs", NULL);
+    if (failure != NULL)
+        lookup->document->failure = *failure;
     else
-        hub_repo_api_url(&url, base, query->repo, "revision", query->revision);
-    if (mirror_upstream_get(lookup->mirror, &url, query->authorization, has_fallback(lookup), &document->body,
-                            &document->failure))
-        parse_document(query, document);
+        ask_hub(lookup, uses_token ? query->authorization : "");
+    if (lookup->document->failure.status == 429 && !uses_token && has_token(query))
+        ask_hub(lookup, query->authorization);
 }
 
 /* A refusal of one caller's token says nothing about other callers. */
@@ -221,10 +269,13 @@ static enum mirror_claim_state await_turn(struct lookup *lookup, struct mirror_c
 {
     struct mirror *mirror = lookup->mirror;
     const uint64_t until_ms = node_now_ms() + (lookup->stored ? MIRROR_SESSION_SHORT_MS : WAIT_MS);
+    /* Those who need the whole listing must not get MIRROR_NOT_SMALL from the lease. */
+    const struct mirror_path name =
+        mirror_layout_path("%s%s", lookup->path.text, lookup->query->must_be_small ? " if small" : "");
     for (bool has_waited = false; has_quorum(mirror) && node_now_ms() < until_ms; has_waited = true) {
         const uint64_t seen = mirror->changes;
         const enum mirror_claim_state state =
-            mirror_claim_try(&lookup->session, lookup->path.text, has_waited, ret_claim, ret_failure);
+            mirror_claim_try(&lookup->session, name.text, has_waited, ret_claim, ret_failure);
         if (state == MIRROR_CLAIM_HELD && !mirror_await_change(mirror, seen, MIRROR_POLL_MS))
             break;
         load_stored(lookup, state == MIRROR_CLAIM_HELD ? REMORA_RELOAD_LOCAL : REMORA_RELOAD_QUORUM);
@@ -261,11 +312,13 @@ static void revalidate(struct lookup *lookup)
 {
     struct mirror *mirror = lookup->mirror;
     uint64_t valid_ms = mirror_usage_period_ms(mirror);
+    bool needs_token;
     load_stored(lookup, REMORA_RELOAD_LOCAL);
     if (fresh_ms(lookup) == 0 || lookup->document != lookup->stored)
         refresh_document(lookup);
-    if (!is_shareable(lookup))
+    if (!is_shareable(lookup) || lookup->document->failure.status == MIRROR_NOT_SMALL)
         return;
+    needs_token = lookup->document->failure.status == 429 && !has_token(lookup->query);
     if (!mirror_failure_is_outage(&lookup->document->failure)) {
         const uint64_t left_ms = fresh_ms(lookup);
         valid_ms = left_ms < valid_ms ? left_ms : valid_ms;
@@ -273,27 +326,56 @@ static void revalidate(struct lookup *lookup)
         node_log(NODE_LOG_WARNING, "hub_stale", "repository=%s text=\"%s\"", lookup->query->repo->name,
                  lookup->document->failure.text);
         mirror->counters.stale_answers++;
+        lookup->stored->is_stale = true;
         adopt_document(lookup, mirror_cache_retain(lookup->stored));
     } else {
         valid_ms = OUTAGE_MS < valid_ms ? OUTAGE_MS : valid_ms;
     }
+    lookup->document->needs_token = needs_token;
     mirror_cache_put(mirror->cache, lookup->key, lookup->document, valid_ms);
 }
 
-struct mirror_document *mirror_document_get(struct mirror *mirror, const struct mirror_query *query,
-                                            struct mirror_failure *ret_failure)
+/* Starts with the document in memory. */
+static struct lookup begin_lookup(struct mirror *mirror, const struct mirror_query *query, bool *ret_is_valid)
 {
     struct lookup lookup = {.mirror = mirror,
                             .query = query,
                             .path = document_path(query),
                             .session = {.mirror = mirror, .timeout_ms = MIRROR_SESSION_SHORT_MS}};
-    bool is_valid;
     lookup.key = mirror_cache_key(mirror->cache, lookup.path.text);
-    lookup.document = mirror_cache_get(mirror->cache, lookup.key, &is_valid);
-    if (!is_valid)
+    lookup.document = mirror_cache_get(mirror->cache, lookup.key, ret_is_valid);
+    return lookup;
+}
+
+static void end_lookup(struct lookup *lookup)
+{
+    mirror_cache_release(&lookup->stored);
+    mirror_session_close(&lookup->session);
+}
+
+struct mirror_document *mirror_document_find(struct mirror *mirror, const struct mirror_query *query)
+{
+    struct lookup lookup = begin_lookup(mirror, query, &(bool){false});
+    if (lookup.document == NULL || lookup.document->failure.status != 0)
+        load_stored(&lookup, REMORA_RELOAD_LOCAL);
+    if (lookup.stored != NULL)
+        mirror_cache_put(mirror->cache, lookup.key, lookup.stored, 0);
+    end_lookup(&lookup);
+    if (lookup.document != NULL && lookup.document->failure.status != 0)
+        mirror_cache_release(&lookup.document);
+    return lookup.document;
+}
+
+struct mirror_document *mirror_document_get(struct mirror *mirror, const struct mirror_query *query,
+                                            struct mirror_failure *ret_failure)
+{
+    bool is_valid;
+    struct lookup lookup = begin_lookup(mirror, query, &is_valid);
+    if (!is_valid || (lookup.document->needs_token && has_token(query)))
         revalidate(&lookup);
-    mirror_cache_release(&lookup.stored);
-    mirror_session_close(&lookup.session);
+    end_lookup(&lookup);
+    if (lookup.has_committed) /* The volume may have all files of the new commit, so that no fetch follows. */
+        mirror_refs_update(mirror, query->repo, query->kind == MIRROR_DOCUMENT_TREE ? query->revision : NULL);
     if (lookup.document == NULL) {
         mirror_failure_no_memory(ret_failure);
     } else if (lookup.document->failure.status != 0) {

@@ -10,9 +10,11 @@
 #include "services/mirror/inside.h"
 
 enum mirror_document_kind {
-    MIRROR_DOCUMENT_PUBLIC, /* the information about "main" that the Hub gives without a token */
+    /* The information about "main". It is requested without a token, unless that meets the rate limit. */
+    MIRROR_DOCUMENT_PUBLIC,
     MIRROR_DOCUMENT_REVISION,
     MIRROR_DOCUMENT_TREE, /* Its revision is a commit. */
+    MIRROR_DOCUMENT_PART, /* of a tree (listing.h) */
     MIRROR_DOCUMENT_REFS,
 };
 
@@ -21,10 +23,17 @@ struct mirror_query {
     const struct hub_repo *repo;
     const char *revision;
     const char *authorization; /* as in upstream.h. All who pass access.h share the result. */
+    bool must_be_small;        /* as in upstream.h */
+    /* A PART has the paths in this body of a paths-info request or, if that is NULL, the entries of a directory. */
+    const char *form, *directory;
+    bool is_recursive;
 };
 
 /* Blocks. Returns a reference to a successful response, or NULL and the failure. */
 struct mirror_document *mirror_document_get(struct mirror *mirror, const struct mirror_query *query,
                                             struct mirror_failure *ret_failure);
+
+/* Returns a reference to a TREE or PART that is in memory or in the volume, or NULL. It does not ask the Hub. */
+struct mirror_document *mirror_document_find(struct mirror *mirror, const struct mirror_query *query);
 
 #endif

@@ -10,6 +10,8 @@ bool mirror_failure_set(struct mirror_failure *failure, unsigned status, const c
     va_list arguments;
     failure->status = status;
     failure->refusal = HUB_REFUSAL_OTHER;
+    failure->pause_s = 0;
+    failure->is_pending = false;
     va_start(arguments, format);
     vsnprintf(failure->text, sizeof failure->text, format, arguments);
     va_end(arguments);
@@ -50,6 +52,8 @@ static void code_failure(struct replica_codec *c, struct mirror_failure *failure
         mirror_failure_set(failure, status, "%.*s", (int)text_n, text);
         failure->refusal = refusal;
     }
+    if (replica_codec_has_more(c, failure->pause_s != 0))
+        replica_codec_uint(c, &failure->pause_s, UINT32_MAX);
     replica_codec_end(c);
 }
 

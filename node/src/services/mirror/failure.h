@@ -10,6 +10,8 @@
 struct mirror_failure {
     unsigned status; /* of HTTP; 0: no failure. Clients retry after 429, and give up after most others. */
     enum hub_refusal refusal;
+    uint32_t pause_s; /* until the Hub's rate limit ends, or 0 */
+    bool is_pending;  /* The cluster is still downloading the file. */
     char
         text[MIRROR_FAILURE_TEXT_MAX]; /* printable ASCII without quotes: safe in headers, JSON and the log */
 };
@@ -22,7 +24,7 @@ bool mirror_failure_no_memory(struct mirror_failure *failure);
 /* Whether it is an outage or a rate limit, and not the Hub's answer about a repository. */
 bool mirror_failure_is_outage(const struct mirror_failure *failure);
 
-/* As the note of a lease: [status, refusal, text]. */
+/* As the note of a lease: [status, refusal, text], and pause_s unless it is 0. */
 void mirror_failure_pack(const struct mirror_failure *failure, struct replica_buffer *out);
 /* False: the note is not a failure. */
 bool mirror_failure_read(const uint8_t *note, size_t n, struct mirror_failure *ret_failure);

@@ -3,8 +3,9 @@
 #include "platform/download/checksum.h"
 #include "platform/process/log.h"
 #include "services/mirror/claim.h"
-#include "services/mirror/document.h"
+#include "services/mirror/imported.h"
 #include "services/mirror/intake.h"
+#include "services/mirror/listing.h"
 #include "services/mirror/pieces.h"
 #include "services/mirror/refs.h"
 #include "services/mirror/space.h"
@@ -33,7 +34,7 @@ struct fetch {
     struct mirror_thread *thread;
     struct mirror_claim *claim;
     struct mirror_file file;
-    struct mirror_document *listing; /* of the file's commit */
+    struct mirror_document *listing; /* of the file's commit, or NULL */
     char authorization[MIRROR_AUTHORIZATION_MAX + 1];
     struct mirror_session session;
     struct download_checksum digest;
@@ -66,7 +67,7 @@ static bool succeeds(struct fetch *fetch, int code)
 static bool make_space_for_rest(struct fetch *fetch)
 {
     const struct mirror_need need = {&fetch->file.repo, fetch->file.size - fetch->committed,
-                                     fetch->file.commit, &fetch->listing->tree};
+                                     fetch->file.commit, fetch->listing ? &fetch->listing->tree : NULL};
     return mirror_space_make(&fetch->session, &need, &fetch->failure);
 }
 
@@ -182,6 +183,7 @@ static bool produce_blob(struct fetch *fetch)
 {
     struct mirror_pieces found = {.session = &fetch->session, .file = &fetch->file, .at = UINT64_MAX};
     const struct mirror_path blob = mirror_layout_blob(&fetch->file);
+    const struct mirror_path imported = mirror_imported_find(&fetch->session, &fetch->file);
     struct mirror_stat stat;
     if (mirror_session_stat(&fetch->session, blob.text, &stat) == 0 && !stat.is_own)
         return mirror_failure_set(&fetch->failure, 500,
@@ -193,6 +195,9 @@ static bool produce_blob(struct fetch *fetch)
     if (!succeeds(fetch, mirror_pieces_scan(&found)))
         return false;
     fetch->committed = found.end;
+    if (found.end == 0 && imported.text[0] != '\0')
+        return make_space_for_rest(fetch) &&
+               succeeds(fetch, mirror_session_copy(&fetch->session, imported.text, blob.text));
     /* The commit makes the repository evictable before it has any pieces. */
     if (!make_space_for_rest(fetch) || !succeeds(fetch, mirror_session_commit(&fetch->session)) ||
         (fetch->committed < fetch->file.size && !download_rest(fetch)))
@@ -213,10 +218,9 @@ static bool fetch_file(struct fetch *fetch)
     struct mirror_session *session = &fetch->session;
     const struct mirror_file *file = &fetch->file;
     const struct mirror_path link = mirror_layout_link(file);
-    const struct mirror_query query = {MIRROR_DOCUMENT_TREE, &file->repo, file->commit, fetch->authorization};
     bool is_new;
-    fetch->listing = mirror_document_get(fetch->mirror, &query, &fetch->failure);
-    if (fetch->listing == NULL || !succeeds(fetch, mirror_session_reload(session, REMORA_RELOAD_QUORUM)))
+    fetch->listing = mirror_listing_find(fetch->mirror, &file->repo, file->commit);
+    if (!succeeds(fetch, mirror_session_reload(session, REMORA_RELOAD_QUORUM)))
         return false;
     is_new = !mirror_fetch_has_blob(session, file);
     if (is_new ? !produce_blob(fetch)
@@ -227,7 +231,7 @@ static bool fetch_file(struct fetch *fetch)
         mirror_session_put_link(session, link.text, mirror_layout_link_target(file).text);
     if (!succeeds(fetch, mirror_session_commit(session)))
         return false;
-    mirror_refs_advance(session, file, &fetch->listing->tree);
+    mirror_refs_update(fetch->mirror, &file->repo, file->commit);
     if (is_new)
         node_log(NODE_LOG_INFO, "hub_fetched", "repository=%s checksum=%s bytes=%" PRIu64, file->repo.name,
                  file->checksum, file->size);

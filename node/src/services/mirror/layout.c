@@ -33,6 +33,11 @@ struct mirror_path mirror_layout_link_target(const struct mirror_file *file)
     return target;
 }
 
+struct mirror_path mirror_layout_parts(const struct hub_repo *repo, const char *commit)
+{
+    return mirror_layout_path(MIRROR_REPOS "/%s/parts-%s", repo->folder, commit);
+}
+
 struct mirror_path mirror_layout_partial(const struct mirror_file *file)
 {
     return mirror_layout_path(MIRROR_REPOS "/%s/" PARTIAL "%s", file->repo.folder, file->checksum);

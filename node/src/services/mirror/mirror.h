@@ -6,7 +6,8 @@
  *   server ─▸ route ─▸ serve ─▸ access ─▸ document ─▸ upstream            metadata, in memory: cache, tree
  *                        └────▸ body ───▸ fetch ────▸ intake              file data, while it arrives: pieces
  *
- * All of them reach the volume through a session. `space` evicts repositories, in the order that `usage` records. */
+ * All of them reach the volume through a session. `space` evicts repositories, in the order that `usage` records.
+ * `listing` chooses the documents of a commit, and `refs` and `snapshot` decide what mounts see. */
 #ifndef MIRROR_MIRROR_H
 #define MIRROR_MIRROR_H
 

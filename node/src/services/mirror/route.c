@@ -61,17 +61,19 @@ static bool parse_after_name(const char *text, bool is_api, struct mirror_route 
 
 bool mirror_route_parse(const char *target, struct mirror_route *ret_route)
 {
-    const bool is_api = strncmp(target, "/api/", strlen("/api/")) == 0;
-    const bool is_dataset = skip_prefix(&target, is_api ? "/api/datasets/" : "/datasets/");
+    const bool is_api = skip_prefix(&target, "/api/");
+    enum hub_type type = HUB_MODEL;
     const char *first, *second;
-    if (!is_dataset && !skip_prefix(&target, is_api ? "/api/models/" : "/"))
+    if (!is_api && !skip_prefix(&target, "/"))
+        return false;
+    if (!hub_repo_skip_type(&target, &type) && is_api)
         return false;
     first = strchrnul(target, '/');
     second = *first == '\0' ? first : strchrnul(first + 1, '/');
     if (parse_after_name(second, is_api, ret_route))
-        return hub_repo_init(&ret_route->repo, is_dataset, target, (size_t)(second - target)) == 0;
+        return hub_repo_init(&ret_route->repo, type, target, (size_t)(second - target)) == 0;
     if (parse_after_name(first, is_api, ret_route)) /* a repository without an owner */
-        return hub_repo_init(&ret_route->repo, is_dataset, target, (size_t)(first - target)) == 0;
+        return hub_repo_init(&ret_route->repo, type, target, (size_t)(first - target)) == 0;
     *ret_route = (struct mirror_route){.kind = MIRROR_ROUTE_REVISION, .revision = "main"};
-    return is_api && hub_repo_init(&ret_route->repo, is_dataset, target, strlen(target)) == 0;
+    return is_api && hub_repo_init(&ret_route->repo, type, target, strlen(target)) == 0;
 }

@@ -5,8 +5,8 @@
 #include "platform/hub/repo.h"
 
 enum mirror_route_kind {
-    MIRROR_ROUTE_FILE,       /* [/datasets]/REPO/resolve/REVISION/PATH */
-    MIRROR_ROUTE_REVISION,   /* /api/models/REPO[/revision/REVISION], and likewise /api/datasets */
+    MIRROR_ROUTE_FILE,       /* [/TYPE]/REPO/resolve/REVISION/PATH */
+    MIRROR_ROUTE_REVISION,   /* /api/TYPE/REPO[/revision/REVISION] */
     MIRROR_ROUTE_TREE,       /* …/tree/REVISION[/PATH] */
     MIRROR_ROUTE_PATHS_INFO, /* …/paths-info/REVISION */
     MIRROR_ROUTE_REFS,       /* …/refs */

@@ -1,8 +1,10 @@
 #include "services/mirror/serve.h"
 
 #include "platform/http/format.h"
+#include "platform/http/url.h"
 #include "platform/process/http.h"
 #include "services/mirror/access.h"
+#include "services/mirror/listing.h"
 #include "services/mirror/route.h"
 #include "services/mirror/upstream.h"
 #include "services/mirror/usage.h"
@@ -20,7 +22,10 @@ struct call {
 static struct mirror_document *get_document(struct call *call, enum mirror_document_kind kind,
                                             const char *revision)
 {
-    const struct mirror_query query = {kind, &call->route.repo, revision, call->access.authorization};
+    const struct mirror_query query = {.kind = kind,
+                                       .repo = &call->route.repo,
+                                       .revision = revision,
+                                       .authorization = call->access.authorization};
     return mirror_document_get(call->mirror, &query, &call->exchange->failure);
 }
 
@@ -101,11 +106,35 @@ static bool serve_from_tree(struct call *call, const struct mirror_tree *tree)
         return serve_file(call, entry);
     if (route->kind == MIRROR_ROUTE_PATHS_INFO)
         mirror_tree_write_selection(tree, (char *)exchange->form.data, &exchange->json);
-    else if (route->kind == MIRROR_ROUTE_TREE && (entry ? entry->is_directory : route->path[0] == '\0'))
+    else if (route->kind == MIRROR_ROUTE_TREE &&
+             (entry ? entry->is_directory : mirror_tree_has_directory(tree, route->path)))
         mirror_tree_write_listing(tree, route->path, exchange->is_recursive, &exchange->json);
     else
         return mirror_failure_refuse(&exchange->failure, 404, HUB_REFUSAL_ENTRY);
     return true;
+}
+
+static struct mirror_document *get_listing(struct call *call)
+{
+    struct mirror_exchange *exchange = call->exchange;
+    struct mirror_query part = {.kind = MIRROR_DOCUMENT_PART,
+                                .repo = &call->route.repo,
+                                .revision = exchange->commit,
+                                .authorization = call->access.authorization,
+                                .directory = call->route.path,
+                                .is_recursive = exchange->is_recursive};
+    if (call->route.kind == MIRROR_ROUTE_FILE) {
+        replica_buffer_clear(&exchange->form);
+        http_format(&exchange->form, "paths=");
+        http_url_encode(&exchange->form, call->route.path);
+    }
+    if (exchange->form.failed) {
+        mirror_failure_no_memory(&exchange->failure);
+        return NULL;
+    }
+    if (call->route.kind != MIRROR_ROUTE_TREE)
+        part.form = http_format_text(&exchange->form);
+    return mirror_listing_get(call->mirror, &part, &exchange->failure);
 }
 
 static bool serve_route(struct call *call)
@@ -121,8 +150,7 @@ static bool serve_route(struct call *call)
     case MIRROR_ROUTE_REFS:
         return serve_document(call, get_document(call, MIRROR_DOCUMENT_REFS, "all"));
     default:
-        listing =
-            resolve_commit(call) ? get_document(call, MIRROR_DOCUMENT_TREE, call->exchange->commit) : NULL;
+        listing = resolve_commit(call) ? get_listing(call) : NULL;
         ok = listing != NULL && serve_from_tree(call, &listing->tree);
         mirror_cache_release(&listing);
         return ok;
@@ -139,9 +167,8 @@ static bool parse_request(struct mirror_exchange *exchange, struct mirror_route 
             &exchange->failure, 405,
             "Remora's Hub endpoint is read-only; unset HF_ENDPOINT to write to the Hub");
     if (!is_known)
-        return mirror_failure_set(
-            &exchange->failure, 404,
-            "Remora's Hub endpoint serves only the files and listings of models and data sets");
+        return mirror_failure_set(&exchange->failure, 404,
+                                  "Remora's Hub endpoint serves only the files and listings of repositories");
     if (exchange->form.failed || strlen(exchange->authorization) > MIRROR_AUTHORIZATION_MAX)
         return mirror_failure_set(&exchange->failure, 413, "the request's body or token is too long");
     return true;

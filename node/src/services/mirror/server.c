@@ -2,17 +2,19 @@
 #include "services/mirror/serve.h"
 
 #include "daemon/audit/audit.h"
+#include "platform/download/download.h"
 #include "platform/http/format.h"
 
 #include <microhttpd.h>
 #include <netdb.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #define CONNECTIONS_MAX 256 /* Each uses up to four of the API's connections. Further ones are closed. */
 #define IDLE_S          120
 #define FORM_MAX        ((size_t)1 << 20)
-#define RETRY_AFTER_S   "5"
+#define RETRY_AFTER_S   5
 
 static const char *request_value(struct MHD_Connection *connection, enum MHD_ValueKind kind, const char *name)
 {
@@ -61,6 +63,17 @@ static struct MHD_Response *json_response(const struct replica_buffer *json)
     return response;
 }
 
+/* Some clients read only the Hub's own header. */
+static void add_pause_headers(struct MHD_Response *response, const struct mirror_failure *failure)
+{
+    char seconds[16], limit[32];
+    snprintf(seconds, sizeof seconds, "%u", failure->pause_s != 0 ? failure->pause_s : RETRY_AFTER_S);
+    snprintf(limit, sizeof limit, "\"api\";r=0;t=%s", seconds);
+    add_response_header(response, "Retry-After", seconds);
+    add_response_header(response, "RateLimit", failure->pause_s != 0 ? limit : NULL);
+    add_response_header(response, DOWNLOAD_PENDING_HEADER, failure->is_pending ? "1" : NULL);
+}
+
 static struct MHD_Response *failure_response(struct mirror_exchange *exchange)
 {
     const struct mirror_failure *failure = &exchange->failure;
@@ -69,7 +82,8 @@ static struct MHD_Response *failure_response(struct mirror_exchange *exchange)
     response = json_response(&exchange->json);
     add_response_header(response, "X-Error-Message", failure->text);
     add_response_header(response, "X-Error-Code", hub_answer_refusal_code(failure->refusal));
-    add_response_header(response, "Retry-After", failure->status == 429 ? RETRY_AFTER_S : NULL);
+    if (failure->status == 429)
+        add_pause_headers(response, failure);
     return response;
 }
 

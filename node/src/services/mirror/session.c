@@ -9,9 +9,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LIST_PAGE     64
-#define WATCH_WAIT_MS 20000 /* within the client's timeout */
-#define NS_PER_MS     1000000
+#define WALK_DEPTH_MAX 64
+#define LIST_PAGE      64
+#define WATCH_WAIT_MS  20000 /* within the client's timeout */
+#define NS_PER_MS      1000000
 
 static void close_streamed(struct mirror_session *session)
 {
@@ -231,6 +232,46 @@ int mirror_session_list(struct mirror_session *session, const char *path, const 
     return rv < 0 ? rv : 0;
 }
 
+struct walk {
+    struct mirror_session *session;
+    int (*visit)(void *context, const struct remora_entry *entry);
+    void *context;
+    const char *directory;
+    size_t top_n;
+    unsigned depth;
+    int result;
+};
+
+static int walk_directory(struct walk walk, const char *directory);
+
+static int walk_entry(void *context, const struct remora_entry *entry)
+{
+    struct walk *walk = context;
+    struct mirror_path path = mirror_layout_path("%s/%s", walk->directory, entry->path);
+    struct remora_entry relative = *entry;
+    relative.path = path.text + walk->top_n + 1;
+    walk->result = entry->kind == REMORA_DIRECTORY ? walk_directory(*walk, path.text)
+                                                   : walk->visit(walk->context, &relative);
+    return walk->result;
+}
+
+static int walk_directory(struct walk walk, const char *directory)
+{
+    int rv;
+    if (++walk.depth > WALK_DEPTH_MAX)
+        return REPLICA_E_TOOBIG;
+    walk.directory = directory;
+    rv = mirror_session_list(walk.session, directory, "", walk_entry, &walk);
+    return rv != 0 ? rv : walk.result;
+}
+
+int mirror_session_walk(struct mirror_session *session, const char *path,
+                        int (*visit)(void *context, const struct remora_entry *entry), void *context)
+{
+    return walk_directory(
+        (struct walk){.session = session, .visit = visit, .context = context, .top_n = strlen(path)}, path);
+}
+
 static int put_marked(struct mirror_session *session, const char *path, struct remora_entry entry,
                       uint64_t mtime_ms)
 {
@@ -268,6 +309,16 @@ int mirror_session_put_link(struct mirror_session *session, const char *path, co
 {
     return put_marked(session, path, (struct remora_entry){.target = (char *)target, .fd = -1},
                       node_wall_ms());
+}
+
+int mirror_session_copy(struct mirror_session *session, const char *from, const char *to)
+{
+    const struct field *params = FIELDS(CLIENT_VIEW(&session->view), field_text("path", to),
+                                        field_map("xattrs", FIELDS(field_bytes(MIRROR_XATTR, "1", 1))));
+    int rv = mirror_session_put(session, to, NULL, 0, 0); /* for the parent directories */
+    if (rv == 0)
+        rv = remora_copy(session->remora, &session->view, from, to, false);
+    return rv == 0 ? client_result_of_call(session->remora, "fs.set", params, NULL) : rv;
 }
 
 int mirror_session_touch(struct mirror_session *session, const char *directory, const char *name)

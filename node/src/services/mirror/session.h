@@ -65,10 +65,15 @@ int mirror_session_stream(struct mirror_session *session, const char *path, uint
 int mirror_session_list(struct mirror_session *session, const char *path, const char *after,
                         int (*visit)(void *context, const struct remora_entry *entry), void *context);
 
+/* Visits the files and links below a directory, with paths relative to it. Returns the first result other than 0. */
+int mirror_session_walk(struct mirror_session *session, const char *path,
+                        int (*visit)(void *context, const struct remora_entry *entry), void *context);
+
 /* These write entries with the endpoint's mark. */
 int mirror_session_put(struct mirror_session *session, const char *path, const void *data, size_t n,
                        uint64_t mtime_ms);
 int mirror_session_put_link(struct mirror_session *session, const char *path, const char *target);
+int mirror_session_copy(struct mirror_session *session, const char *from, const char *to);
 /* Writes the empty file directory/name. */
 int mirror_session_touch(struct mirror_session *session, const char *directory, const char *name);
 

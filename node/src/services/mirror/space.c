@@ -1,5 +1,6 @@
 #include "services/mirror/space.h"
 
+#include "platform/hub/manifest.h"
 #include "platform/process/log.h"
 #include "services/mirror/claim.h"
 #include "services/mirror/usage.h"
@@ -118,12 +119,12 @@ static int sweep_other_revision(void *context, const struct remora_entry *entry)
     for (size_t i = 0; i < need->tree->n; i++)
         if (strcmp(need->tree->entries[i].checksum, entry->path) == 0)
             return 0;
-    return strcmp(need->commit, entry->path) == 0 ? 0 : sweep_entry(context, entry);
+    return strncmp(need->commit, entry->path, HUB_SHA1_HEX) == 0 ? 0 : sweep_entry(context, entry);
 }
 
 static int remove_other_revisions(struct eviction *eviction, struct victim *victim)
 {
-    static const char *const PARTS[] = {"snapshots", "blobs"};
+    static const char *const PARTS[] = {"snapshots", "blobs", HUB_MANIFESTS};
     int rv = 0;
     victim->bytes = 0;
     strcpy(victim->folder, eviction->need->repo->folder);

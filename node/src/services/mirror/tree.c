@@ -69,6 +69,20 @@ const struct hub_entry *mirror_tree_find(const struct mirror_tree *tree, const c
     return tree->n == 0 ? NULL : bsearch(&key, tree->entries, tree->n, sizeof key, compare_entry_paths);
 }
 
+static bool is_below(const char *path, const char *directory)
+{
+    const size_t n = strlen(directory);
+    return n == 0 || (strncmp(path, directory, n) == 0 && path[n] == '/');
+}
+
+bool mirror_tree_has_directory(const struct mirror_tree *tree, const char *path)
+{
+    for (size_t i = 0; i < tree->n; i++)
+        if (is_below(tree->entries[i].path, path))
+            return true;
+    return path[0] == '\0';
+}
+
 static int append_json(const char *text, size_t n, void *out)
 {
     return replica_buffer_append(out, text, n);
@@ -96,8 +110,7 @@ void mirror_tree_write_listing(const struct mirror_tree *tree, const char *direc
     http_format(out, "[");
     for (size_t i = 0; i < tree->n; i++) {
         const char *path = tree->entries[i].path;
-        const bool is_below = n == 0 || (strncmp(path, directory, n) == 0 && path[n] == '/');
-        if (is_below && (is_recursive || strchr(path + n + 1, '/') == NULL))
+        if (is_below(path, directory) && (is_recursive || strchr(path + n + 1, '/') == NULL))
             write_item(&tree->entries[i], out);
     }
     http_format(out, "]");

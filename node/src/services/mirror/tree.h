@@ -17,6 +17,9 @@ void mirror_tree_close(struct mirror_tree *tree);
 /* Borrowed, or NULL. */
 const struct hub_entry *mirror_tree_find(const struct mirror_tree *tree, const char *path);
 
+/* Whether any entry lies below that path. A part of a listing may lack the entry of the directory itself. */
+bool mirror_tree_has_directory(const struct mirror_tree *tree, const char *path);
+
 /* These write the Hub's JSON. It has no Xet hashes, with which clients would bypass the endpoint. */
 void mirror_tree_write_listing(const struct mirror_tree *tree, const char *directory, bool is_recursive,
                                struct replica_buffer *out);

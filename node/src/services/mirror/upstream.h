@@ -16,10 +16,19 @@ bool mirror_upstream_open(struct mirror *mirror, const struct http_options *opti
 /* Waits for the end of a download, and describes its failure for the endpoint's clients. */
 bool mirror_upstream_wait(struct download *download, struct mirror_failure *ret_failure);
 
-/* Gets a JSON response, with each of its pages on a line. url is taken. has_fallback: the caller can answer from older data,
- * so the request gives up before a client would. */
-bool mirror_upstream_get(struct mirror *mirror, struct replica_buffer *url, const char *authorization,
-                         bool has_fallback, struct replica_buffer *ret_body,
-                         struct mirror_failure *ret_failure);
+#define MIRROR_NOT_SMALL 413 /* This status never reaches a client. */
+
+struct mirror_request {
+    struct replica_buffer url; /* taken */
+    const char *form;          /* the body of a POST, or NULL */
+    const char *authorization;
+    bool tests_token;   /* Otherwise a refused token is dropped, because a public repository needs none. */
+    bool has_fallback;  /* The caller has older data, so the request gives up before a client would. */
+    bool must_be_small; /* A listing fails with MIRROR_NOT_SMALL after its first few pages. */
+};
+
+/* Gets a JSON response, with each of its pages on a line. */
+bool mirror_upstream_get(struct mirror *mirror, struct mirror_request request,
+                         struct replica_buffer *ret_body, struct mirror_failure *ret_failure);
 
 #endif

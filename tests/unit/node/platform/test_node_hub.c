@@ -24,7 +24,8 @@ static void test_a_url_parses_to_what_it_was_made_of(void **state)
         char path[8] = "";
         for (size_t at = 0; at < sizeof path - 1; at++)
             path[at] = "ab./%+ ?#\xc3"[rand_r(&seed) % 10];
-        assert_int_equal(hub_repo_init(&repo, i % 3 == 0, NAMES[i % 4], strlen(NAMES[i % 4])), 0);
+        assert_int_equal(hub_repo_init(&repo, i / 4 % (HUB_SPACE + 1), NAMES[i % 4], strlen(NAMES[i % 4])),
+                         0);
         hub_repo_file_url(&url, "/", &repo, COMMIT, path);
         assert_int_equal(mirror_route_parse(http_format_text(&url), &route), hub_repo_is_path(path));
         if (hub_repo_is_path(path)) {
@@ -42,7 +43,7 @@ static void test_names_that_could_share_a_folder_are_invalid(void **state)
     struct hub_repo repo;
     (void)state;
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)
-        assert_int_equal(hub_repo_init(&repo, false, NAMES[i], strlen(NAMES[i])), REPLICA_E_INVALID);
+        assert_int_equal(hub_repo_init(&repo, HUB_MODEL, NAMES[i], strlen(NAMES[i])), REPLICA_E_INVALID);
 }
 
 static bool is_public(const char *flags)

@@ -12,6 +12,7 @@
 #include "tools/cli/view.h"
 
 #include <sodium.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 struct import {
@@ -103,6 +104,21 @@ static int remove_entries(struct import *import, bool obstacles)
     return code;
 }
 
+/* A blob that is unreadable, or that somebody has edited, is downloaded instead. */
+static void check_original(struct import *import, struct import_stage *stage, struct import_item *item)
+{
+    struct download_checksum checksum;
+    if (download_checksum_init(&checksum, item->version, item->size) != 0 ||
+        import_stage_hash(stage, item->copy_of, item->size, &checksum) != 0 ||
+        !download_checksum_matches(&checksum)) {
+        free(item->copy_of);
+        item->copy_of = NULL;
+        import->turn.total += item->size;
+    }
+    download_checksum_close(&checksum);
+}
+
+/* The copy of a blob gets the import's mark instead of the endpoint's, so that it is never evicted. */
 static int copy_item(struct import *import, struct import_stage *stage, const struct import_item *item)
 {
     struct cli *cli = import->cli;
@@ -112,8 +128,11 @@ static int copy_item(struct import *import, struct import_stage *stage, const st
     if (code != 0)
         return code;
     import_listing_locate(&import->listing, item, path);
-    error = remora_copy(cli->remora, &cli->view, item->copy_of, path, false);
-    return error == 0 ? import_report_interrupt(cli) : cli_call_fail(cli, error, NULL);
+    error = remora_copy(cli->remora, &cli->view, item->copy_of,
+                        item->is_copy_unchecked ? import_stage_partial(stage, item) : path, false);
+    if (error != 0)
+        return cli_call_fail(cli, error, NULL);
+    return item->is_copy_unchecked ? import_stage_promote(stage, item) : import_report_interrupt(cli);
 }
 
 /* Writes what needs no download. */
@@ -121,7 +140,9 @@ static int write_local_items(struct import *import, struct import_stage *stage)
 {
     int code = 0;
     for (size_t i = 0; code == 0 && i < import->listing.n; i++) {
-        const struct import_item *item = &import->listing.items[i];
+        struct import_item *item = &import->listing.items[i];
+        if (item->state != IMPORT_UNCHANGED && item->is_copy_unchecked)
+            check_original(import, stage, item);
         if (item->state != IMPORT_UNCHANGED && !import_plan_downloads(item))
             code = item->copy_of != NULL ? copy_item(import, stage, item)
                                          : import_stage_put(stage, item, item->version);
@@ -209,7 +230,7 @@ static void warn_of_smaller_snapshot(struct import *import)
     cli_format_tame(name);
     for (size_t i = 0; name[0] != '\0' && i < import->listing.n; i++) {
         const struct import_item *item = &import->listing.items[i];
-        if (item->kind == IMPORT_LITERAL && item->state == IMPORT_REPLACED)
+        if (cli_path_is_within(item->path, IMPORT_REFS) && item->state == IMPORT_REPLACED)
             cli_warn("%s moves to a snapshot that gets only the selected files; earlier imports had others, "
                      "such as %s",
                      item->path, name);

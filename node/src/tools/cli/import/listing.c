@@ -18,23 +18,13 @@ static void refuse_name(struct import_listing *listing, const char *name, const 
     cli_fail(CLI_REFUSED, "\"%s\" %s", shown, reason);
 }
 
-/* The id covers --no-checksum, so an import that verifies never accepts a file of one that did not. */
 static struct replica_id identify(const struct import_listing *listing, const struct import_offer *offer)
 {
-    const char *texts[] = {offer->version, offer->scope, offer->name};
-    uint8_t head[sizeof offer->size + 1] = {listing->words->verifies};
-    crypto_generichash_state state;
     struct replica_id id;
-    if (offer->version[0] == '\0') {
-        randombytes_buf(id.bytes, sizeof id.bytes);
-        return id;
-    }
-    replica_u64_encode(offer->size, head + 1);
-    crypto_generichash_init(&state, NULL, 0, sizeof id.bytes);
-    crypto_generichash_update(&state, head, sizeof head);
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0] && texts[i] != NULL; i++)
-        crypto_generichash_update(&state, (const uint8_t *)texts[i], strlen(texts[i]) + 1);
-    crypto_generichash_final(&state, id.bytes, sizeof id.bytes);
+    if (offer->version[0] != '\0')
+        return download_mark_id(listing->words->verifies, offer->size, offer->version, offer->scope,
+                                offer->name);
+    randombytes_buf(id.bytes, sizeof id.bytes);
     return id;
 }
 

@@ -3,6 +3,7 @@
 #ifndef CLI_IMPORT_LISTING_H
 #define CLI_IMPORT_LISTING_H
 
+#include "platform/download/mark.h"
 #include "tools/cli/import/words.h"
 
 #define IMPORT_ITEMS_MAX    2000000          /* An item takes about 150 bytes of memory, plus its name. */
@@ -30,6 +31,7 @@ struct import_item {
     enum import_kind kind;
     enum import_state state; /* set by plan.h */
     char *copy_of;           /* set by plan.h: a file of the volume with the same id; owned */
+    bool is_copy_unchecked;  /* Only its name says that copy_of has this data. */
     uint64_t part_size;      /* set by the source: the unit of a multipart ETag, or 0 */
 };
 
@@ -38,8 +40,9 @@ struct import_listing {
     const struct import_words *words;
     char root[REPLICA_PATH_MAX + 1]; /* a directory of the volume */
     char prefix[sizeof IMPORT_SNAPSHOTS "//" +
-                HUB_SHA1_HEX]; /* stands between the root and the source's names */
-    struct import_item *items; /* sorted by path once finished */
+                HUB_SHA1_HEX];        /* stands between the root and the source's names */
+    char blobs[REPLICA_PATH_MAX + 1]; /* where the Hub endpoint would keep the same files, or "" */
+    struct import_item *items;        /* sorted by path once finished */
     size_t n, capacity;
     bool is_single;          /* The source is one file, and the root is merely its directory. */
     size_t offered, refused; /* names of the source: all of them, and those that cannot be imported */

@@ -1,8 +1,8 @@
 #include "tools/cli/import/plan.h"
 
+#include "platform/hub/manifest.h"
 #include "replica/array.h"
 #include "tools/cli/import/report.h"
-#include "tools/cli/import/stage.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/walk.h"
 
@@ -31,19 +31,24 @@ static bool has_size_of(const struct remora_entry *entry, const struct import_it
 
 /* A file that the source has renamed, or that an earlier snapshot of a Hub cache holds, is copied instead of downloaded. */
 static int offer_as_original(struct comparison *comparison, const char *path,
-                             const struct remora_entry *entry)
+                             const struct remora_entry *entry, bool is_blob)
 {
     struct import_item wanted, *key = &wanted, **first = comparison->by_id,
                                **end = first + comparison->listing->n, **at;
-    if (!import_stage_read_mark(entry, &wanted.id))
+    if (is_blob)
+        wanted.id = download_mark_id(comparison->listing->words->verifies, entry->size, cli_path_last(path),
+                                     NULL, NULL);
+    else if (!download_mark_read(entry, &wanted.id))
         return 0;
     at = first + replica_array_lower_bound(first, comparison->listing->n, sizeof(struct import_item *), &key,
                                            compare_item_ids);
     if (at == end || (*at)->kind == IMPORT_DIRECTORY || (*at)->copy_of != NULL || !has_size_of(entry, *at))
         return 0;
-    for (; at < end && compare_item_ids(at, &key) == 0; at++)
+    for (; at < end && compare_item_ids(at, &key) == 0; at++) {
+        (*at)->is_copy_unchecked = is_blob;
         if (((*at)->copy_of = strdup(path)) == NULL)
             return cli_no_memory();
+    }
     return 0;
 }
 
@@ -75,6 +80,9 @@ static bool is_deleted(const struct comparison *comparison, const char *path, co
         return import_words_select(listing->words, relative + n, is_directory);
     if (cli_path_is_within(relative, IMPORT_REFS))
         return is_directory || !is_ref_to_snapshot(comparison, path);
+    if (cli_path_is_within(relative, HUB_MANIFESTS))
+        return strncmp(cli_path_last(path), listing->prefix + strlen(IMPORT_SNAPSHOTS "/"), HUB_SHA1_HEX) !=
+               0;
     return cli_path_is_within(relative, IMPORT_SNAPSHOTS);
 }
 
@@ -128,17 +136,17 @@ static int enter_surplus(struct comparison *comparison, const char *path, const 
         return words->deletes || words->is_hub_cache || comparison->is_resumed ? 0 : CLI_WALK_PAST;
     note_unselected(comparison, relative);
     if (!words->deletes && !words->is_hub_cache && !comparison->listing->is_single &&
-        import_stage_read_mark(entry, &id) && import_words_select(words, relative, false))
+        download_mark_read(entry, &id) && import_words_select(words, relative, false))
         strcpy(plan->outdated, path);
-    code = is_in_obstacle(comparison, path) ? 0 : offer_as_original(comparison, path, entry);
+    code = is_in_obstacle(comparison, path) ? 0 : offer_as_original(comparison, path, entry, false);
     return code == 0 ? remove_or_keep(comparison, path, relative, false) : code;
 }
 
 static bool is_unchanged(const struct remora_entry *entry, const struct import_item *item)
 {
     struct replica_id id;
-    return item->kind == IMPORT_DIRECTORY || (import_stage_read_mark(entry, &id) &&
-                                              replica_id_equal(&id, &item->id) && has_size_of(entry, item));
+    return item->kind == IMPORT_DIRECTORY ||
+           (download_mark_read(entry, &id) && replica_id_equal(&id, &item->id) && has_size_of(entry, item));
 }
 
 static int compare_entry(void *context, enum cli_walk_when when, const char *path,
@@ -183,6 +191,26 @@ static int compare_root(struct comparison *comparison)
     return cli_walk(comparison->cli, root, true, compare_entry, comparison);
 }
 
+static int offer_blob(void *comparison, enum cli_walk_when when, const char *path,
+                      const struct remora_entry *entry)
+{
+    (void)when;
+    return entry->kind == REMORA_FILE ? offer_as_original(comparison, path, entry, true) : 0;
+}
+
+static int compare_blobs(struct comparison *comparison)
+{
+    const char *blobs = comparison->listing->blobs;
+    struct cli *cli = comparison->cli;
+    struct remora_entry entry;
+    int code;
+    if (blobs[0] == '\0' || remora_stat(cli->remora, &cli->view, blobs, &entry) != 0)
+        return 0;
+    code = entry.kind == REMORA_DIRECTORY ? cli_walk(cli, blobs, false, offer_blob, comparison) : 0;
+    remora_entry_free(&entry);
+    return code;
+}
+
 static void count_item(struct cli_count *count, const struct import_item *item)
 {
     if (item->kind == IMPORT_DIRECTORY)
@@ -219,11 +247,14 @@ int import_plan_make(struct cli *cli, struct import_listing *listing, bool is_re
         struct import_item *item = &listing->items[i];
         free(item->copy_of);
         item->copy_of = NULL;
+        item->is_copy_unchecked = false;
         item->state = IMPORT_NEW;
         comparison.by_id[i] = item;
     }
     qsort(comparison.by_id, listing->n, sizeof(struct import_item *), compare_item_ids);
     code = compare_root(&comparison);
+    if (code == 0)
+        code = compare_blobs(&comparison);
     free(comparison.by_id);
     count_items(listing, plan);
     return code;

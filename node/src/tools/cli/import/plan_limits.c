@@ -12,8 +12,8 @@
 static int check_commit_size(const struct cli_put_limits *limits, const struct import_listing *listing,
                              const struct import_plan *plan)
 {
-    char path[REPLICA_PATH_MAX + 1], mark_name[] = IMPORT_MARK_NAME;
-    struct remora_xattr mark = {.name = mark_name, .size = IMPORT_MARK_SIZE};
+    char path[REPLICA_PATH_MAX + 1], mark_name[] = DOWNLOAD_MARK_NAME;
+    struct remora_xattr mark = {.name = mark_name, .size = DOWNLOAD_MARK_SIZE};
     struct remora_entry entry = {.path = path, .kind = REMORA_FILE, .xattrs = &mark, .xattrs_n = 1};
     uint64_t size = 0;
     for (size_t i = 0; i < listing->n; i++) {

@@ -19,7 +19,7 @@ static bool show_progress(void *context)
     if (now_ms >= source->warned_until_ms && until_ms > now_ms + CLI_SILENCE_MS) {
         source->warned_until_ms = until_ms;
         cli_progress_hide(&source->cli->progress);
-        cli_warn("%s: the server's rate limit is reached; waiting %" PRIu64 " s", source->name,
+        cli_warn("%s: the server is busy, or its rate limit is reached; waiting %" PRIu64 " s", source->name,
                  (until_ms - now_ms + 999) / 1000);
     }
     cli_progress_set(&source->cli->progress, source->turn->done);

@@ -1,16 +1,17 @@
-/* hf://[datasets/]OWNER/NAME[@REVISION]. The revision is resolved once, and every later request names its commit. */
+/* hf://[TYPE/]OWNER/NAME[@REVISION]. The revision is resolved once, and every later request names its commit. */
 #include "tools/cli/import/source.h"
 
 #include "platform/http/format.h"
 #include "platform/http/url.h"
-#include "platform/hub/answer.h"
+#include "platform/hub/manifest.h"
 
 #include <errno.h>
 #include <sodium.h>
 
-#define TOKEN_MAX  4096
-#define PAGES_MAX  100000 /* of a listing, which ends a server's endless chain of pages */
-#define WHITESPACE " \t\r\n"
+#define TOKEN_MAX       4096
+#define PAGES_MAX       100000 /* of a listing, which ends a server's endless chain of pages */
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+#define WHITESPACE      " \t\r\n"
 
 struct hub_source {
     struct import_source source;
@@ -19,23 +20,21 @@ struct hub_source {
     struct hub_revision pinned;
     struct replica_buffer bearer;
     size_t prefix_n; /* of the listing */
+    struct import_listing *listing;
+    struct replica_buffer manifest; /* of a Hub cache */
+    bool is_partial;                /* The patterns leave files out. */
 };
 
 /* Settings */
 
-static bool skip_prefix(const char **text, const char *prefix)
-{
-    const bool has_prefix = strncmp(*text, prefix, strlen(prefix)) == 0;
-    *text += has_prefix ? strlen(prefix) : 0;
-    return has_prefix;
-}
-
 static int parse_hub_address(struct hub_source *hub)
 {
     const char *name = hub->source.words->source + strlen("hf://");
-    const bool is_dataset = !skip_prefix(&name, "models/") && skip_prefix(&name, "datasets/");
-    const size_t n = strcspn(name, "@");
-    if (hub_repo_init(&hub->repo, is_dataset, name, n - (n > 0 && name[n - 1] == '/')) != 0)
+    enum hub_type type = HUB_MODEL;
+    size_t n;
+    (void)hub_repo_skip_type(&name, &type);
+    n = strcspn(name, "@");
+    if (hub_repo_init(&hub->repo, type, name, n - (n > 0 && name[n - 1] == '/')) != 0)
         return cli_fail(CLI_REFUSED,
                         "%s is not a repository: write hf://[datasets/]OWNER/NAME[@REVISION], and select "
                         "files with --include",
@@ -69,7 +68,8 @@ static bool find_token_file(char ret_path[PATH_MAX])
 static int set_token(struct hub_source *hub, const char *text, const char *origin)
 {
     size_t n = 0;
-    (void)skip_prefix(&text, "\xEF\xBB\xBF"); /* a byte order mark */
+    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+        text += strlen(BYTE_ORDER_MARK);
     text += strspn(text, WHITESPACE);
     while (text[n] > ' ' && text[n] <= '~')
         n++;
@@ -118,6 +118,7 @@ static int init_hub(struct import_source *source)
 static void close_hub(struct import_source *source)
 {
     struct hub_source *hub = (struct hub_source *)source;
+    replica_buffer_close(&hub->manifest);
     http_format_wipe(&hub->bearer);
 }
 
@@ -125,7 +126,7 @@ static void close_hub(struct import_source *source)
 
 static const char *refusal_hint(const struct hub_source *hub, enum hub_refusal refusal)
 {
-    if (refusal == HUB_REFUSAL_REPO && !hub->repo.is_dataset)
+    if (refusal == HUB_REFUSAL_REPO && hub->repo.type == HUB_MODEL)
         return "; a data set is hf://datasets/OWNER/NAME";
     return refusal == HUB_REFUSAL_GATED && hub->bearer.size > 0 ? "; the Hub has refused your current token"
                                                                 : "";
@@ -187,20 +188,26 @@ static int pin_revision(struct hub_source *hub)
          (hub_repo_is_hex(hub->revision, HUB_SHA1_HEX) && strcmp(hub->revision, hub->pinned.commit) != 0)))
         code = fail_malformed(source);
     if (code == 0)
-        snprintf(source->name, sizeof source->name, "hf://%s%s@%s", hub->repo.is_dataset ? "datasets/" : "",
+        snprintf(source->name, sizeof source->name, "hf://%s%s@%s", hub_repo_prefix(&hub->repo),
                  hub->repo.name, hub->pinned.commit);
     import_source_release_download(&request);
     return code;
 }
 
-static int offer_hub_entry(void *listing, const struct hub_entry *entry)
+static int offer_hub_entry(void *context, const struct hub_entry *entry)
 {
+    struct hub_source *hub = context;
     const struct import_offer offer = {
         .name = entry->path, .kind = IMPORT_RANGES, .size = entry->size, .version = entry->checksum};
-    return entry->is_directory ? 0 : import_listing_offer(listing, &offer);
+    if (entry->is_directory)
+        return 0;
+    if (hub->source.words->is_hub_cache)
+        hub_manifest_add(&hub->manifest, entry);
+    hub->is_partial |= !import_words_select(hub->source.words, entry->path, false);
+    return import_listing_offer(hub->listing, &offer);
 }
 
-static int list_tree(struct hub_source *hub, struct import_listing *listing)
+static int list_tree(struct hub_source *hub)
 {
     struct import_request request = {0};
     const struct http_response *response = &request.download.http.response;
@@ -211,7 +218,7 @@ static int list_tree(struct hub_source *hub, struct import_listing *listing)
         code = fetch_document(hub, &request);
         if (code != 0)
             break;
-        code = hub_answer_tree(response->body.data, response->body.size, offer_hub_entry, listing);
+        code = hub_answer_tree(response->body.data, response->body.size, offer_hub_entry, hub);
         if (code < 0 || ++pages > PAGES_MAX)
             code = fail_malformed(&hub->source);
     } while (code == 0 && hub_answer_next_page(response, &request.download.url));
@@ -219,22 +226,38 @@ static int list_tree(struct hub_source *hub, struct import_listing *listing)
     return code;
 }
 
+/* A part of a branch gets no manifest, because programs that ask for the whole snapshot offline would then fail. */
+static int add_ref_and_manifest(struct hub_source *hub)
+{
+    const bool is_pinned = strcmp(hub->revision, hub->pinned.commit) == 0;
+    char path[sizeof IMPORT_REFS "/" + sizeof hub->revision];
+    int code = hub->manifest.failed ? cli_no_memory() : 0;
+    if (code == 0 && !is_pinned) {
+        snprintf(path, sizeof path, IMPORT_REFS "/%s", hub->revision);
+        code = import_listing_add_literal(hub->listing, path, hub->pinned.commit);
+    }
+    if (code == 0 && (is_pinned || !hub->is_partial)) {
+        snprintf(path, sizeof path, HUB_MANIFESTS "/%s.json", hub->pinned.commit);
+        code = import_listing_add_literal(hub->listing, path, http_format_text(&hub->manifest));
+    }
+    return code;
+}
+
 static int list_hub(struct import_source *source, struct import_listing *listing)
 {
     struct hub_source *hub = (struct hub_source *)source;
     const bool is_cache = source->words->is_hub_cache;
-    char ref[sizeof IMPORT_REFS "/" + sizeof hub->revision];
     int code = import_listing_set_root(listing, is_cache ? hub->repo.folder : "");
     if (code != 0 || (code = pin_revision(hub)) != 0)
         return code;
     if (is_cache)
         hub->prefix_n = (size_t)snprintf(listing->prefix, sizeof listing->prefix, IMPORT_SNAPSHOTS "/%s/",
                                          hub->pinned.commit);
-    code = list_tree(hub, listing);
-    if (code != 0 || !is_cache || listing->n == 0 || strcmp(hub->revision, hub->pinned.commit) == 0)
-        return code;
-    snprintf(ref, sizeof ref, IMPORT_REFS "/%s", hub->revision);
-    return import_listing_add_literal(listing, ref, hub->pinned.commit);
+    snprintf(listing->blobs, sizeof listing->blobs, "%.*s/blobs",
+             (int)(sizeof listing->blobs - sizeof "/blobs"), is_cache ? listing->root : hub->repo.folder);
+    hub->listing = listing;
+    code = list_tree(hub);
+    return code == 0 && is_cache && listing->n > 0 ? add_ref_and_manifest(hub) : code;
 }
 
 const struct import_source_type IMPORT_SOURCE_HUB = {

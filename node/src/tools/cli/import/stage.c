@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define BATCH_ENTRIES_MAX 256
@@ -27,26 +28,6 @@ struct import_stage {
     size_t entries_n, arena_n;
     uint8_t arena[BATCH_SIZE]; /* what the entries point to */
 };
-
-static void encode_mark(const struct replica_id *id, int64_t mtime_ns, uint8_t ret_mark[IMPORT_MARK_SIZE])
-{
-    _Static_assert(sizeof id->bytes + sizeof mtime_ns == IMPORT_MARK_SIZE, "the size of a mark");
-    memcpy(ret_mark, id->bytes, sizeof id->bytes);
-    replica_u64_encode((uint64_t)mtime_ns, ret_mark + sizeof id->bytes);
-}
-
-bool import_stage_read_mark(const struct remora_entry *entry, struct replica_id *ret_id)
-{
-    for (size_t i = 0; entry->kind == REMORA_FILE && i < entry->xattrs_n; i++) {
-        const struct remora_xattr *xattr = &entry->xattrs[i];
-        if (strcmp(xattr->name, IMPORT_MARK_NAME) == 0 && xattr->size == IMPORT_MARK_SIZE &&
-            replica_u64_decode(xattr->value + sizeof ret_id->bytes) == (uint64_t)entry->mtime_ns) {
-            memcpy(ret_id->bytes, xattr->value, sizeof ret_id->bytes);
-            return true;
-        }
-    }
-    return false;
-}
 
 static int check_call(struct import_stage *stage, int error)
 {
@@ -107,11 +88,11 @@ static void *copy_to_arena(struct import_stage *stage, const void *bytes, size_t
     return n > 0 ? memcpy(copy, bytes, n) : copy;
 }
 
-int import_stage_put(struct import_stage *stage, const struct import_item *item, const void *data)
+static int queue_entry(struct import_stage *stage, const struct import_item *item, const void *data)
 {
-    static char mark_name[] = IMPORT_MARK_NAME;
+    static char mark_name[] = DOWNLOAD_MARK_NAME;
     char path[REPLICA_PATH_MAX + 1];
-    uint8_t mark[IMPORT_MARK_SIZE];
+    uint8_t mark[DOWNLOAD_MARK_SIZE];
     struct remora_entry entry = {.kind = REMORA_DIRECTORY,
                                  .mode = DIRECTORY_MODE,
                                  .uid = geteuid(),
@@ -126,7 +107,7 @@ int import_stage_put(struct import_stage *stage, const struct import_item *item,
     import_listing_locate(stage->listing, item, path);
     entry.path = copy_to_arena(stage, path, strlen(path) + 1);
     if (item->kind != IMPORT_DIRECTORY) {
-        encode_mark(&item->id, stage->mtime_ns, mark);
+        download_mark_encode(&item->id, stage->mtime_ns, mark);
         entry.kind = REMORA_FILE;
         entry.mode = FILE_MODE;
         entry.size = item->size;
@@ -165,6 +146,21 @@ int import_stage_resumable(struct import_stage *stage, const struct import_item 
     return 0;
 }
 
+int import_stage_hash(struct import_stage *stage, const char *path, uint64_t size,
+                      struct download_checksum *checksum)
+{
+    uint8_t *data = malloc(BATCH_SIZE);
+    int error = data == NULL ? REPLICA_E_NOMEM : 0;
+    for (uint64_t at = 0; error == 0 && at < size && !cli_interrupted(); at += BATCH_SIZE) {
+        size_t n = 0;
+        error = remora_read(stage->cli->remora, &stage->cli->view, path, at, data, MIN(BATCH_SIZE, size - at),
+                            &n);
+        download_checksum_update(checksum, data, n);
+    }
+    free(data);
+    return error;
+}
+
 static int create_empty(struct cli *cli, const char *path)
 {
     const int error = remora_remove(cli->remora, &cli->view, path, false);
@@ -191,12 +187,12 @@ int import_stage_write(struct import_stage *stage, const struct import_item *ite
 
 static int set_mark(struct import_stage *stage, const struct import_item *item)
 {
-    uint8_t mark[IMPORT_MARK_SIZE];
+    uint8_t mark[DOWNLOAD_MARK_SIZE];
     const struct field *params =
         FIELDS(field_id("view", stage->cli->view.id), field_text("path", import_stage_partial(stage, item)),
                field_int("mtime_ns", stage->mtime_ns),
-               field_map("xattrs", FIELDS(field_bytes(IMPORT_MARK_NAME, mark, sizeof mark))));
-    encode_mark(&item->id, stage->mtime_ns, mark);
+               field_map("xattrs", FIELDS(field_bytes(DOWNLOAD_MARK_NAME, mark, sizeof mark))));
+    download_mark_encode(&item->id, stage->mtime_ns, mark);
     return check_call(stage, client_result_of_call(stage->cli->remora, "fs.set", params, NULL));
 }
 
@@ -209,6 +205,17 @@ int import_stage_promote(struct import_stage *stage, const struct import_item *i
     return code != 0 ? code
                      : check_call(stage, remora_rename(stage->cli->remora, &stage->cli->view,
                                                        import_stage_partial(stage, item), path));
+}
+
+int import_stage_put(struct import_stage *stage, const struct import_item *item, const void *data)
+{
+    int code;
+    if (item->size <= IMPORT_SMALL_MAX)
+        return queue_entry(stage, item, data);
+    code = import_stage_flush(stage); /* for the parent directory */
+    if (code == 0)
+        code = check_call(stage, import_stage_write(stage, item, 0, data, (size_t)item->size));
+    return code == 0 ? import_stage_promote(stage, item) : code;
 }
 
 int import_stage_finish(struct import_stage *stage)

@@ -3,21 +3,16 @@
  * Invariant: a file has its final name only when it is complete and has passed its checksum. Small files are verified in memory.
  * A large file grows from its start in a *staging directory* below the root, under the name of its id, and is then renamed.
  *
- * A finished file has a *mark*: an extended attribute with its id and mtime. A later edit changes the mtime, which invalidates the
- * mark. Functions that return int return 0 or an exit code, unless noted. */
+ * A finished file has a mark (download/mark.h). Functions that return int return 0 or an exit code, unless noted. */
 #ifndef CLI_IMPORT_STAGE_H
 #define CLI_IMPORT_STAGE_H
 
+#include "platform/download/checksum.h"
 #include "tools/cli/import/listing.h"
 
-#define IMPORT_MARK_NAME "user.remora.import"
-#define IMPORT_MARK_SIZE 24
 #define IMPORT_SMALL_MAX ((uint64_t)1 << 20) /* the most data that an entry of fs.put carries */
 
 struct import_stage;
-
-/* False: the entry is not an unmodified file of an import. */
-bool import_stage_read_mark(const struct remora_entry *entry, struct replica_id *ret_id);
 
 /* Creates the root and the staging directory, unless is_resumed says that they exist. cli and listing are
  * borrowed. *ret_stage must be destroyed even after a failure. */
@@ -25,7 +20,7 @@ int import_stage_new(struct cli *cli, const struct import_listing *listing, bool
                      struct import_stage **ret_stage);
 void import_stage_destroy(struct import_stage **stage);
 
-/* Queues a directory, or a small file with its data (copied). */
+/* Queues a directory, or a small file with its data (copied). A large file is written at once. */
 int import_stage_put(struct import_stage *stage, const struct import_item *item, const void *data);
 /* Writes what is queued. */
 int import_stage_flush(struct import_stage *stage);
@@ -34,6 +29,9 @@ int import_stage_flush(struct import_stage *stage);
 const char *import_stage_partial(struct import_stage *stage, const struct import_item *item);
 /* The size at which an earlier run has left that file. The bytes of its last write may have gaps. */
 int import_stage_resumable(struct import_stage *stage, const struct import_item *item, uint64_t *ret_size);
+/* Adds the first `size` bytes of a file in the view to the checksum. Prints nothing, and returns an error of remora.h. */
+int import_stage_hash(struct import_stage *stage, const char *path, uint64_t size,
+                      struct download_checksum *checksum);
 /* Appends to a large file; offset 0 starts it afresh. The node writes while the caller goes on, and the next call
  * waits for that. Prints nothing, and returns an error of remora.h. */
 int import_stage_write(struct import_stage *stage, const struct import_item *item, uint64_t offset,

@@ -73,16 +73,8 @@ static int hash_resumed_part(struct window *window)
 {
     struct cli *cli = window->source->cli;
     const char *path = import_stage_partial(window->stage, window->resumed);
-    uint8_t *data = malloc(IMPORT_RANGE_SIZE);
-    int code = data == NULL ? cli_no_memory() : 0;
-    for (uint64_t offset = 0; code == 0 && offset < window->resumed_size; offset += IMPORT_RANGE_SIZE) {
-        size_t n = 0;
-        const int error = remora_read(cli->remora, &cli->view, path, offset, data, IMPORT_RANGE_SIZE, &n);
-        download_checksum_update(&window->checksum, data, n);
-        code = error == 0 ? import_report_interrupt(cli) : cli_call_fail(cli, error, NULL);
-    }
-    free(data);
-    return code;
+    const int error = import_stage_hash(window->stage, path, window->resumed_size, &window->checksum);
+    return error == 0 ? import_report_interrupt(cli) : cli_call_fail(cli, error, NULL);
 }
 
 static int begin_file(struct window *window, const struct import_item *item)

@@ -54,7 +54,7 @@ class Protocol(HubTest):
             self.hub.down = False
             commit = self.hub.publish(name, files)
             self.hub.publish(name, {"other": b"1"}, branch="refs/pr/1")
-            api = "/api/" + (name if name.startswith("datasets/") else f"models/{name}")
+            api = "/api/" + (name if name.count("/") == 2 else f"models/{name}")
             for endpoint in (first, second):
                 def paths(route, **options):
                     return {entry["path"] for entry in json.loads(endpoint.get(api + route, **options))}

@@ -198,5 +198,9 @@ int replica_map_reference_any_name(const struct replica_map *map, const struct r
 /* The hash of the live winners by a full scan, to check totals->state_hash in tests and fsck. */
 int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,
                            uint8_t ret_hash[REPLICA_HASH_SIZE]);
+/* The same, and tells `progress` how many bytes it has read, about once per MiB. */
+int replica_map_state_hash_with(const struct replica_map *map, uint64_t apply_seq,
+                                void (*progress)(void *context, uint64_t bytes), void *context,
+                                uint8_t ret_hash[REPLICA_HASH_SIZE]);
 
 #endif

@@ -77,10 +77,15 @@ static void read_log(struct api_call *call)
     }
 }
 
+static void on_map_progress(void *call, uint64_t bytes)
+{
+    api_call_progress(call, bytes, 0);
+}
+
 static int run_map(struct api_call *call)
 {
     struct check *check = call->state;
-    return replica_map_state_hash(&check->map, check->apply_seq, check->hash);
+    return replica_map_state_hash_with(&check->map, check->apply_seq, on_map_progress, call, check->hash);
 }
 
 /* Commits that came meanwhile do not touch what is read, unless it is old enough to be forgotten: then once

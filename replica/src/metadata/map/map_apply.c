@@ -468,6 +468,15 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
 int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,
                            uint8_t ret_hash[REPLICA_HASH_SIZE])
 {
+    return replica_map_state_hash_with(map, apply_seq, NULL, NULL, ret_hash);
+}
+
+int replica_map_state_hash_with(const struct replica_map *map, uint64_t apply_seq,
+                                void (*progress)(void *context, uint64_t bytes), void *context,
+                                uint8_t ret_hash[REPLICA_HASH_SIZE])
+{
+    enum { REPORT_BYTES = 1 << 20 };
+    uint64_t bytes = 0, reported = 0;
     struct replica_version version = {0};
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
@@ -484,6 +493,11 @@ int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,
         if (scan.rv == 0 && !version.tombstone) {
             winner_hash(&name, &version.stamp, &version.entry, &hash);
             hash_add(ret_hash, &hash);
+        }
+        bytes += scan.rest_n + scan.value_n;
+        if (progress != NULL && bytes >= reported + REPORT_BYTES) {
+            reported = bytes;
+            progress(context, bytes);
         }
     }
     replica_version_close(&version);

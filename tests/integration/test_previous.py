@@ -42,6 +42,8 @@ class Previous(unittest.TestCase):
         self.assert_files(cluster.nodes, f"{volume}@{writer.name}", {**files, "/secret": secret})
         purger.cli("purge", volume, "/secret", "--force")
         for node in cluster.nodes:
+            if node.program == PREVIOUS:  # 0.2 can confirm before it has removed the file's draft.
+                remora.wait_for("the draft is removed", lambda: not found(node, secret))
             self.assertEqual(found(node, secret), [])
         return files
 

@@ -154,6 +154,15 @@ class InCluster(unittest.TestCase):
             self.assertEqual(found(cache, *secrets), [])
 
 
+class JustWritten(remora.AloneTest):
+    def test_the_draft_is_gone_when_the_purge_is_confirmed(self):
+        self.node.cli("volume", "create", "v")
+        for path in "/first", "/second":
+            secret = put(self.node, path, 2 * MIB)
+            self.node.cli("purge", "v", path, "--force")
+            self.assertEqual(found(self.node, secret), [])
+
+
 class OnOneNode(remora.AloneTest):
     def setUp(self):
         super().setUp()

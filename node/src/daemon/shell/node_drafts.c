@@ -376,15 +376,19 @@ int node_drafts_end(struct node *node)
 struct unnamed {
     struct node_job job;
     struct node *node;
-    uint64_t batch; /* with which that is durable */
+    struct replica_link link;
+    uint64_t search; /* the number of the search that found them */
+    uint64_t batch;  /* with which that is durable */
     uint64_t *drafts;
     size_t n, capacity;
 };
 
 static void free_unnamed(struct unnamed *unnamed)
 {
-    if (unnamed != NULL)
-        free(unnamed->drafts);
+    if (unnamed == NULL)
+        return;
+    replica_list_remove(&unnamed->node->draft_removals, &unnamed->link);
+    free(unnamed->drafts);
     free(unnamed);
 }
 
@@ -442,6 +446,8 @@ static void find_unnamed(struct node *node)
     unnamed->job = (struct node_job){.run = run_remove, .done = removed};
     unnamed->node = node;
     unnamed->batch = node->written;
+    unnamed->search = ++node->draft_searches;
+    replica_list_append(&node->draft_removals, &unnamed->link);
     (void)replica_view_draft_each_unnamed(gossip_peer_views(node->peer), &node->lost_names, add_unnamed,
                                           unnamed);
     spare_open(node, unnamed);
@@ -463,6 +469,19 @@ void node_drafts_look(struct node *node)
     }
     if (node->unnamed == NULL && (node->lost_names.size > 0 || node->open_unnamed.size > 0))
         find_unnamed(node);
+}
+
+uint64_t node_drafts_mark(const struct node *node)
+{
+    return node->draft_searches + (node->lost_names.size > 0);
+}
+
+bool node_drafts_are_removed(const struct node *node, uint64_t mark)
+{
+    const struct unnamed *oldest = REPLICA_ITEM(node->draft_removals.first, struct unnamed, link);
+    if (oldest != NULL)
+        return oldest->search > mark;
+    return node->draft_searches >= mark || node->lost_names.size == 0;
 }
 
 void node_drafts_close(struct node *node)

@@ -332,9 +332,13 @@ struct node {
 
     struct node_timer *every_second; /* node_purge.c */
     struct {
-        uint64_t wipe_ms;  /* No wipe begins before this time. */
-        unsigned failures; /* of wipes, in a row */
+        uint64_t wipe_ms;    /* No wipe begins before this time. */
+        unsigned failures;   /* of wipes, in a row */
+        bool is_wipe_due;    /* The wipe waits for the removal of drafts. */
+        uint64_t draft_mark; /* from node_drafts_mark */
     } purge;
+    uint64_t draft_searches;            /* for drafts without a name, since the start */
+    struct replica_list draft_removals; /* their results, oldest first, until the files are gone */
 
     /* node_tick.c */
     struct node_space space;
@@ -466,6 +470,9 @@ void node_scrub_close(struct node *node);
 int node_drafts_start(struct node *node); /* the peer is made, and has not started */
 int node_drafts_end(struct node *node);   /* nothing is written any more */
 void node_drafts_look(struct node *node); /* now and then: removes those that nothing names any more */
+/* A mark stands for the drafts that have lost their names by now, except those that are still open. */
+uint64_t node_drafts_mark(const struct node *node);
+bool node_drafts_are_removed(const struct node *node, uint64_t mark);
 void node_drafts_close(struct node *node);
 
 /* node_join.c */

@@ -43,9 +43,17 @@ void node_purge_check(struct node *node)
     if (gossip_purge_take_discarded(node->peer))
         node_log(NODE_LOG_WARNING, "purge_discarded",
                  "text=\"uncommitted renames, copies or edits of a purged file were discarded\"");
-    if (node->failed != 0 || node_now_ms() < node->purge.wipe_ms || !gossip_purge_begin_wipe(node->peer))
+    if (node->failed != 0)
         return;
-    node->purge.wipe_ms = UINT64_MAX;
+    if (node_now_ms() >= node->purge.wipe_ms && gossip_purge_begin_wipe(node->peer)) {
+        node->purge.wipe_ms = UINT64_MAX;
+        node->purge.is_wipe_due = true;
+        node->purge.draft_mark = node_drafts_mark(node);
+    }
+    /* The draft of a committed file outlives its commit by a few ticks, and still has the data. */
+    if (!node->purge.is_wipe_due || !node_drafts_are_removed(node, node->purge.draft_mark))
+        return;
+    node->purge.is_wipe_due = false;
     forget_unreferenced_damage(node);
     node_wipe_start(node, &request);
 }

@@ -8,7 +8,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
-ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older ecosystem"
+ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles ecosystem"
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 log=build/tests.log # the output of all tests of this run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
@@ -87,6 +87,13 @@ run_part() {
         export REMORA_OLDER REMORA_PREVIOUS
         full=no # The sizes make no difference to compatibility.
         check release -R "^integration.($(grep -lwE 'OLDER|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|'))\$"
+        ;;
+    profiles)
+        full=no # The services' rules apply at every size.
+        for profile in aws r2 gcs; do
+            export REMORA_S3_PROFILE="$profile"
+            check release -R '^integration.test_(bucket_|import_s3|export)'
+        done
         ;;
     ecosystem)
         build release

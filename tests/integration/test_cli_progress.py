@@ -69,6 +69,7 @@ class SlowLink(Case):
         self.assertEqual(self.voter.cli("cat", "v", "file").stdout, data)
 
 
+@remora.full("it waits for a slow link")
 class ShapedLink(unittest.TestCase):
     def test_repeated_requests_do_not_fill_a_link_with_duplicates(self):
         """One batch of commits takes longer on this link than a node at first waits for it."""

@@ -396,11 +396,9 @@ static void a_snapshot_and_a_large_commit_reach_all_voters(void **state)
     test_bucket_end(&test);
 }
 
-/* Power is lost at each write of a recovery. Then the volume is whole, or a second recovery makes it so. */
-static void power_is_lost_at_any_moment(void **state)
+static void lose_power_at_each_write(uint64_t seed)
 {
     bool has_crashed = true;
-    (void)state;
     for (uint64_t write = 1; has_crashed; write += trials(2) < 2 ? 3 : 1) {
         struct test_bucket test;
         struct world *world;
@@ -408,7 +406,7 @@ static void power_is_lost_at_any_moment(void **state)
             begin_with_snapshot(&test, write);
         else
             begin(&test, write);
-        lose_cluster(&test, 1000 + write);
+        lose_cluster(&test, 1000 * seed + write);
         world = test.three.world;
         world_node_crash_at_write(world, 0, write);
         has_crashed = world_call_wait(world, start_recovery(world, 0, 0, false)) != 0;
@@ -424,6 +422,15 @@ static void power_is_lost_at_any_moment(void **state)
         test_bucket_see(&test, 0, "large", LARGE, 2);
         test_bucket_end(&test);
     }
+}
+
+/* Power is lost at each write of a recovery. Then the volume is whole, or a second recovery makes it so.
+ * The seed decides which unsynced batches survive. */
+static void power_is_lost_at_any_moment(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= trials(10); seed++)
+        lose_power_at_each_write(seed);
 }
 
 int main(void)

@@ -113,8 +113,9 @@ void quorum_wire_held(struct replica_codec *c, struct quorum_held *held)
     replica_codec_vector(c, &held->committed);
     if (replica_codec_has_more(c, true))
         replica_proof_code(c, &held->proof);
-    if (replica_codec_is_decoding(c))
-        held->has_fingerprint = replica_codec_has_more(c, true);
+    if (replica_codec_is_decoding(
+            c)) /* An ack has no fingerprint, but may have a field of a newer version. */
+        held->has_fingerprint = held->round != 0 && replica_codec_has_more(c, true);
     if (held->has_fingerprint)
         replication_wire_fingerprint(c, &held->fingerprint);
 }

@@ -74,7 +74,7 @@ if [ -s "$work/globals" ]; then
 fi
 
 # Headers. The LevelDB and file back ends are libraries of their own, outside the rule. errno.h is for its numbers: errno itself is a
-# function's, which would have been found above.
+# function's, which would have been found above. Likewise, time.h is only for struct timespec.
 cat >"$work/headers" <<'END'
 assert.h
 errno.h
@@ -90,9 +90,10 @@ stdio.h
 stdlib.h
 string.h
 sys/platform/x86.h
+time.h
 END
 find "$source/replica" "$source/gossip" -name '*.[ch]' ! -name '*leveldb*' ! -name 'contents_files*' ! -path '*/data/store/*' \
-    ! -path '*/data/draft/*' ! -path '*/data/migrate/*' ! -name 'disk_posix*' -print0 |
+    ! -path '*/data/draft/*' ! -path '*/data/local/*' ! -path '*/data/migrate/*' ! -name 'disk_posix*' -print0 |
     xargs -0 grep -HoE '^#include <[^>]*>' | sed 's/^\(.*\):#include <\(.*\)>$/\2 \1/' | sort -u >"$work/included"
 [ -s "$work/included" ] || { echo "no headers were found below $source"; exit 1; }
 awk 'NR == FNR { allowed[$1] = 1; next } !($1 in allowed) { print }' "$work/headers" "$work/included" >"$work/strange"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the diagram at the top of docs/architecture.md against the sources.
+"""Checks the diagram at the top of docs/internals/architecture.md against the sources.
 
 A file may include the headers and call the functions of its own layer and of the layers below it. The folders inside a layer must
 not depend on each other in a cycle. A public header belongs to the highest layer that implements it or that it includes.
@@ -27,7 +27,7 @@ def read_diagram(root: Path) -> list[Path]:
     """The folders of the layers, from the bottom up."""
     layers: list[Path] = []
     library = ""
-    for label, layer in ROW.findall((root / "docs/architecture.md").read_text(encoding="utf-8")):
+    for label, layer in ROW.findall((root / "docs/internals/architecture.md").read_text(encoding="utf-8")):
         library = label or library
         layers.insert(0, root / library / "src" / layer)
     return layers
@@ -103,7 +103,7 @@ def main() -> int:
     root = Path(sys.argv[1]).resolve() if sys.argv[1:] else names.ROOT
     layers = read_diagram(root)
     if not layers:
-        sys.exit("docs/architecture.md has no diagram of the layers")
+        sys.exit("docs/internals/architecture.md has no diagram of the layers")
     sources = Sources(layers)
     violations = [*unlisted_folders(root, sources), *upward_uses(sources), *cycles(sources)]
     for violation in violations:

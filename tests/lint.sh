@@ -5,7 +5,7 @@
 #   Python      pyflakes, and mypy where a file py.typed says that there are type annotations
 #   C           clang-tidy, with the checks in .clang-tidy
 #   JavaScript  browser/lint.sh
-#   layers      layers.py: do the dependencies follow the diagram in docs/architecture.md?
+#   layers      layers.py: do the dependencies follow the diagram in docs/internals/architecture.md?
 #   names       names.py: does the name of a function lead to its file?
 #   pages       references.py: is what names a page, a heading or a source right?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks what docs/architecture.md says of the layers. replica and gossip are pure: no sockets, threads, clock, random device, environment,
+# Checks what docs/internals/architecture.md says of the layers. replica and gossip are pure: no sockets, threads, clock, random device, environment,
 # printing or mutable globals. That shows in what the two archives need from outside, in their writable data, and in the headers that their
 # sources include.
 # usage: purity.sh SOURCE_DIRECTORY libreplica.a libgossip.a

@@ -9,7 +9,7 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)")
 # docs/PAGE.md, "Heading": in a comment or a message that may go on in the next line
-NAMED = re.compile(r'docs/([a-z-]+\.md)(?:,?[\s*#/"\\]*\\?"([A-Z][^"\\]*)\\?")?')
+NAMED = re.compile(r'docs/((?:guides/|reference/|internals/)?[a-z0-9-]+\.md)(?:,?[\s*#/"\\]*\\?"([A-Z][^"\\]*)\\?")?')
 SOURCE = re.compile(r"`([\w/.-]+\.(?:c|h|py|sh))`")
 TEST = re.compile(r'"(test_\w+)/(\w+)"')  # as sim/src/mutant/ names the test that catches a missing safeguard
 EXAMPLES = {"test_NAME.c", "app.c"}  # whoever reads them thinks of a file of his own

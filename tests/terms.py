@@ -40,7 +40,7 @@ RETIRED = {
     r"he|him|his|himself": "the user, the node or it",
 }
 
-# These pages are for contributors and use the vocabulary of the source code, which docs/architecture.md defines.
+# These pages are for contributors and use the vocabulary of the source code, which docs/internals/architecture.md defines.
 INTERNAL_PAGES = re.compile(r"architecture|decisions|protocol.*|simulation|storage-format")
 # Users read the strings in these files: help, errors, log lines, metric descriptions, the dashboard, docstrings and alerts.
 MESSAGE_FILES = ["node/src/**/*.[ch]", "gossip/**/*.[ch]", "replica/src/**/*.[ch]", "replica/include/replica/error.h",

@@ -1,4 +1,4 @@
-"""Trains on several nodes, and publishes each checkpoint of torch.distributed.checkpoint as one commit (docs/training.md)."""
+"""Trains on several nodes, and publishes each checkpoint of torch.distributed.checkpoint as one commit (docs/guides/training.md)."""
 from __future__ import annotations
 
 import argparse

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how the parts work together.
+# docs/guides/kubernetes.md explains how the parts work together.
 
 image: "" # Required: the image that you built from docs/examples/containers/Dockerfile.
 imagePullSecrets: []
@@ -55,7 +55,7 @@ bucket:
   secret: "" # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Only the voters get it.
   keySecret: "" # A Secret with the entry bucket.key, for volumes created with --encrypt. Only the voters get it.
 
-# Voters and sidecars encrypt their disks (docs/encryption.md). Set this at the first installation. Their storage classes must
+# Voters and sidecars encrypt their disks (docs/guides/encryption.md). Set this at the first installation. Their storage classes must
 # format disks as ext4 with the feature `encrypt`.
 encryption:
   secret: "" # A Secret with the entry disk.key, from `remora keygen --encryption disk.key`.

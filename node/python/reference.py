@@ -1,4 +1,4 @@
-"""Regenerates the reference in docs/python.md from the docstrings: python3 node/python/reference.py"""
+"""Regenerates the reference in docs/reference/python.md from the docstrings: python3 node/python/reference.py"""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import textwrap
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-PAGE = os.path.join(HERE, "../../docs/python.md")
+PAGE = os.path.join(HERE, "../../docs/reference/python.md")
 BEGIN = "<!-- From here on reference.py writes this page. -->\n"
 sys.path.insert(0, os.path.join(HERE, "src"))
 

@@ -1,4 +1,4 @@
-"""The Helm chart, rendered with the values of docs/kubernetes.md."""
+"""The Helm chart, rendered with the values of docs/guides/kubernetes.md."""
 import os
 import re
 import subprocess
@@ -21,7 +21,7 @@ spec:
 
 def guide(language):
     """The guide's code blocks in that language."""
-    with open(os.path.join(TOP, "docs/kubernetes.md"), encoding="utf-8") as page:
+    with open(os.path.join(TOP, "docs/guides/kubernetes.md"), encoding="utf-8") as page:
         return "".join(re.findall(rf"```{language}\n(.*?)```", page.read(), re.DOTALL))
 
 

@@ -1,4 +1,4 @@
-"""The first example of docs/models.md, with a real model that the standard client has downloaded and the stand-in serves."""
+"""The first example of docs/guides/models.md, with a real model that the standard client has downloaded and the stand-in serves."""
 import importlib
 import os
 import pathlib
@@ -9,7 +9,7 @@ import sys
 import nodes
 import pytest
 
-GUIDE = pathlib.Path(__file__).parent / "../../docs/models.md"
+GUIDE = pathlib.Path(__file__).parent / "../../docs/guides/models.md"
 MODEL = "distilbert/distilgpt2"
 
 

@@ -75,7 +75,7 @@ def machines(hub, tmp_path):
 
 
 def guide(pattern):
-    return re.search(pattern, (HERE / "../../docs/hub.md").read_text(), re.MULTILINE)[0]
+    return re.search(pattern, (HERE / "../../docs/guides/hub.md").read_text(), re.MULTILINE)[0]
 
 
 @pytest.mark.parametrize("requirement", ["huggingface_hub<2", "huggingface_hub"])

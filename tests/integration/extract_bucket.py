@@ -1,4 +1,4 @@
-"""Extracts the files of a volume from its bucket, with none of Remora's code. It follows docs/bucket-format.md.
+"""Extracts the files of a volume from its bucket, with none of Remora's code. It follows docs/internals/bucket-format.md.
 
     extract_bucket.py [--key FILE] PREFIX OUTPUT [TAG]
 

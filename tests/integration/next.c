@@ -1,5 +1,5 @@
 /* What makes remora-next of this program: a node that speaks a later protocol, too. Its version and features
- * go beyond ours, and each of its control messages has a field more at its end, which docs/protocol.md
+ * go beyond ours, and each of its control messages has a field more at its end, which docs/internals/protocol.md
  * promises that readers step over. Linked with --wrap. Messages as they were before that go to the file
  * REMORA_FRAMES, if it is given, as lines of hex. Messages of the module REMORA_WITHOUT are not sent, as by a node that
  * does not know it yet. With REMORA_TURNS=0 it passes contents on without turns, as the first versions do. */

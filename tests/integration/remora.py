@@ -1,5 +1,5 @@
 """What the integration tests share: real nodes as processes, the command line, and a client of the local API that is written from
-docs/api.md alone (so it also proves that any language's client works)."""
+docs/reference/api.md alone (so it also proves that any language's client works)."""
 import array
 import atexit
 import contextlib

@@ -1,4 +1,4 @@
-"""A second implementation of a node, written from docs/protocol.md and the pages beside it alone.
+"""A second implementation of a node, written from docs/internals/protocol.md and the pages beside it alone.
 
 It joins a cluster of one other node, reads a volume, fetches files and commits. Nothing else uses it: it shows that the pages say all that
 such a program needs. Where it does not get on, either they are wrong or the node is.

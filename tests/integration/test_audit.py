@@ -1,4 +1,4 @@
-"""The audit log (docs/audit.md): every route is recorded, tampering is found, and access fails when the log does."""
+"""The audit log (docs/guides/audit.md): every route is recorded, tampering is found, and access fails when the log does."""
 import errno
 import hashlib
 import json
@@ -37,7 +37,7 @@ def segments(node):
 
 
 def recompute(lines):
-    """The chain as docs/audit.md defines it."""
+    """The chain as docs/guides/audit.md defines it."""
     previous = b"0" * 64
     for line in lines:
         body = line[:line.rindex(b',"hash":')]
@@ -81,7 +81,7 @@ class AuditTest(unittest.TestCase):
 class Routes(AuditTest):
     def test_the_guide(self):
         node = self.start()
-        output = guides.run(node, *guides.commands("audit.md", "The audit log"))
+        output = guides.run(node, *guides.commands("guides/audit.md", "The audit log"))
         self.assertRegex(output, r"api +open +patients +/visits.csv.*\n.*one node's log.*\n.*are intact")
 
     def test_only_audited_volumes_are_recorded(self):

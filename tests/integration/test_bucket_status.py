@@ -73,7 +73,7 @@ class Status(unittest.TestCase):
 
     def test_the_guide(self):
         def follow(heading, replace=None):
-            return guides.run(self.voter, *guides.commands("buckets.md", heading, replace))
+            return guides.run(self.voter, *guides.commands("guides/buckets.md", heading, replace))
 
         def labels(table):
             return [line.split("  ")[0] for line in table.splitlines()]
@@ -86,7 +86,7 @@ class Status(unittest.TestCase):
         self.voter.cli("volume", "create", "models")
         self.voter.cli("put", "models", "-", "/llama/shard-3", input=data)
         follow("An existing volume", {"acme-remora": "bucket"})
-        [(status, shown)] = guides.session("buckets.md", "Status and lag")
+        [(status, shown)] = guides.session("guides/buckets.md", "Status and lag")
         self.assertLessEqual(set(labels(shown)), set(labels(guides.run(self.voter, status))))
 
         for key in self.cluster.objects("models/data/"):

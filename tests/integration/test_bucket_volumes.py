@@ -9,7 +9,7 @@ import buckets
 import guides
 import remora
 
-PERMISSIONS = re.findall(r'"(s3:\w+)"', guides.section("buckets.md", "The minimal policy"))
+PERMISSIONS = re.findall(r'"(s3:\w+)"', guides.section("guides/buckets.md", "The minimal policy"))
 server = None
 
 

@@ -113,7 +113,7 @@ class Usage(Errors):
                 requests = msgpack.Unpacker()
                 requests.feed(connection.recv(65536))
                 _, number, method, _ = next(requests)
-                connection.sendall(msgpack.packb([1, number, ["INVALID", f"{method}: no such method; docs/api.md lists them"], None]))
+                connection.sendall(msgpack.packb([1, number, ["INVALID", f"{method}: no such method; docs/reference/api.md lists them"], None]))
 
         with socket.socket(socket.AF_UNIX) as listener:
             listener.bind(path)

@@ -1,4 +1,4 @@
-"""Every verb with --json prints one object whose keys docs/cli.md tells, and numbers are numbers."""
+"""Every verb with --json prints one object whose keys docs/reference/cli.md tells, and numbers are numbers."""
 import json
 import os
 import re
@@ -8,7 +8,7 @@ import unittest
 
 import remora
 
-DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs", "cli.md")
+DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs/reference/cli.md")
 VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms",
           "features", "history_ms", "free_history", "require_encryption", "audit", "bucket"}
 COMMIT = {"token", "commit", "paths", "bytes", "lost", "unseen"}

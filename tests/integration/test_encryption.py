@@ -1,4 +1,4 @@
-"""Encryption at rest (docs/encryption.md), on real ext4 images."""
+"""Encryption at rest (docs/guides/encryption.md), on real ext4 images."""
 import json
 import os
 import re
@@ -73,7 +73,7 @@ class OnImage(unittest.TestCase):
 
     def run_guide(self, section):
         """Runs the commands of a section of the guide, with this test's paths."""
-        guides.run(None, *guides.commands("encryption.md", section, {"/data/": self.disk.path + "/", "/run/keys": self.outer}))
+        guides.run(None, *guides.commands("guides/encryption.md", section, {"/data/": self.disk.path + "/", "/run/keys": self.outer}))
 
 
 class RawImage(OnImage):

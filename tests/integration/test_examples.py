@@ -1,4 +1,4 @@
-"""docs/examples run as their README says, on two nodes; so does the client with which docs/api.md begins."""
+"""docs/examples run as their README says, on two nodes; so does the client with which docs/reference/api.md begins."""
 import os
 import re
 import signal
@@ -49,7 +49,7 @@ class Examples(unittest.TestCase):
                 self.assertEqual(without_ids(guides.run(node, command)), without_ids(expected))
 
     def test_the_import_in_the_readme_is_the_tested_one_of_the_guide(self):
-        tested = guides.commands("models.md", "A volume as the Hub cache")
+        tested = guides.commands("guides/models.md", "A volume as the Hub cache")
         self.assertEqual(guides.commands("../README.md", "The first five minutes")[-len(tested):], tested)
 
     def test_weights(self):
@@ -90,7 +90,7 @@ class Examples(unittest.TestCase):
 
 class FirstClient(unittest.TestCase):
     def test_publishes_a_file(self):
-        with open(os.path.join(DOCS, "api.md"), encoding="utf-8") as page:
+        with open(os.path.join(DOCS, "reference/api.md"), encoding="utf-8") as page:
             program = re.search(r"```python\n(.*?)```", page.read(), re.S).group(1)
         with Cluster(1) as cluster:
             socket = "/run/remora/remora.sock"

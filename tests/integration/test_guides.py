@@ -82,7 +82,7 @@ class OneNode(unittest.TestCase):
 
 
 class Versions(OneNode):
-    page = "versions.md"
+    page = "guides/versions.md"
 
     @mounts
     def test_a_commit_is_shown_and_mounted(self):
@@ -169,7 +169,7 @@ class Versions(OneNode):
 
 @mounts
 class Mount(OneNode):
-    page = "mount.md"
+    page = "reference/mount.md"
 
     def test_a_mount_commits_and_reloads(self):
         create(self.node, "weights")
@@ -188,7 +188,7 @@ class Mount(OneNode):
 @mounts
 class Training(OneNode):
     """tests/python/test_training.py runs the guide's PyTorch programs."""
-    page = "training.md"
+    page = "guides/training.md"
 
     def test_eight_ranks_make_one_commit(self):
         create(self.node, "runs")
@@ -220,7 +220,7 @@ class Training(OneNode):
 class Backup(OneNode):
     def test_both_kinds_of_backup_are_restored(self):
         for kind in "get", "checkout":
-            back_up, restore = (guides.inline("backup.md", "Backup and recovery", f"remora {name}", {"VOL": kind, "DIR": f"{kind}-backup"})
+            back_up, restore = (guides.inline("guides/backup.md", "Backup and recovery", f"remora {name}", {"VOL": kind, "DIR": f"{kind}-backup"})
                                 for name in (kind, "put"))
             create(self.node, kind, {"d/changed": "saved", "deleted": "saved"})
             self.shell(back_up)
@@ -233,7 +233,7 @@ class Settings(OneNode):
     def test_history_is_configured(self):
         create(self.node, "v")
         self.node.cli("volume", "set", "v", "--free-history", "off")
-        for page, heading in ("upgrades.md", "From 0.1 to 0.2"), ("operations.md", "History"):
+        for page, heading in ("guides/upgrades.md", "From 0.1 to 0.2"), ("guides/operations.md", "History"):
             self.shell(guides.inline(page, heading, "remora volume set", {"NAME": "v"}))
         info = ask(self.node, "volume", "info", "v")
         self.assertEqual((info["free_history"], info["history_ms"]), (True, 30 * 86400 * 1000))
@@ -284,7 +284,7 @@ class Clusters(unittest.TestCase):
 
         self.assertEqual(c.stop(), 0)
         put(a, "weights", {"missed": "by c"})
-        guides.run(c.start(), guides.inline("upgrades.md", "Upgrades", "remora wait"))
+        guides.run(c.start(), guides.inline("guides/upgrades.md", "Upgrades", "remora wait"))
         for node in a, b:
             node.kill()
         self.assertEqual(c.cli("cat", "weights", "/missed", "--local").stdout, b"by c")
@@ -298,27 +298,27 @@ class Clusters(unittest.TestCase):
             return {f"tcp://10.0.0.{node.name}:7410": node.endpoint for node in nodes}
 
         guides.run(cache, "remora keygen cluster.key")
-        [start] = guides.commands("operations.md", "Three founders")
+        [start] = guides.commands("guides/operations.md", "Three founders")
         for node in founders:
             node.launch(start, {"--listen tcp://10.0.0.1:7410": f"--listen {node.endpoint}", **addresses(*founders)})
         self.wait_members(*founders)
         create(founders[0], "weights", {"model": "weights"})
-        join, *checks = guides.commands("operations.md", "Joining")
+        join, *checks = guides.commands("guides/operations.md", "Joining")
         cache.launch(join, addresses(*founders[:2], cache))
         self.assertIn(cache.endpoint, guides.run(cache, *checks))
         self.assertEqual(tree(cache, "weights"), {"model": "weights"})
 
     def bootstrap(self, founder):
-        start, init = guides.commands("operations.md", "One founder, others later")
+        start, init = guides.commands("guides/operations.md", "One founder, others later")
         founder.launch(start, {"tcp://10.0.0.1:7410": founder.endpoint})
         guides.run(founder, init)
         guides.run(founder, init, check=2)
 
     def test_a_credential_is_issued_and_revoked(self):
         [founder] = self.machines("founder")
-        guides.run(founder, *guides.commands("operations.md", "Keys"))
+        guides.run(founder, *guides.commands("guides/operations.md", "Keys"))
         self.bootstrap(founder)
-        list_all, list_file, revoke = guides.commands("operations.md", "Revoking a credential")
+        list_all, list_file, revoke = guides.commands("guides/operations.md", "Revoking a credential")
         key_id = guides.run(founder, list_file).split()[0]
         guides.run(founder, guides.substitute(revoke, {"3f9a61c2": key_id}))
         self.assertRegex(guides.run(founder, list_all), f"{key_id} .*revoked")
@@ -329,7 +329,7 @@ class Clusters(unittest.TestCase):
         guides.run(store, "remora keygen cluster.key", "remora keygen cache.key --from cluster.key --role cache")
         self.bootstrap(store)
         create(store, "data", {"shard": "rows" * 1000})
-        [start] = guides.commands("cache.md", "Cache groups")
+        [start] = guides.commands("guides/cache.md", "Cache groups")
         cache.launch(start, {**cache.own_addresses, "tcp://store1:7410": store.endpoint, "/data": f"{cache.directory}/data"})
         cache.cli("wait", "--mount", f"{cache.directory}/data")
         self.assertEqual(guides.run(cache, "cat data/shard"), "rows" * 1000)
@@ -339,7 +339,7 @@ class Clusters(unittest.TestCase):
 class Safety(unittest.TestCase):
     def test_example_addresses_and_administration_are_refused(self):
         for heading in "Three founders", "systemd":
-            self.assertRaisesRegex(AssertionError, "must not run", guides.shell, guides.commands("operations.md", heading)[0])
+            self.assertRaisesRegex(AssertionError, "must not run", guides.shell, guides.commands("guides/operations.md", heading)[0])
 
 
 if __name__ == "__main__":

@@ -81,7 +81,7 @@ class Hostile(unittest.TestCase):
 
     def test_with_a_seat(self):
         """One of five founders, and of the volume's three voters, is replaced by it, identity and all. What it says of the volume itself is believed
-        (docs/decisions.md), but not what it says of others: these stay who they are."""
+        (docs/internals/decisions.md), but not what it says of others: these stay who they are."""
         with remora.Cluster(5) as cluster:
             self.fill(cluster)
             voters = json.loads(cluster[1].cli("volume", "voters", "v", "--json").stdout)["voters"]

@@ -1,4 +1,4 @@
-"""The Hub endpoint (docs/hub.md) in front of the stand-in. tests/ecosystem/test_hub_clients.py runs the real clients."""
+"""The Hub endpoint (docs/guides/hub.md) in front of the stand-in. tests/ecosystem/test_hub_clients.py runs the real clients."""
 import concurrent.futures
 import hashlib
 import http.client

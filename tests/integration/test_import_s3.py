@@ -14,7 +14,7 @@ from imports import RANGE, ImportTest
 
 PART = 5 << 20
 DATA = os.urandom(2 * PART + 100)
-GUIDE = pathlib.Path(__file__).parent / "../../docs/models.md"
+GUIDE = pathlib.Path(__file__).parent / "../../docs/guides/models.md"
 
 
 class Minio(ImportTest):

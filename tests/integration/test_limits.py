@@ -15,8 +15,8 @@ import remora
 
 MIB = 1 << 20
 PEERS = os.environ.get("REMORA_PEERS", os.path.join(os.path.dirname(remora.REMORA), "..", "tests", "peers"))
-APPS_MAX = 1200  # docs/limits.md
-MEMORY_MAX = 300 * MIB  # what a node takes by itself, whatever apps do (docs/limits.md)
+APPS_MAX = 1200  # docs/reference/limits.md
+MEMORY_MAX = 300 * MIB  # what a node takes by itself, whatever apps do (docs/reference/limits.md)
 CUT_BUT_KEPT = 256 * MIB  # by LevelDB: its first three levels, of 48, 10 and 100 MiB, and what a compaction writes beside them
 VIEWS_OF_USER = 2048
 NOBODY = 65534

@@ -1,4 +1,4 @@
-"""What an operator would be woken for is in the log, under the name and level that docs/monitoring.md gives it."""
+"""What an operator would be woken for is in the log, under the name and level that docs/reference/monitoring.md gives it."""
 import glob
 import os
 import re
@@ -13,7 +13,7 @@ LINE = re.compile(r"^\S+Z (debug|info|warning|error) ([a-z_]+)\b", re.MULTILINE)
 
 def documented():
     """event → its levels"""
-    with open(os.path.join(ROOT, "docs", "monitoring.md"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "docs/reference/monitoring.md"), encoding="utf-8") as f:
         section = f.read().split("\n## Logs\n")[1].split("\n## ")[0]
     rows = [line.split("|") for line in section.splitlines() if line.startswith("| `")]
     events = {}

@@ -119,7 +119,7 @@ class InCluster(unittest.TestCase):
                 {"n1": "confirmed", "n2": "confirmed", "n3": "confirmed", name: "offline"} for name in (store, "cache")], 120 * remora.SLOW)
 
     def test_the_guide(self):
-        session = guides.session("purge.md", "Erasing a file")
+        session = guides.session("guides/purge.md", "Erasing a file")
         self.assertEqual(len(session), 3)
         with remora.Cluster(3) as cluster:
             node = cluster[1]

@@ -14,7 +14,7 @@ from test_mount import FUSE, mounted
 from test_mount_waits import MIB, paused, read
 
 SIZE = 24 * MIB + 1000
-TROUBLESHOOTING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/troubleshooting.md")
+TROUBLESHOOTING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/guides/troubleshooting.md")
 
 
 class RemoteFile(unittest.TestCase):

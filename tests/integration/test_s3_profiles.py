@@ -96,7 +96,7 @@ class Aws(AnyService, unittest.TestCase):
             self.assertIn("directory buckets", self.fails(code, *command, "s3://b--use1-az4--x-s3/p"))
 
     def test_the_documented_lifecycle_rule_is_valid_and_covers_delete_markers(self):
-        rules = json.loads(guides.BLOCK.search(guides.section("buckets.md", "Lifecycle rules"))[2])
+        rules = json.loads(guides.BLOCK.search(guides.section("guides/buckets.md", "Lifecycle rules"))[2])
         self.server.s3.put_bucket_lifecycle_configuration(Bucket="bucket", LifecycleConfiguration=rules)
         (rule,) = self.server.s3.get_bucket_lifecycle_configuration(Bucket="bucket")["Rules"]
         self.assertEqual(rule["Expiration"], {"ExpiredObjectDeleteMarker": True})

@@ -1,4 +1,4 @@
-"""Tags, and VOL@TAG wherever a volume is read (docs/versions.md)."""
+"""Tags, and VOL@TAG wherever a volume is read (docs/guides/versions.md)."""
 import concurrent.futures
 import contextlib
 import errno

@@ -1,4 +1,4 @@
-"""docs/python.md says what the package does: its reference is that of the docstrings, and its examples run."""
+"""docs/reference/python.md says what the package does: its reference is that of the docstrings, and its examples run."""
 import importlib.util
 import os
 import re
@@ -30,7 +30,7 @@ def test_the_version_is_that_of_the_node(node):
         assert api.call("node.info")["version"] == remora.__version__
 
 
-@pytest.mark.parametrize("page", ["node/python/README.md", "docs/python.md"])
+@pytest.mark.parametrize("page", ["node/python/README.md", "docs/reference/python.md"])
 def test_the_first_example_runs_as_printed(node, page):
     example = re.search(r"```python\n(.*?)```", read(os.path.join(HERE, "../..", page)), re.DOTALL)[1]
     environment = {**os.environ, "PYTHONPATH": os.path.join(PACKAGE, "src")}

@@ -1,4 +1,4 @@
-"""The examples of docs/training.md: torch.distributed.checkpoint with one node per rank, and a server that follows a tag."""
+"""The examples of docs/guides/training.md: torch.distributed.checkpoint with one node per rank, and a server that follows a tag."""
 import contextlib
 import json
 import os

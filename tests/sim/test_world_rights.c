@@ -1,5 +1,5 @@
 /* What a credential allows, asked of a voter message by message; and that nothing is said of a volume, nor
- * believed, beyond it. docs/protocol.md, "What a credential allows", has the same table. That an expired
+ * believed, beyond it. docs/internals/protocol.md, "What a credential allows", has the same table. That an expired
  * credential ends its links is the transport's: tests/unit/node/backends/test_node_transport_hostile.c. */
 #include "world_support.h"
 

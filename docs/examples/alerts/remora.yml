@@ -1,4 +1,4 @@
-# Prometheus alerting rules for the metrics that nodes serve at --metrics (docs/monitoring.md, "Metrics"). Add this to prometheus.yml:
+# Prometheus alerting rules for the metrics that nodes serve at --metrics (docs/reference/monitoring.md, "Metrics"). Add this to prometheus.yml:
 #
 #   rule_files: [remora.yml]
 #   scrape_configs:

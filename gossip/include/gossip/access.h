@@ -1,4 +1,4 @@
-/* Requests of other nodes that concern an audited volume (docs/audit.md).
+/* Requests of other nodes that concern an audited volume (docs/guides/audit.md).
  *
  * A module calls gossip_access_check before it serves a request. The shell's auditor records it within the step, so the record
  * precedes the data. */

@@ -1,5 +1,5 @@
 /* bucket: volumes whose data lives in an object store. This header has the module's local requests;
- * docs/protocol-buckets.md describes the protocol. */
+ * docs/internals/protocol-buckets.md describes the protocol. */
 #ifndef GOSSIP_BUCKET_H
 #define GOSSIP_BUCKET_H
 

@@ -1,5 +1,5 @@
 /* What the core knows of encrypted buckets. The shell does all cryptography, so the core's sizes and offsets are those of
- * the plaintext. docs/bucket-format.md, "Encryption", has the format. */
+ * the plaintext. docs/internals/bucket-format.md, "Encryption", has the format. */
 #ifndef GOSSIP_BUCKET_ENCRYPTION_H
 #define GOSSIP_BUCKET_ENCRYPTION_H
 

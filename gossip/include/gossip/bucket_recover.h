@@ -1,5 +1,5 @@
 /* The request GOSSIP_BUCKET_RECOVER, which makes a new volume from the newest recovery point below a prefix.
- * docs/protocol-buckets.md, "Recovery", describes its steps.
+ * docs/internals/protocol-buckets.md, "Recovery", describes its steps.
  *
  * Progress answers are [bytes of metadata that were read, their total], at least once a second. The final answer is a
  * struct gossip_bucket_recovered. Errors:

@@ -1,4 +1,4 @@
-/* Whether a volume's bucket is free of purged data. docs/protocol-buckets.md, "Wiping", says how it gets there. */
+/* Whether a volume's bucket is free of purged data. docs/internals/protocol-buckets.md, "Wiping", says how it gets there. */
 #ifndef GOSSIP_BUCKET_WIPE_H
 #define GOSSIP_BUCKET_WIPE_H
 

@@ -112,7 +112,7 @@ int gossip_control_new(const struct gossip_control_options *options, struct repl
                        struct gossip_control **ret_control);
 void gossip_control_destroy(struct gossip_control **control);
 
-/* Requests of local callers; the answer carries the volume as in docs/protocol-cluster.md, or a code: EXISTS,
+/* Requests of local callers; the answer carries the volume as in docs/internals/protocol-cluster.md, or a code: EXISTS,
  * NOTFOUND, INVALID, REFUSED (another version), UNAVAILABLE (no leader in time; nothing was proposed),
  * INDETERMINATE. A caller that was answered finds the change in this node's own copy. Repeating a proposal
  * that may have gone through is safe: each has a random id, which the log remembers. */

@@ -2,7 +2,7 @@
  *
  * A content is divided into stripes, and the live members of the group are ranked for each stripe by weighted rendezvous
  * hashing (Schindelhauer and Schomaker 2005). The first one owns the stripe. A member's score does not depend on the other
- * members, so a member that joins or dies moves only its own share. docs/protocol-contents.md has the formula.
+ * members, so a member that joins or dies moves only its own share. docs/internals/protocol-contents.md has the formula.
  *
  * The ranking follows membership, and so may differ between nodes for a moment. Nothing but efficiency depends on it. */
 #ifndef GOSSIP_GROUP_H

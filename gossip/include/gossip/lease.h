@@ -1,5 +1,5 @@
 /* lease: named advisory leases of a volume, with which the nodes of a cluster avoid doing the same work twice.
- * The messages are in docs/protocol.md, "Leases". The functions are called between steps.
+ * The messages are in docs/internals/protocol.md, "Leases". The functions are called between steps.
  *
  * The *arbiter* keeps the leases in memory. It is the first voter of the volume that is alive and answers, or the asking node
  * itself if no voter answers, as with older versions. Grants and releases are copied to the other voters, so a lease outlives

@@ -1,4 +1,4 @@
-/* quorum: commit and reload. docs/protocol-volumes.md, "Commit and reload", is the specification. */
+/* quorum: commit and reload. docs/internals/protocol-volumes.md, "Commit and reload", is the specification. */
 #ifndef GOSSIP_QUORUM_H
 #define GOSSIP_QUORUM_H
 

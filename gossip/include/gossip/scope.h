@@ -1,4 +1,4 @@
-/* Which nodes may use a volume, and the isolation of caches whose credential is scoped to certain volumes (docs/protocol.md, "Isolation").
+/* Which nodes may use a volume, and the isolation of caches whose credential is scoped to certain volumes (docs/internals/protocol.md, "Isolation").
  *
  * A voter is never confined, whatever its scope: it may join the control log, which has all names, and it mints commits. */
 #ifndef GOSSIP_SCOPE_H
@@ -13,7 +13,7 @@ bool gossip_scope_allows(const struct gossip_principal *principal, const struct 
 /* For messages, after "volume NAME ". */
 #define GOSSIP_SCOPE_NOT_ENCRYPTED                                                                           \
     "requires encrypted storage, and this node's data directory is not encrypted; use a node with "          \
-    "--encrypt-key or on dm-crypt (docs/encryption.md)"
+    "--encrypt-key or on dm-crypt (docs/guides/encryption.md)"
 /* Whether a member is known to have the storage that the volume requires. */
 bool gossip_scope_may_store(const struct gossip_member *member, const struct replica_id *store,
                             const struct gossip_volume *volume);

@@ -1,5 +1,5 @@
 /* survey: asks the members of the cluster how far they have carried out the purges of a volume, and answers their questions.
- * The messages are in docs/protocol-purge.md. The functions are called between steps. */
+ * The messages are in docs/internals/protocol-purge.md. The functions are called between steps. */
 #ifndef GOSSIP_SURVEY_H
 #define GOSSIP_SURVEY_H
 

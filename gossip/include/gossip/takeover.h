@@ -2,7 +2,7 @@
  *
  * The survivor becomes the only member of the control log, and the only voter of each of its volumes that has no live
  * majority. Commits that it does not have are lost. The cluster keeps its id, so caches go on, and those that had applied
- * lost commits keep them in a rescue. docs/protocol-cluster.md, "Takeover", describes the protocol. */
+ * lost commits keep them in a rescue. docs/internals/protocol-cluster.md, "Takeover", describes the protocol. */
 #ifndef GOSSIP_TAKEOVER_H
 #define GOSSIP_TAKEOVER_H
 

@@ -1,4 +1,4 @@
-/* The module bucket keeps the data of volumes in object stores. docs/protocol-buckets.md describes the protocol.
+/* The module bucket keeps the data of volumes in object stores. docs/internals/protocol-buckets.md describes the protocol.
  *
  * Its parts are written as chains of *calls*: an order to the shell, a request to this peer's other modules, or a request
  * to a voter. Each call ends with one invocation of a callback, in a later step.

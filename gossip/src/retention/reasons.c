@@ -18,7 +18,7 @@ struct search {
 };
 
 /* The keys of all references begin with a letter and the content id, and those of a backlog end with it
- * (docs/storage-format.md). */
+ * (docs/internals/storage-format.md). */
 static int is_reference(void *context, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)
 {
     (void)n;

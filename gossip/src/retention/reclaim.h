@@ -4,7 +4,7 @@
  *   shown.c     the poll by which the voter learns what the open views of all live nodes show
  *   history.c   requests to all voters of a volume: for their horizon, or to free its history
  *
- * The messages belong to the module replication: docs/protocol-volumes.md, "Freeing history". */
+ * The messages belong to the module replication: docs/internals/protocol-volumes.md, "Freeing history". */
 #ifndef GOSSIP_SRC_RECLAIM_H
 #define GOSSIP_SRC_RECLAIM_H
 

@@ -1,10 +1,10 @@
-/* remora.h: the C client of a Remora node's local API (docs/api.md).
+/* remora.h: the C client of a Remora node's local API (docs/reference/api.md).
  *
  * One connection is one `struct remora`, for one thread at a time. Calls block until the node answered; long
  * ones report progress through the callback given to remora_on_progress. Memory that a call returns is freed
  * as its comment says.
  *
- * Every call returns 0 or a negative error: one of REMORA_E_* (the values of docs/api.md's symbols);
+ * Every call returns 0 or a negative error: one of REMORA_E_* (the values of docs/reference/api.md's symbols);
  * remora_error(remora) then is a sentence for people, naming the thing and what to do. */
 #ifndef REMORA_H
 #define REMORA_H
@@ -41,7 +41,7 @@ void remora_set_timeout(struct remora *remora, uint32_t timeout_ms);
 void remora_on_progress(struct remora *remora, int (*progress)(void *context, uint64_t bytes, uint64_t total),
                         void *context);
 
-/* Any method of docs/api.md. params: one packed map (borrowed); fds: n descriptors to pass (borrowed).
+/* Any method of docs/reference/api.md. params: one packed map (borrowed); fds: n descriptors to pass (borrowed).
  * result: the packed result map, malloc'ed; ret_fds: up to *ret_fds_n descriptors received, returned to the
  * caller (may be NULL). */
 int remora_call(struct remora *remora, const char *method, const void *params, size_t params_n,
@@ -82,7 +82,7 @@ void remora_commit_free(struct remora_commit *commit);
  * copied. NULL or "" removes it. Errors: INVALID; REFUSED (the node is too old for messages). */
 int remora_set_message(struct remora *remora, const char *message);
 
-/* One rank of a group commit (docs/training.md). */
+/* One rank of a group commit (docs/guides/training.md). */
 struct remora_group {
     const char *name; /* borrowed */
     uint32_t size, rank;
@@ -178,7 +178,7 @@ int remora_write_begin(struct remora *remora, const struct remora_view *view, co
                        uint64_t offset, const void *data, size_t n);
 int remora_write_end(struct remora *remora);
 /* A read-only descriptor to the file's bytes, returned to the caller; small files come as an anonymous one.
- * ret_checksum (may be NULL): of the bytes when they were verified, as docs/api.md defines it ("fs.open"), for
+ * ret_checksum (may be NULL): of the bytes when they were verified, as docs/reference/api.md defines it ("fs.open"), for
  * whoever wants to be sure that the disk still has them; 0: not known. */
 int remora_open(struct remora *remora, const struct remora_view *view, const char *path, int *ret_fd,
                 uint64_t *ret_size, uint64_t *ret_checksum);

@@ -107,7 +107,7 @@ void client_result_close(struct client_result *result);
 bool client_result_find(const struct client_result *result, const char *key,
                         struct replica_pack_reader *ret_reader);
 int client_result_malformed(struct remora *remora,
-                            const char *method); /* the answer is not what docs/api.md says */
+                            const char *method); /* the answer is not what docs/reference/api.md says */
 /* An array of strings into *ret (each malloc'ed). Errors: NOMEM, MALFORMED (nothing is returned). */
 int client_result_read_strings(struct replica_pack_reader *reader, char ***ret_items, size_t *ret_n);
 void client_result_free_strings(char ***items, size_t *n);

@@ -5,7 +5,7 @@
  * store has applied and that are stamped up to the cut. Of later commits it has only the objects and locations that they
  * add to the catalog, and no retirement or removal.
  *
- * Parts have no checksum and no name; the recovery point that lists them has both. docs/bucket-format.md has the
+ * Parts have no checksum and no name; the recovery point that lists them has both. docs/internals/bucket-format.md has the
  * encoding. Pure. */
 #ifndef REPLICA_ARCHIVE_H
 #define REPLICA_ARCHIVE_H

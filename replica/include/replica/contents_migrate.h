@@ -1,5 +1,5 @@
 /* contents_migrate: converts the contents of store formats 2, 3 and 4 to those of replica/contents_store.h, without copying
- * their data. docs/storage-format.md, "Migration", describes the old records and the steps. */
+ * their data. docs/internals/storage-format.md, "Migration", describes the old records and the steps. */
 #ifndef REPLICA_CONTENTS_MIGRATE_H
 #define REPLICA_CONTENTS_MIGRATE_H
 

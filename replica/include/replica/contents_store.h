@@ -1,5 +1,5 @@
 /* contents_store: the implementation of replica/contents.h, on a disk (replica/disk.h) and the log kv. A node and the
- * simulator run the same code. It takes locks, but does no I/O of its own. docs/storage-format.md has its records.
+ * simulator run the same code. It takes locks, but does no I/O of its own. docs/internals/storage-format.md has its records.
  *
  * A content has at most one data file of its *own*, with each chunk at its offset. A content of one chunk may lie in a
  * *pack* instead, with many others. A content is *whole* if all its stored chunks are in its own file; only then can it

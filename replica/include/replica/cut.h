@@ -11,7 +11,7 @@
  *   PLACING   The store's order of application is walked, to find the places of the commits within the cut.
  *   LISTING   Each step yields a part: versions of the cut's tree, or those that its newest commit wrote.
  *
- * Encoding: docs/protocol-volumes.md, "Cuts". Pure. */
+ * Encoding: docs/internals/protocol-volumes.md, "Cuts". Pure. */
 #ifndef REPLICA_CUT_H
 #define REPLICA_CUT_H
 

@@ -56,7 +56,7 @@ struct replica_entry {
 void replica_entry_code(struct replica_codec *c, struct replica_entry *entry);
 void replica_entry_code_optional(struct replica_codec *c, struct replica_entry *entry);
 
-/* Appends the encoding (docs/storage-format.md). entry must be valid (replica_entry_check). */
+/* Appends the encoding (docs/internals/storage-format.md). entry must be valid (replica_entry_check). */
 void replica_entry_pack(struct replica_buffer *out, const struct replica_entry *entry);
 
 /* Reads and checks one entry; its pointers are borrowed from the reader's bytes. Errors: MALFORMED. */

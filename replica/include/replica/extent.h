@@ -4,7 +4,7 @@
  * them, and then its CHUNKs. A bucket holds all slots, so it needs nothing else to yield verified data.
  *
  * An object starts with its *index*, which lists its extents. Their bytes follow in that order, with nothing in between.
- * docs/bucket-format.md has the encoding. Pure. */
+ * docs/internals/bucket-format.md has the encoding. Pure. */
 #ifndef REPLICA_EXTENT_H
 #define REPLICA_EXTENT_H
 

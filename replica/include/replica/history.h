@@ -9,7 +9,7 @@
  *             behind; then the known commit ids that the floor has passed by long enough
  *
  * What a sweep takes is fixed by a record in the log before it begins, so that after a crash nobody is shown,
- * or given, a past that is not whole. Records: docs/storage-format.md, "Log". Pure. */
+ * or given, a past that is not whole. Records: docs/internals/storage-format.md, "Log". Pure. */
 #ifndef REPLICA_HISTORY_H
 #define REPLICA_HISTORY_H
 

@@ -9,7 +9,7 @@
  * while it stands nothing but parts may be written to the map. A taker that crashed or gave up on the way
  * takes out of the map what was written, whatever it does next.
  *
- * Encoding: docs/protocol-volumes.md, "Images". Pure. */
+ * Encoding: docs/internals/protocol-volumes.md, "Images". Pure. */
 #ifndef REPLICA_IMAGE_H
 #define REPLICA_IMAGE_H
 

@@ -14,7 +14,7 @@
  *     keeps the newest entry that was written, whatever came first. A LINK whose object has none is not
  *     shown.
  *
- * Writes go into batches: the kv must see them before the next call that reads. Keys: docs/storage-format.md,
+ * Writes go into batches: the kv must see them before the next call that reads. Keys: docs/internals/storage-format.md,
  * "Map". Pure. */
 #ifndef REPLICA_MAP_H
 #define REPLICA_MAP_H

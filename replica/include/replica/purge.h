@@ -3,7 +3,7 @@
  * A purge is an ordinary commit (replica/purge_plan.h). It removes every current name of the files, and adds *records*
  * below REPLICA_PURGE_RECORDS. A record lists *digests*, which are one-way hashes of paths, link objects and file data.
  * A version is *purged* if it matches a digest, and is not stamped later than the record. Each replica erases the
- * purged versions on its own (replica/purge_pass.h). docs/protocol-purge.md has the design. Pure. */
+ * purged versions on its own (replica/purge_pass.h). docs/internals/protocol-purge.md has the design. Pure. */
 #ifndef REPLICA_PURGE_H
 #define REPLICA_PURGE_H
 

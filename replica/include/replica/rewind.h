@@ -6,7 +6,7 @@
  * stamp, which loses to every later commit. The caller first opens a *rescue*, a read-only view of the state
  * that is given up.
  *
- * Who decides to rewind: docs/protocol-volumes.md, "Diverged histories". Pure. */
+ * Who decides to rewind: docs/internals/protocol-volumes.md, "Diverged histories". Pure. */
 #ifndef REPLICA_REWIND_H
 #define REPLICA_REWIND_H
 

@@ -9,7 +9,7 @@
  *   committed  → published, kept in the overlay until the snapshot covers the commit id
  * A path's newest overlay record wins over the snapshot. Freezing takes every dirty generation.
  *
- * Records live in the log kv; docs/storage-format.md, "Views", has their prefixes.
+ * Records live in the log kv; docs/internals/storage-format.md, "Views", has their prefixes.
  * Mutations write into the log batch, which must be applied before the next call. Pure. */
 #ifndef REPLICA_VIEW_H
 #define REPLICA_VIEW_H

@@ -15,7 +15,7 @@
  *
  * Writes go into the log and map batches given; the volume's own memory changes at once, so the batches must
  * be applied whatever else happens, or the volume be destroyed and loaded again. Records:
- * docs/storage-format.md, "Log". Pure. */
+ * docs/internals/storage-format.md, "Log". Pure. */
 #ifndef REPLICA_VOLUME_H
 #define REPLICA_VOLUME_H
 

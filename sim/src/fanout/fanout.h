@@ -2,7 +2,7 @@
  * node, over links that are shaped in both directions, and reports how near it comes to the lower bound.
  *
  * The swarm and its messages are real. Links, TCP connections, threads, cores and disks are modelled
- * (docs/simulation.md). Contents have no bytes: the work on a byte is charged to a core and never done.
+ * (docs/internals/simulation.md). Contents have no bytes: the work on a byte is charged to a core and never done.
  *
  * A run is a function of its options: the same ones give the same result, to the last message. */
 #ifndef SIM_FANOUT_FANOUT_H

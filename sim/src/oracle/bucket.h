@@ -1,4 +1,4 @@
-/* The oracles of volumes that have a bucket (docs/simulation.md, "Buckets").
+/* The oracles of volumes that have a bucket (docs/internals/simulation.md, "Buckets").
  *
  *   bucket.c          committed data is in the bucket or on a majority, and voters drop bytes only under verified locations
  *   bucket_request.c  what PUT, COPY and DELETE may do

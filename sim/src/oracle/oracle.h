@@ -1,4 +1,4 @@
-/* oracle: what must hold, whatever happens (docs/simulation.md, "Oracles"). The world calls these functions;
+/* oracle: what must hold, whatever happens (docs/internals/simulation.md, "Oracles"). The world calls these functions;
  * they look at nodes, messages and answers from outside and never change anything that a node can see. The
  * first violation becomes the world's failure (world_fail). */
 #ifndef SIM_SRC_ORACLE_ORACLE_H

@@ -225,8 +225,9 @@ int verb_fanout(int argc, char **argv)
     if (zone_latency != NULL)
         options.zone_latency_us = read_latency_us("--zone-latency", zone_latency);
     if (costs != NULL && !fanout_costs_parse(costs, &options.costs))
-        arguments_refuse("--costs takes NAME=NUMBER,... with the names in docs/simulation.md, not \"%s\"",
-                         costs);
+        arguments_refuse(
+            "--costs takes NAME=NUMBER,... with the names in docs/internals/simulation.md, not \"%s\"",
+            costs);
     if (size < 2 * files)
         arguments_refuse("each file needs at least 2 MiB: use fewer --files or a larger --size");
     if (options.mapped && options.sequential)

@@ -1,4 +1,4 @@
-/* speed: how fast this machine runs worlds, and what a node of them takes. docs/simulation.md has the figures
+/* speed: how fast this machine runs worlds, and what a node of them takes. docs/internals/simulation.md has the figures
  * that we expect. */
 #include "plan/run.h"
 #include "program/arguments.h"

@@ -30,7 +30,7 @@ class File:
     all_names: set[str] = field(default_factory=set)  # Every name that it has had.
     was_linked: bool = False  # It has had several names.
     is_stale: bool = False
-    has_exact_times: bool = True  # False where POSIX or docs/mount.md leave open when the times change, as after a store to a mapping.
+    has_exact_times: bool = True  # False where POSIX or docs/reference/mount.md leave open when the times change, as after a store to a mapping.
     ctimes_ns: tuple[int, int] | None = None  # The actual and the expected ctime when they were last compared.
 
     def status(self) -> os.stat_result:
@@ -92,7 +92,7 @@ class Reload:
                 and all(self._stays_directory(above) for above in ancestors(path)))
 
     def _stays_directory(self, path: str) -> bool:
-        """A removed directory returns with its last attributes (docs/merging.md). The model knows them only if they have not changed,
+        """A removed directory returns with its last attributes (docs/reference/merging.md). The model knows them only if they have not changed,
         and no other file has had the directory's path in between."""
         if path in self.copy.paths:
             return self.copy.paths[path].kind == stat.S_IFDIR

@@ -202,7 +202,7 @@ class Program:
         return Failed("ESTALE")
 
     def await_old_data(self, file: File | None) -> None:
-        """The bytes of a refused write can stay readable for a moment (docs/mount.md)."""
+        """The bytes of a refused write can stay readable for a moment (docs/reference/mount.md)."""
         assert file is not None
         size = file.status().st_size
         for descriptor in self.descriptors:
@@ -300,7 +300,7 @@ class Program:
             file.has_exact_times = True
 
     def use_xattrs(self) -> None:
-        """A mount does not keep the extended attributes of an unlinked file (docs/mount.md)."""
+        """A mount does not keep the extended attributes of an unlinked file (docs/reference/mount.md)."""
         self.unmount_removed_sources()
         descriptor = self.descriptor(lambda descriptor: descriptor.file is None or descriptor.is_stale or bool(descriptor.file.names))
         name, value = self.draw.choice(XATTRS), self.draw.randbytes(self.draw.randrange(200))
@@ -400,7 +400,7 @@ class Program:
             os.close(root)
 
     def unmount_removed_sources(self) -> None:
-        """A bind mount can show a removed directory, whose extended attributes a mount does not keep (docs/mount.md)."""
+        """A bind mount can show a removed directory, whose extended attributes a mount does not keep (docs/reference/mount.md)."""
         for inner in [inner for inner in self.mounts if not inner.files[-1].names]:
             self.unmount_inside(inner)
 

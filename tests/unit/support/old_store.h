@@ -1,4 +1,4 @@
-/* A store of format 4 in memory, with one content of each kind that the format had (docs/storage-format.md, "Migration").
+/* A store of format 4 in memory, with one content of each kind that the format had (docs/internals/storage-format.md, "Migration").
  * A content is described by a letter for each chunk: equal letters are equal bytes, and `0` is a hole. */
 #ifndef TESTS_UNIT_OLD_STORE_H
 #define TESTS_UNIT_OLD_STORE_H

@@ -1,5 +1,5 @@
 /* The keys of everything but file data below a volume's prefix. Numbers are 16 hex digits and ids 32, so that keys sort
- * by their fields. Every key is written once, or again with the same bytes. docs/bucket-format.md explains each kind. */
+ * by their fields. Every key is written once, or again with the same bytes. docs/internals/bucket-format.md explains each kind. */
 #ifndef GOSSIP_SRC_BUCKET_KEY_H
 #define GOSSIP_SRC_BUCKET_KEY_H
 

@@ -1,5 +1,5 @@
 /* The records that the archiver writes to a bucket: recovery points, and announcements of deletions. Both end with a
- * checksum. docs/bucket-format.md has the encoding. */
+ * checksum. docs/internals/bucket-format.md has the encoding. */
 #ifndef GOSSIP_SRC_BUCKET_RECORD_H
 #define GOSSIP_SRC_BUCKET_RECORD_H
 

@@ -1,4 +1,4 @@
-/* Garbage collection in a bucket. docs/protocol-buckets.md, "Garbage collection", is the specification.
+/* Garbage collection in a bucket. docs/internals/protocol-buckets.md, "Garbage collection", is the specification.
  *
  * The archiver runs a *round* every collect_ms, and on request. Each stage may take many steps:
  *

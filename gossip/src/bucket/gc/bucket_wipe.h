@@ -1,5 +1,5 @@
 /* After a purge, the archiver *wipes* the bucket: it deletes all bytes that the volume no longer references, without a grace
- * period. docs/protocol-buckets.md, "Wiping", is the specification.
+ * period. docs/internals/protocol-buckets.md, "Wiping", is the specification.
  *
  *   POLLING     every voter has erased the purged versions, so none will write them to the bucket again
  *   REBASING    a new base replaces all earlier recovery points and metadata

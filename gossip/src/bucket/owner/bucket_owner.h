@@ -1,4 +1,4 @@
-/* Who owns a prefix. docs/protocol-buckets.md, "Ownership", is the specification.
+/* Who owns a prefix. docs/internals/protocol-buckets.md, "Ownership", is the specification.
  *
  * Everything here follows one rule: write, then list. Of two parties that each PUT an object and then LIST, at least one
  * sees the other's object.

@@ -1,4 +1,4 @@
-/* Recovery points. docs/protocol-buckets.md, "Recovery points", is the specification.
+/* Recovery points. docs/internals/protocol-buckets.md, "Recovery points", is the specification.
  *
  * The functions that take a context end with one invocation of `done`, in a later step, unless bucket_job_cancel is called
  * with that context first. Their own error is NOMEM. */

@@ -3,7 +3,7 @@
  *   bucket_register.c        the methods WRITE_URL, REGISTER and COPY, and their checks
  *   bucket_register_batch.c  the queue of checked registrations, and the commits that it is turned into
  *
- * docs/protocol-buckets.md has the messages. */
+ * docs/internals/protocol-buckets.md has the messages. */
 #ifndef GOSSIP_SRC_BUCKET_REGISTER_H
 #define GOSSIP_SRC_BUCKET_REGISTER_H
 

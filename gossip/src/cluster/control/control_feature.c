@@ -160,7 +160,7 @@ static void explain_encryption(const struct control_proposal *proposal, const ch
     if (proposal->kind == CONTROL_CREATE)
         snprintf(ret_reason, CONTROL_REASON_MAX,
                  "no running storage node has encrypted storage; start storage nodes with --encrypt-key or "
-                 "on dm-crypt (docs/encryption.md)");
+                 "on dm-crypt (docs/guides/encryption.md)");
     else
         snprintf(ret_reason, CONTROL_REASON_MAX,
                  "node %s has no encrypted storage, so it cannot be a voter of a volume that requires it; "

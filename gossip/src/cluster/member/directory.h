@@ -11,7 +11,7 @@
 #define DESCRIPTION_SIZE_MAX 512
 #define GENERATION_MAX       ((uint64_t)1 << 62) /* none ever wraps */
 
-/* bytes is the description as it goes over the wire (docs/protocol-cluster.md, "Membership"), and is passed
+/* bytes is the description as it goes over the wire (docs/internals/protocol-cluster.md, "Membership"), and is passed
  * on as it came. */
 struct description {
     struct replica_slot by_store;

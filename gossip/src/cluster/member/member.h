@@ -5,7 +5,7 @@
  *   member_news.c       what is told on, and how often
  *   member_merge.c      what supersedes what
  *   member.c            making, unmaking, steps; what the other modules see
- *   member_wire.c       messages; docs/protocol-cluster.md, "Membership"
+ *   member_wire.c       messages; docs/internals/protocol-cluster.md, "Membership"
  *   member_probe.c      probes: direct, through others, of those that are gone
  *   member_join.c       asking the addresses of --join who is there
  *   member_exchange.c   comparing everything with one other

@@ -8,7 +8,7 @@
 
 #define CAPACITY_MIN 64
 
-_Static_assert(sizeof(struct cache_entry) == 80, "docs/limits.md states the memory per entry");
+_Static_assert(sizeof(struct cache_entry) == 80, "docs/reference/limits.md states the memory per entry");
 
 uint64_t cache_table_hash(const struct cache_segment *segment, uint64_t seed)
 {

@@ -1,5 +1,5 @@
 /* Coverage: when a voter of a volume with a bucket counts a content that it does not have, and what it records about those
- * that it counts by their bytes (replica/backlog.h). docs/protocol-buckets.md, "What a voter holds", has the rules. */
+ * that it counts by their bytes (replica/backlog.h). docs/internals/protocol-buckets.md, "What a voter holds", has the rules. */
 #ifndef GOSSIP_SRC_QUORUM_COVER_H
 #define GOSSIP_SRC_QUORUM_COVER_H
 

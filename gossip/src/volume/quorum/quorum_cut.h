@@ -1,5 +1,5 @@
 /* VOL@COMMIT and VOL@TIME: the phase CUTTING of a reload, which opens a view of a cut (replica/cut.h) or lists the changes
- * of a commit. docs/protocol-volumes.md, "Cuts", is the specification.
+ * of a commit. docs/internals/protocol-volumes.md, "Cuts", is the specification.
  *
  *   quorum_cut.c         takes the steps of a cut on this node or on a voter, and builds the view's layer
  *   quorum_cut_end.c     the answers to the caller

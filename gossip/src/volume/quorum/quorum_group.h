@@ -1,4 +1,4 @@
-/* Group commit: the views of several ranks, on any nodes, are published as one commit. docs/protocol-groups.md is the
+/* Group commit: the views of several ranks, on any nodes, are published as one commit. docs/internals/protocol-groups.md is the
  * specification. It is a two-phase commit whose decision is kept in the control log, so the loss of the coordinating
  * voter blocks nobody.
  *

@@ -1,4 +1,4 @@
-/* Reload, and opening a view, which begins with one: docs/protocol-volumes.md, "Commit and reload".
+/* Reload, and opening a view, which begins with one: docs/internals/protocol-volumes.md, "Commit and reload".
  *
  *   ASKING ──▶ APPLYING ──▶ the snapshot moves, or a view is opened on it
  *      └───────────┴──▶ UNAVAILABLE, and the old snapshot stays

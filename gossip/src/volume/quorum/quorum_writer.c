@@ -1,4 +1,4 @@
-/* A view's commit, from freezing to its outcome: docs/protocol-volumes.md, "Commit and reload".
+/* A view's commit, from freezing to its outcome: docs/internals/protocol-volumes.md, "Commit and reload".
  *
  *   (request) ─freeze─▶ SETTLING ─▶ BUILDING ─▶ UPLOADING ─▶ PREPARING ─stamp─▶ MINTING ─▶ APPLYING ─▶ answered
  *                          └────────────┴───────────┴────────────┴─▶ thawed: UNAVAILABLE, NOSPACE, REFUSED …

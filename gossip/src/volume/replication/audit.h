@@ -10,7 +10,7 @@
  *
  * Doubts come from messages that are sent anyway: a seat's fingerprint contradicts this node's, or a majority
  * seems to be behind it. audit.c collects them. quorum_audit.c asks the voters and decides, and image.c takes
- * the image. docs/protocol-volumes.md, "Diverged histories". */
+ * the image. docs/internals/protocol-volumes.md, "Diverged histories". */
 #ifndef GOSSIP_SRC_AUDIT_H
 #define GOSSIP_SRC_AUDIT_H
 

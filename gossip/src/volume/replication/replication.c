@@ -1,5 +1,5 @@
 /* The module replication: who is told of what, and steps. Its parts: replication.h. Messages:
- * docs/protocol-volumes.md, "Replication". */
+ * docs/internals/protocol-volumes.md, "Replication". */
 #include "volume/replication/replication.h"
 
 #include "gossip/access.h"

@@ -5,7 +5,7 @@
  * the last one. Each SUBSCRIBE is answered with a PUSH too, which proves that the voter is alive and reveals a lost PUSH.
  *
  * Subscriptions only lower the latency. They are kept in memory, and digests and pulls still deliver whatever they miss.
- * Messages: docs/protocol-volumes.md, "Subscriptions". */
+ * Messages: docs/internals/protocol-volumes.md, "Subscriptions". */
 #ifndef GOSSIP_SRC_SUBSCRIPTION_H
 #define GOSSIP_SRC_SUBSCRIPTION_H
 

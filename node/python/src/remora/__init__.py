@@ -7,7 +7,7 @@
         notes.write("seen by everybody after the commit")
     volume.commit()
 
-A node must run on the same machine (`remora node`). docs/python.md is the manual.
+A node must run on the same machine (`remora node`). docs/reference/python.md is the manual.
 """
 
 from .buckets import BucketStatus

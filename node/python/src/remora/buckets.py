@@ -48,9 +48,9 @@ def parameters(socket: str, choice: Choice, encrypt: bool) -> dict[str, Any]:
 
 
 def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt: bool = False) -> BucketStatus:
-    """Returns the status of the volume's [bucket](buckets.md): `url`, `size`, `objects`, `backlog`, `lag`,
+    """Returns the status of the volume's [bucket](../guides/buckets.md): `url`, `size`, `objects`, `backlog`, `lag`,
     `lag_commits`, `recovery_point`, `fenced`, `encrypted` and `error`. With `url`, it first gives the volume that
-    bucket, which is [encrypted](buckets.md#encryption) if `encrypt` is true. With
+    bucket, which is [encrypted](../guides/buckets.md#encryption) if `encrypt` is true. With
     `wait`, it returns once every earlier commit can be recovered from the bucket. Raises Invalid if there is no bucket.
 
         volume.bucket("s3://acme-remora/weights", wait=True)

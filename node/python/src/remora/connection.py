@@ -1,6 +1,6 @@
 """The connection to the node's socket, which all threads of a process share.
 
-The protocol is MessagePack-RPC (docs/api.md). Requests of several threads overlap. One of the waiting threads reads
+The protocol is MessagePack-RPC (docs/reference/api.md). Requests of several threads overlap. One of the waiting threads reads
 the socket and delivers the replies to all of them. The connection therefore needs no thread of its own, and the
 process can fork at any time. The child opens its own connection.
 """

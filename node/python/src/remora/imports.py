@@ -72,7 +72,7 @@ def import_from(
     message: str = "",
 ) -> ImportResult:
     """Downloads "hf://OWNER/NAME", "s3://BUCKET/PREFIX" or a URL into the directory `path` (default "/"), as one
-    commit. The arguments are those of `remora import` (docs/models.md), which must be in PATH and gets the credentials
+    commit. The arguments are those of `remora import` (docs/guides/models.md), which must be in PATH and gets the credentials
     in this process's environment. If many processes make the same call, one downloads and the others wait.
 
         volume.import_from("hf://distilbert/distilgpt2", hub_cache=True, include=["*.json", "*.safetensors"])

@@ -42,7 +42,7 @@ def purge(
     self: Volume, path: str | PurePosixPath, *, recursive: bool = False, force: bool = False,
     equal: bool = False, missing: bool = False, dry_run: bool = False,
 ) -> Purge:
-    """[Erases](purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
+    """[Erases](../guides/purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
     share the data, it raises FileExistsError, or with `force` purges them too. The result has `versions`, `size`,
     `shared`, `staying` (possible copies that are not purged), `unsearched` and `volumes`.
     The options are those of `remora purge`. The nodes erase the data in the background; see `purge_status`.

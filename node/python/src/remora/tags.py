@@ -1,4 +1,4 @@
-"""The methods of `Volume` for tags and versions (docs/versions.md)."""
+"""The methods of `Volume` for tags and versions (docs/guides/versions.md)."""
 
 from __future__ import annotations
 

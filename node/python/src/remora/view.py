@@ -67,7 +67,7 @@ def list_volumes(socket_path: str) -> list[dict[str, Any]]:
 
 
 class View:
-    """`options` are the parameters of view.open (docs/api.md). The node keeps the view until this object is closed
+    """`options` are the parameters of view.open (docs/reference/api.md). The node keeps the view until this object is closed
     or garbage-collected."""
 
     def __init__(self, socket_path: str, **options: Any) -> None:

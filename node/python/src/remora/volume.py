@@ -140,7 +140,7 @@ class Volume:
         with `open` and have been closed. Each mount is one atomic commit, and the files from `open` are another. The
         data is durable when the call returns. `log` and `show` report the `message` (at most 1,024 bytes).
 
-        With `group`, the call is one rank of a [group commit](training.md): it waits up to `timeout` seconds (default
+        With `group`, the call is one rank of a [group commit](../guides/training.md): it waits up to `timeout` seconds (default
         600) for the other ranks, publishes the changes of all as one commit, and reloads. `size` and `rank` default
         to WORLD_SIZE and RANK. A rank's changes must be either in one mount or in files from `open`, all closed.
 
@@ -484,7 +484,7 @@ class Volume:
         """Changes the volume's settings on all nodes, like `remora volume set`. `history` is the retention of earlier
         versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
         history before they refuse a commit. `require_encryption` restricts the volume to nodes with
-        [encrypted storage](encryption.md), and `audit` records accesses. Raises Conflict if a node must be upgraded first.
+        [encrypted storage](../guides/encryption.md), and `audit` records accesses. Raises Conflict if a node must be upgraded first.
 
             volume.configure(history=datetime.timedelta(days=1))
         """
@@ -574,8 +574,8 @@ class VolumeObjects:
         encrypt: bool = False, socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
-        `bucket` is the URL of its [bucket](buckets.md), or False for none even if the node has a default. Raises Conflict
-        if an existing volume does not have that URL. `encrypt` [encrypts](buckets.md#encryption) the bucket.
+        `bucket` is the URL of its [bucket](../guides/buckets.md), or False for none even if the node has a default. Raises Conflict
+        if an existing volume does not have that URL. `encrypt` [encrypts](../guides/buckets.md#encryption) the bucket.
 
         remora.Volume.objects.create("weights")
         """

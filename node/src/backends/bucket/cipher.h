@@ -1,4 +1,4 @@
-/* cipher: the keys and segments of encrypted objects, as in docs/bucket-format.md, "Encryption". No I/O; any thread.
+/* cipher: the keys and segments of encrypted objects, as in docs/internals/bucket-format.md, "Encryption". No I/O; any thread.
  *
  * This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) with AES-256-GCM and a key per object,
  * as in Tink. Every segment repeats the object's header, so a range needs only one request. */

@@ -5,7 +5,7 @@
  * credential shares is the *gate*: the CURVE key pair of the listening sockets, derived from the cluster key,
  * so that who has no credential cannot even finish a handshake. Who one is comes from elsewhere: each node
  * makes its own CURVE key pair and signs it with the key of its credential, whose chain ends at the cluster
- * key; hello presents all of it (docs/protocol.md, "Credentials"). No key file at all means a cluster key
+ * key; hello presents all of it (docs/internals/protocol.md, "Credentials"). No key file at all means a cluster key
  * drawn for the life of the keyring, which only ever listens on loopback: a node of its own has no peers, and
  * nobody else on its machine becomes one. */
 #ifndef NODE_TRANSPORT_CREDENTIAL_H
@@ -40,7 +40,7 @@ struct node_lineage {
 /* Borrowed from the lineage; NULL if it has no such key. */
 const struct node_key_info *node_lineage_find(const struct node_lineage *lineage,
                                               const struct replica_id *id);
-/* Appends the pairs of a map that describe one key (docs/api.md, key.list). */
+/* Appends the pairs of a map that describe one key (docs/reference/api.md, key.list). */
 #define NODE_LINEAGE_PAIRS 6
 void node_lineage_pack(const struct node_lineage *lineage, size_t index, struct replica_buffer *out);
 const char *node_lineage_role_name(enum gossip_role role);

@@ -1,4 +1,4 @@
-/* The set of revoked credentials (docs/protocol.md, "Revocation").
+/* The set of revoked credentials (docs/internals/protocol.md, "Revocation").
  *
  * A *revocation* is a credential's id, signed by a cluster key. It ends that credential and all that derive from it, but only
  * under that cluster key. Because it is signed, any node may pass it on, and a stolen credential cannot revoke another one.

@@ -1,4 +1,4 @@
-/* The master key of an encrypted data directory, wrapped by a key from the operator's key file (docs/storage-format.md).
+/* The master key of an encrypted data directory, wrapped by a key from the operator's key file (docs/internals/storage-format.md).
  *
  * The file holds two copies in separate blocks. A rotation overwrites them in place, one after the other. One copy therefore
  * survives a crash or a bad sector, and no copy under the old key stays behind in a free block. Any thread. */

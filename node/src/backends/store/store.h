@@ -10,7 +10,7 @@
  *               map.damaged-N when it is closed, or cannot be opened
  *   contents/   files and packs (replica/contents_files.h)
  *   RESERVE     space that is given back when somebody else fills the disk
- * docs/storage-format.md has the bytes. Threads: opening and closing on the loop thread, before and after all
+ * docs/internals/storage-format.md has the bytes. Threads: opening and closing on the loop thread, before and after all
  * others. */
 #ifndef NODE_STORE_STORE_H
 #define NODE_STORE_STORE_H
@@ -19,10 +19,10 @@
 #include "replica/contents.h"
 #include "replica/kv.h"
 
-#define NODE_STORE_VERSION      6 /* docs/storage-format.md, "Versions" */
+#define NODE_STORE_VERSION      6 /* docs/internals/storage-format.md, "Versions" */
 #define NODE_STORE_VERSION_MIN  2 /* the first one that was released */
 #define NODE_STORE_CURVE_SIZE   32
-#define NODE_STORE_MESSAGE_HINT "see docs/troubleshooting.md, \"A damaged store\""
+#define NODE_STORE_MESSAGE_HINT "see docs/guides/troubleshooting.md, \"A damaged store\""
 
 struct node_store_options {
     const char *path;

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define GUIDE "see docs/encryption.md"
+#define GUIDE "see docs/guides/encryption.md"
 
 static int fail_errno(const struct node_vault *vault, const char *action, char **ret_message)
 {

@@ -1,4 +1,4 @@
-/* A vault is a data directory that Remora encrypts with fscrypt (docs/encryption.md).
+/* A vault is a data directory that Remora encrypts with fscrypt (docs/guides/encryption.md).
  *
  *   ENCRYPTION   the wrapped master key (master_key.h); durable before anything is encrypted with it
  *   encrypted/   an ordinary store (store.h) under an fscrypt policy

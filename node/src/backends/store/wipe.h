@@ -1,4 +1,4 @@
-/* wipe: destroys the remains of deleted data in all files of a store. docs/storage-format.md, "Wiping", lists them. */
+/* wipe: destroys the remains of deleted data in all files of a store. docs/internals/storage-format.md, "Wiping", lists them. */
 #ifndef NODE_STORE_WIPE_H
 #define NODE_STORE_WIPE_H
 

@@ -1,5 +1,5 @@
 /* bulk_record: pieces of contents as one stream of bytes, encrypted and authenticated by AES-256-GCM
- * (libcrypto), or plain. docs/protocol.md, "The bulk channel", has the format.
+ * (libcrypto), or plain. docs/internals/protocol.md, "The bulk channel", has the format.
  *
  * A piece is a record with its head, then records with its bytes. A record has no length of its own: the head
  * says how many bytes follow, and they are cut at the same places by both ends. So the only number that is

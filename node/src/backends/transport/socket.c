@@ -1,4 +1,4 @@
-/* libzmq's sockets with the options that make them ours. What each option guards against: docs/protocol.md,
+/* libzmq's sockets with the options that make them ours. What each option guards against: docs/internals/protocol.md,
  * "Options of the sockets, and why". */
 #include "backends/transport/transport_internal.h"
 

@@ -32,7 +32,7 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 #define NODE_CONTROL_MESSAGE_MAX (GOSSIP_MESSAGE_SIZE_MAX + 4096)
 #define NODE_DATA_MESSAGE_MAX    ((1u << 20) + 4096)
 /* A piece of a content, and what tells which one it is: content id, kind, index
- * (docs/protocol-contents.md). */
+ * (docs/internals/protocol-contents.md). */
 #define NODE_PIECE_HEAD_SIZE 45
 #define NODE_PIECE_SIZE_MAX  ((size_t)1 << 20)
 /* Peers whose hello is remembered; the longest unheard must say it again. As many as there may be members. */

@@ -32,7 +32,7 @@
 #define NODE_HEARTBEAT_INTERVAL_MS 5000
 #define NODE_HEARTBEAT_TIMEOUT_MS  15000
 
-/* The first frame of every message between nodes; its first byte is the kind. docs/protocol.md,
+/* The first frame of every message between nodes; its first byte is the kind. docs/internals/protocol.md,
  * "Links". */
 enum node_frame_kind {
     NODE_FRAME_MESSAGE = 1,    /* to (16), on a plain data channel the token (16); second frame: the bytes */

@@ -1,4 +1,4 @@
-/* The audit log of a node (docs/audit.md). One hash chain covers all audited volumes.
+/* The audit log of a node (docs/guides/audit.md). One hash chain covers all audited volumes.
  *
  *   api/audit_call, mount/audited, mirror/server, peers ─▸ record ─▸ writer ─▸ segment, line
  *                                                                      │ the synced head

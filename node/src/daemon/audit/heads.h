@@ -1,4 +1,4 @@
-/* The heads that a voter keeps of the nodes' audit logs, in its log database (docs/storage-format.md).
+/* The heads that a voter keeps of the nodes' audit logs, in its log database (docs/internals/storage-format.md).
  *
  * A stored head is never replaced, so a node that rewrites its log cannot make the voter forget the old chain.
  * Errors: IO, CORRUPT, NOMEM. */

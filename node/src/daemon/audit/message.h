@@ -1,4 +1,4 @@
-/* The messages that anchor audit logs at the voters (docs/protocol.md, "Audit heads"). All are [seq, store, bytes]. */
+/* The messages that anchor audit logs at the voters (docs/internals/protocol.md, "Audit heads"). All are [seq, store, bytes]. */
 #ifndef NODE_AUDIT_MESSAGE_H
 #define NODE_AUDIT_MESSAGE_H
 

@@ -1,5 +1,5 @@
 /* The revoker keeps a node's revocations on disk, has the transport enforce them, and exchanges them with other nodes
- * (docs/protocol.md, "Revocation"). It uses no quorum, so a revocation works while voters are down or run an older version.
+ * (docs/internals/protocol.md, "Revocation"). It uses no quorum, so a revocation works while voters are down or run an older version.
  *
  * The node that takes a revocation from an operator pushes it to every member. Nodes that miss the push catch up by comparing
  * digests. Loop thread only. */

@@ -55,7 +55,7 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
  * bytes. */
 void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size);
 
-/* Sends a message of a service's own module (docs/protocol.md), at best effort. payload is borrowed. */
+/* Sends a message of a service's own module (docs/internals/protocol.md), at best effort. payload is borrowed. */
 void node_wire_tell(struct node *node, const struct replica_id *to, uint8_t module, uint8_t type,
                     const struct replica_buffer *payload);
 /* As node_transport_post, to a member. */

@@ -1,4 +1,4 @@
-/* What --metrics serves: figures in Prometheus' text format, made when somebody asks. docs/monitoring.md
+/* What --metrics serves: figures in Prometheus' text format, made when somebody asks. docs/reference/monitoring.md
  * lists them.
  *
  * Labels are bounded: nothing is said of single files, peers or clients, and of single volumes only while

@@ -1,7 +1,7 @@
 /* Pieces of contents, in (node_arrivals.c) and out (node_uploads.c). Their bytes never pass through the peer, which
  * orders uploads and is told the results.
  *
- * A frame of the data channel is a head (transport/piece_head.h) followed by the bytes; see docs/protocol.md. */
+ * A frame of the data channel is a head (transport/piece_head.h) followed by the bytes; see docs/internals/protocol.md. */
 #ifndef NODE_NODE_PIECES_H
 #define NODE_NODE_PIECES_H
 

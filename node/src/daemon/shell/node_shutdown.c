@@ -35,7 +35,7 @@
 #define LEAVE_MS         250   /* for the last messages to leave a busy machine */
 #define WRITE_BACK_MS    30000 /* for the dirty pages of kept mounts */
 #define COMMIT_ROUNDS    3   /* An edit that was under way can reach its view after the first last commit. */
-#define EXIT_INTERRUPTED 130 /* as shells report SIGINT; docs/operations.md */
+#define EXIT_INTERRUPTED 130 /* as shells report SIGINT; docs/guides/operations.md */
 
 bool node_publishes(const struct node *node, const struct replica_view_info *info)
 {

@@ -1,4 +1,4 @@
-/* Control messages. A frame is module u8, type u8, payload; docs/protocol.md. */
+/* Control messages. A frame is module u8, type u8, payload; docs/internals/protocol.md. */
 #include "daemon/shell/node_internal.h"
 
 #include "replica/error.h"

@@ -124,7 +124,7 @@ struct node_mount_info {
     struct replica_id view, volume;
     bool read_only, manual, verifies;
     enum node_mount_follow follow;
-    const char *follow_state;   /* as docs/api.md lists them; "" unless it follows */
+    const char *follow_state;   /* as docs/reference/api.md lists them; "" unless it follows */
     const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */
 };
 /* Those that are mounted. False: there are no more. */

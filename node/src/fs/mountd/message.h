@@ -1,4 +1,4 @@
-/* message: the protocol between a node and the process that holds its mounts (docs/mountd.md).
+/* message: the protocol between a node and the process that holds its mounts (docs/reference/mountd.md).
  *
  * The node sends a request on a SOCK_SEQPACKET unix socket and waits for the reply. Both are one mountd_packet in the host's
  * byte order, with descriptors attached. A holder outlives upgrades of the node, so a request never changes its meaning.

@@ -1,4 +1,4 @@
-/* server: the process that holds FUSE descriptors while their node restarts (docs/mountd.md). As remora-mountd it also mounts
+/* server: the process that holds FUSE descriptors while their node restarts (docs/reference/mountd.md). As remora-mountd it also mounts
  * and registers files for unprivileged nodes. As a node's private keeper it only holds descriptors.
  *
  *   server    accepts the connections of permitted users

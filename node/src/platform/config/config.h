@@ -12,7 +12,7 @@
 
 #define NODE_CONFIG_MOUNTS_MAX 64 /* each has threads and a view of its own */
 
-/* The Hub endpoint (docs/hub.md). */
+/* The Hub endpoint (docs/guides/hub.md). */
 struct node_hub_config {
     char *address; /* ADDRESS:PORT; NULL: it is off */
     char *volume, *upstream;
@@ -67,7 +67,7 @@ struct node_config {
     int log_level;
 };
 
-/* Defaults for this user: paths, port and sizes as in docs/operations.md. Errors: NOMEM. */
+/* Defaults for this user: paths, port and sizes as in docs/guides/operations.md. Errors: NOMEM. */
 int node_config_init(struct node_config *config);
 void node_config_close(struct node_config *config);
 

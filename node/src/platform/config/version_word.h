@@ -1,4 +1,4 @@
-/* version_word: the syntax VOL@X, where X is a tag, a commit id or a time (docs/versions.md).
+/* version_word: the syntax VOL@X, where X is a tag, a commit id or a time (docs/guides/versions.md).
  *
  * The form of X alone decides its kind, which is why a tag may not look like one of the others. Any thread. */
 #ifndef NODE_VERSION_WORD_H

@@ -1,4 +1,4 @@
-/* holder: takes, renews and releases a lease (docs/api.md), so that one thread in the cluster downloads while the others
+/* holder: takes, renews and releases a lease (docs/reference/api.md), so that one thread in the cluster downloads while the others
  * wait. The lease's note tells them the progress and the outcome. The functions block. */
 #ifndef DOWNLOAD_HOLDER_H
 #define DOWNLOAD_HOLDER_H

@@ -11,7 +11,7 @@ unsigned node_resources_cpus(void);
 /* Bytes of physical memory, or the cgroup's memory limit if that is lower. */
 uint64_t node_resources_memory(void);
 
-/* How much a node spends on file data in flight; docs/limits.md, "Memory", adds up the bound. */
+/* How much a node spends on file data in flight; docs/reference/limits.md, "Memory", adds up the bound. */
 struct node_budget {
     size_t connections; /* Bulk connections in each direction up to which a peer may get an additional one. */
     size_t

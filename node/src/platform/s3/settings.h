@@ -1,4 +1,4 @@
-/* settings: where the server is and how to reach it. docs/s3.md lists the variables and keys. Any thread that may
+/* settings: where the server is and how to reach it. docs/reference/s3.md lists the variables and keys. Any thread that may
  * block. */
 #ifndef S3_SETTINGS_H
 #define S3_SETTINGS_H

@@ -1,4 +1,4 @@
-/* api: the unix socket that apps speak to (docs/api.md). Loop thread only.
+/* api: the unix socket that apps speak to (docs/reference/api.md). Loop thread only.
  *
  * Layers: connection (bytes, frames, descriptors) → call (one request and its answer) → methods (what each
  * does, by node_request, the read-only accessors of the peer, and jobs on the workers). */

@@ -1,4 +1,4 @@
-/* The API and the audit log (docs/audit.md). Loop thread only. */
+/* The API and the audit log (docs/guides/audit.md). Loop thread only. */
 #ifndef NODE_API_AUDIT_H
 #define NODE_API_AUDIT_H
 

@@ -554,8 +554,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     if (api_is_stopping(api))
         api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is stopping; connect again when it has started");
     else if (call->method == NULL)
-        api_call_fail(call, REPLICA_E_INVALID, "%.*s: no such method; docs/api.md lists them", (int)name_n,
-                      name);
+        api_call_fail(call, REPLICA_E_INVALID, "%.*s: no such method; docs/reference/api.md lists them",
+                      (int)name_n, name);
     else if (call->method->needs == NODE_RIGHT_ALL && !api_is_own(call))
         api_call_fail(call, REPLICA_E_DENIED, "%s: only the node's own user, its group and root may do this",
                       call->method->name);

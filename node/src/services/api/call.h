@@ -280,7 +280,7 @@ int api_need(struct api_call *call, const char *volume, enum node_right right);
 int api_need_map(struct api_call *call, const struct replica_id *volume);
 
 /* entry.c */
-/* The keys of an entry of docs/api.md under the key "path" or "name". */
+/* The keys of an entry of docs/reference/api.md under the key "path" or "name". */
 void api_entry_pack(struct api_pack *out, struct replica_contents *contents, const char *key,
                     struct replica_path path, const struct replica_version *version);
 const char *api_entry_kind_name(enum replica_kind kind); /* "file" */

@@ -70,8 +70,8 @@ static void look_at_node(struct api_call *call, struct doctor_report *report)
     struct node *node = api_node(call->api);
     char text[512];
     if (node_space_refuses(node, true, text, sizeof text) != 0)
-        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/troubleshooting.md, \"A full disk\"", "%s",
-                   text);
+        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/guides/troubleshooting.md, \"A full disk\"",
+                   "%s", text);
     else
         doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
 }
@@ -84,10 +84,11 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
     struct gossip_member_record self;
     char usage[NODE_FULL_TEXT];
     if (refused != NULL)
-        doctor_say(report, "reads", DOCTOR_WRONG,
-                   "see docs/troubleshooting.md, \"A full disk\"; meanwhile programs that read through a "
-                   "mount get ENOSPC",
-                   "in the last ten minutes there was %s", refused);
+        doctor_say(
+            report, "reads", DOCTOR_WRONG,
+            "see docs/guides/troubleshooting.md, \"A full disk\"; meanwhile programs that read through a "
+            "mount get ENOSPC",
+            "in the last ten minutes there was %s", refused);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
         (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
@@ -139,7 +140,8 @@ static void look_at_cluster(struct api_call *call, struct doctor_report *report)
     struct gossip_control_status status;
     gossip_control_status(control, &status);
     if (waiting[0] != '\0')
-        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/operations.md, \"Bootstrapping a cluster\"",
+        doctor_say(report, "cluster", DOCTOR_WRONG,
+                   "see docs/guides/operations.md, \"Bootstrapping a cluster\"",
                    "this node is not in a cluster yet: %s", waiting);
     else if (replica_id_is_zero(&status.leader) || node_alarm_log_is_stopped(api_node(call->api)))
         doctor_say(report, "cluster", DOCTOR_WRONG,
@@ -168,12 +170,13 @@ static void look_at_former(struct api_call *call, struct doctor_report *report,
     char name[GOSSIP_NAME_MAX + 1];
     name_former(call, refusal->endpoint, name);
     if (name[0] != '\0' && strstr(refusal->reason, "another cluster") != NULL)
-        doctor_say(report, "clusters", DOCTOR_WRONG,
-                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; until then "
-                   "keep this node's data, which `--local` can read",
-                   "%s at %s was a member of this node's cluster, has lost its store, and is in another "
-                   "cluster now",
-                   name, refusal->endpoint);
+        doctor_say(
+            report, "clusters", DOCTOR_WRONG,
+            "see docs/guides/troubleshooting.md, \"When all founders have lost their disks\"; until then "
+            "keep this node's data, which `--local` can read",
+            "%s at %s was a member of this node's cluster, has lost its store, and is in another "
+            "cluster now",
+            name, refusal->endpoint);
 }
 
 static void look_at_foreigners(struct api_call *call, struct doctor_report *report)
@@ -184,12 +187,13 @@ static void look_at_foreigners(struct api_call *call, struct doctor_report *repo
     for (size_t i = 0; i < n; i++) {
         replica_id_format(&foreigners[i].store, store);
         replica_id_format(&foreigners[i].cluster, cluster);
-        doctor_say(report, "clusters", DOCTOR_WARNING,
-                   "if this cluster is new and that one had the data, all founders have lost their disks: "
-                   "see docs/troubleshooting.md, \"When all founders have lost their disks\"; otherwise "
-                   "restart that node with an empty --data directory",
-                   "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused",
-                   store, foreigners[i].endpoint, cluster);
+        doctor_say(
+            report, "clusters", DOCTOR_WARNING,
+            "if this cluster is new and that one had the data, all founders have lost their disks: "
+            "see docs/guides/troubleshooting.md, \"When all founders have lost their disks\"; otherwise "
+            "restart that node with an empty --data directory",
+            "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused", store,
+            foreigners[i].endpoint, cluster);
     }
 }
 
@@ -205,7 +209,7 @@ static void look_at_join(struct api_call *call, struct doctor_report *report)
         else if (refusals[i].reason[0] != '\0')
             doctor_say(report, "join", DOCTOR_WRONG,
                        "if this node belongs to another cluster, copy its files out and restart it with an "
-                       "empty --data directory; otherwise see docs/operations.md, \"Keys\"",
+                       "empty --data directory; otherwise see docs/guides/operations.md, \"Keys\"",
                        "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
         else
             doctor_say(report, "join", DOCTOR_WRONG,
@@ -301,7 +305,8 @@ static void look_at_required_encryption(struct api_call *call, struct doctor_rep
         if ((self.features & GOSSIP_MEMBER_ENCRYPTED) == 0 && replica != NULL &&
             replica_volume_state(replica)->ordered_seq > 0)
             doctor_say(
-                report, "encryption", DOCTOR_WRONG, "see docs/encryption.md, \"Encrypting an existing node\"",
+                report, "encryption", DOCTOR_WRONG,
+                "see docs/guides/encryption.md, \"Encrypting an existing node\"",
                 "this node is not encrypted, but has earlier data of volume %s, which requires encryption",
                 volume->name);
         if (!volume->deleted && volume->bucket.address[0] != '\0' &&
@@ -350,7 +355,7 @@ static void look_at_voters(struct api_call *call, struct doctor_report *report)
                    "a majority of the voters is offline for %s, so commits fail", stopped);
     if (lacking_n > 0)
         doctor_say(report, "voters", DOCTOR_WARNING,
-                   "start the offline voters, or replace them (docs/operations.md, \"Who votes\")",
+                   "start the offline voters, or replace them (docs/guides/operations.md, \"Who votes\")",
                    "some voters are offline for %s", lacking);
     if (stopped_n + lacking_n == 0)
         doctor_say(report, "voters", DOCTOR_WELL, "", "all voters of all volumes are alive");

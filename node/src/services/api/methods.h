@@ -1,4 +1,4 @@
-/* Every method of docs/api.md, by file. */
+/* Every method of docs/reference/api.md, by file. */
 #ifndef NODE_API_METHODS_H
 #define NODE_API_METHODS_H
 

@@ -43,7 +43,7 @@ const char *api_volume_phase_name(enum gossip_phase phase)
     return NAMES[phase];
 }
 
-/* The keys of a volume, as docs/api.md has them. */
+/* The keys of a volume, as docs/reference/api.md has them. */
 
 static void pack_volume(struct api_pack *out, const struct gossip_member *member,
                         const struct gossip_volume *volume)

@@ -49,7 +49,7 @@ void api_volume_bucket_pack_keys(struct api_pack *out, const struct gossip_volum
 void api_volume_bucket_ask_status(struct api_call *call, const struct replica_id *volume, api_done_fn done,
                                   void *context);
 bool api_volume_bucket_read_status(const uint8_t *result, size_t n, struct gossip_bucket_status *ret_status);
-/* The keys of the status, as docs/api.md has them. */
+/* The keys of the status, as docs/reference/api.md has them. */
 void api_volume_bucket_pack_status(struct api_call *call, const struct gossip_volume *volume,
                                    const struct gossip_bucket_status *status, struct api_pack *out);
 

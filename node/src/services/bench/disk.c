@@ -30,7 +30,7 @@
 #define BYTES_MAX   (16384 * MIB) /* More than a second at 100 Gbit/s. */
 #define TMPFS_MAX   (64 * MIB)    /* Files on tmpfs count towards the container's memory limit. */
 #define SPACE_PART  4
-/* For file systems without O_TMPFILE. The store removes such names at its start (docs/storage-format.md). */
+/* For file systems without O_TMPFILE. The store removes such names at its start (docs/internals/storage-format.md). */
 #define FALLBACK_NAME "tmp.bench"
 
 struct disk {

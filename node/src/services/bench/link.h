@@ -1,4 +1,4 @@
-/* link: the test of the link between two nodes (docs/protocol.md, "The link test"). One node asks
+/* link: the test of the link between two nodes (docs/internals/protocol.md, "The link test"). One node asks
  * (link_ask.c) and its peer answers (link_answer.c):
  *
  *   PING ──▶ RECEIVE ──▶ SEND ──▶ END

@@ -1,4 +1,4 @@
-/* message: the two control messages of a link test (docs/protocol.md, "The link test"). Pure. */
+/* message: the two control messages of a link test (docs/internals/protocol.md, "The link test"). Pure. */
 #ifndef NODE_BENCH_MESSAGE_H
 #define NODE_BENCH_MESSAGE_H
 

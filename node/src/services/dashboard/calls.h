@@ -1,4 +1,4 @@
-/* calls: a client of the node's own API (docs/api.md) that never waits: requests go out, answers come back on the
+/* calls: a client of the node's own API (docs/reference/api.md) that never waits: requests go out, answers come back on the
  * loop. */
 #ifndef NODE_DASHBOARD_CALLS_H
 #define NODE_DASHBOARD_CALLS_H

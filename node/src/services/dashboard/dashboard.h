@@ -1,4 +1,4 @@
-/* dashboard: the page that a node serves to browsers (docs/dashboard.md). Loop thread only.
+/* dashboard: the page that a node serves to browsers (docs/guides/dashboard.md). Loop thread only.
  *
  * It knows nothing of volumes or members. It is a client of the node's API like any other program: who asks for a link
  * over the socket lends it his rights, and what a browser with that link wants to know goes over a connection that has

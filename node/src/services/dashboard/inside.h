@@ -50,7 +50,7 @@ struct dashboard_visitor *dashboard_visitor_of(struct node_dashboard *dashboard,
 struct dashboard_visitor *dashboard_visitor_apart(const struct dashboard_visitor *visitor);
 void dashboard_visitor_hold(struct dashboard_visitor *visitor);
 void dashboard_visitor_release(struct dashboard_visitor *visitor);
-/* Calls a method of docs/api.md. params: a packed map, emptied. answer is called later, once, unless the call is
+/* Calls a method of docs/reference/api.md. params: a packed map, emptied. answer is called later, once, unless the call is
  * forgotten. Returns its number, or 0: the node cannot be asked (it stops, or has no memory), and answer is not called. */
 uint64_t dashboard_visitor_ask(struct dashboard_visitor *visitor, const char *method,
                                struct replica_buffer *params, dashboard_answer_fn answer, void *context);

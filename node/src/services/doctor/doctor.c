@@ -28,7 +28,7 @@
 #define MIB      ((uint64_t)1 << 20)
 /* Fewer free inodes than that are a warning: even small volumes need some thousands. */
 #define INODES_MIN 10000
-/* As docs/operations.md advises, for 1024 links on each channel. */
+/* As docs/guides/operations.md advises, for 1024 links on each channel. */
 #define DESCRIPTORS_WELL 8192
 
 void doctor_report_init(struct doctor_report *report)
@@ -116,8 +116,8 @@ static void look_at_store(struct doctor_report *report, const char *path, bool r
                    "%s does not exist yet; the node creates it at its first start", path);
     else if (rv != 0)
         doctor_say(report, "store", DOCTOR_WRONG,
-                   node_vault_exists(path) ? "see docs/encryption.md"
-                                           : "see docs/troubleshooting.md, \"A damaged store\"",
+                   node_vault_exists(path) ? "see docs/guides/encryption.md"
+                                           : "see docs/guides/troubleshooting.md, \"A damaged store\"",
                    "%s", message != NULL ? message : replica_error_text(rv));
     else
         doctor_say(report, "store", DOCTOR_WELL, "",

@@ -1,4 +1,4 @@
-/* mirror: the Hub endpoint (docs/hub.md), a caching proxy for the Hugging Face Hub whose cache is a volume.
+/* mirror: the Hub endpoint (docs/guides/hub.md), a caching proxy for the Hugging Face Hub whose cache is a volume.
  *
  * It is a client of the node's API, and never runs on the loop. Each connection and each download has a thread, which may
  * block. Nodes cooperate only through the volume (layout.h) and through leases.

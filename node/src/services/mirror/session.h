@@ -1,7 +1,7 @@
 /* session: one thread's connection to the node's API, with a private view of the endpoint's volume.
  *
  * A session starts as {.mirror = mirror}, and connects at its first use. Closing it discards its uncommitted changes, and it
- * can then be used again. The functions block, and return the errors of the API (docs/api.md). */
+ * can then be used again. The functions block, and return the errors of the API (docs/reference/api.md). */
 #ifndef MIRROR_SESSION_H
 #define MIRROR_SESSION_H
 

@@ -1,4 +1,4 @@
-/* Questions and sheets as nodes send them to each other (docs/protocol-contents.md, "The overview"). */
+/* Questions and sheets as nodes send them to each other (docs/internals/protocol-contents.md, "The overview"). */
 #ifndef NODE_OVERVIEW_SHEET_H
 #define NODE_OVERVIEW_SHEET_H
 

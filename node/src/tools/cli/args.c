@@ -18,7 +18,7 @@ const struct cli_option CLI_GLOBAL_OPTIONS[] = {
     {0, "socket", CLI_FILE, "PATH", "the node's API socket (default: REMORA_SOCKET, or this user's default)"},
     {0, "timeout", CLI_SECONDS, "S",
      "fail after S seconds without progress (default 30; less if a file is unreachable)"},
-    {0, "json", CLI_FLAG, NULL, "print JSON; docs/cli.md lists the keys"},
+    {0, "json", CLI_FLAG, NULL, "print JSON; docs/reference/cli.md lists the keys"},
     {'q', "quiet", CLI_FLAG, NULL, "do not print progress or success messages"},
     {'h', "help", CLI_FLAG, NULL, "show this help"},
     {0, NULL, CLI_FLAG, NULL, NULL},

@@ -1,4 +1,4 @@
-/* call: how a command calls a method of the node (docs/api.md) and reads the pages of a listing.
+/* call: how a command calls a method of the node (docs/reference/api.md) and reads the pages of a listing.
  *
  * Parameters are a list of fields (client/field.h), and answers are trees (value.h). A call frees the tree in *answer, which must be
  * initialized, and stores the new one there, or NULL after a failure. `answer` may be NULL. Except for the bare call, each passes

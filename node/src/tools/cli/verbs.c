@@ -374,7 +374,8 @@ const struct cli_verb CLI_VERBS[] = {
     {"bucket check", "URL", "test access to an S3 bucket, and name what is missing",
      "URL is s3://BUCKET or s3://BUCKET/PREFIX. The command lists the prefix, writes two small objects\n"
      "there, reads them, also through presigned URLs, and deletes them. It prints the endpoint, the region\n"
-     "and the source of the credentials, which come from AWS's variables and files (docs/s3.md). It needs\n"
+     "and the source of the credentials, which come from AWS's variables and files (docs/reference/s3.md). "
+     "It needs\n"
      "no node. Exits with 7 if credentials or permissions are missing or wrong, with 3 if the server is\n"
      "unavailable, and with 5 if the bucket is full.",
      NULL, 1, 1, cli_verb_bucket_check},
@@ -508,7 +509,7 @@ const struct cli_verb CLI_VERBS[] = {
      "SOURCE is hf://[datasets/]OWNER/NAME[@REVISION], s3://BUCKET/PREFIX or an https:// URL. Its files go\n"
      "into the directory PATH (default \"/\"), and replace files of the same name. A single file becomes\n"
      "PATH, unless that ends in \"/\". The command uses your own credentials: HF_TOKEN or the token file,\n"
-     "HF_ENDPOINT, and those of AWS (docs/models.md).\n\n"
+     "HF_ENDPOINT, and those of AWS (docs/guides/models.md).\n\n"
      "Only files that have changed are downloaded, and an interrupted import resumes. If several processes\n"
      "in the cluster run the same import, one downloads and the others wait for it.\n\n"
      "With --hub-cache, --delete removes only the other revisions of this repository.",
@@ -517,7 +518,7 @@ const struct cli_verb CLI_VERBS[] = {
      "URL is s3://BUCKET/PREFIX. A directory's files are written under PREFIX. A single file becomes the\n"
      "object PREFIX, or keeps its name if URL ends with a slash. VOL@TAG exports an earlier version.\n"
      "Objects that an earlier export wrote with the same data are skipped, and no object is deleted.\n"
-     "Symbolic links are followed. The command uses your own AWS credentials (docs/export.md).",
+     "Symbolic links are followed. The command uses your own AWS credentials (docs/guides/export.md).",
      EXPORT, 2, 3, cli_verb_export},
     {"warm", "VOL [PATH...]", "prefetch files to this node",
      "Prefetches the given paths, or the whole volume, as of the latest commit. If the files do not all\n"

@@ -14,7 +14,7 @@ struct cli_view_query {
     const char *volume; /* NULL: the views of all volumes */
     bool sizes;         /* also how much was written in each, which takes the node longer */
 };
-/* Calls visit for each view that the node tells of (docs/api.md, "view.list"), however many answers that takes. */
+/* Calls visit for each view that the node tells of (docs/reference/api.md, "view.list"), however many answers that takes. */
 int cli_view_each(struct cli *cli, const struct cli_view_query *query,
                   void (*visit)(void *context, const struct cli_value *view), void *context);
 

@@ -105,8 +105,8 @@ void manual_page(void)
     put_text(CLI_EXITS);
     fputs(".SH FILES\n.TP\n.I /etc/remora/node.conf\nThe configuration file of the systemd unit "
           "\\fBremora.service\\fR\n"
-          ".TP\n.I /usr/share/doc/remora/\nThe manual: concepts.md for the terms, operations.md and "
-          "troubleshooting.md for running nodes, "
-          "cli.md and api.md for scripts and programs\n",
+          ".TP\n.I /usr/share/doc/remora/\nThe manual: concepts.md explains the terms, guides/ describes "
+          "tasks, "
+          "and reference/ covers commands, settings and APIs\n",
           stdout);
 }

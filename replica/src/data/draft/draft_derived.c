@@ -18,7 +18,7 @@
 #define VOLUME_AT      8
 #define CONTENT_AT     (VOLUME_AT + REPLICA_ID_SIZE)
 #define RECORD_HEAD    (CONTENT_AT + REPLICA_CONTENT_ID_SIZE)
-_Static_assert(RECORD_HEAD == 64, "docs/storage-format.md");
+_Static_assert(RECORD_HEAD == 64, "docs/internals/storage-format.md");
 _Static_assert(sizeof(struct replica_hash) == REPLICA_HASH_SIZE, "an array of ids is written as it is");
 
 /* The table */

@@ -1,7 +1,7 @@
 /* Slabs: files that hold the drafts of many small new files, so that these cost no inode each.
  *
  * A slab is a sparse file of equal slots. A slot has a header and the bytes of one draft, and is used only once. The slab
- * is deleted when its last slot is vacated. docs/storage-format.md describes the format. Any thread may call these
+ * is deleted when its last slot is vacated. docs/internals/storage-format.md describes the format. Any thread may call these
  * functions; calls for one slot must not overlap. */
 #ifndef REPLICA_SRC_CONTENTS_DRAFT_SLAB_H
 #define REPLICA_SRC_CONTENTS_DRAFT_SLAB_H

@@ -1,4 +1,4 @@
-/* The records of the store under prefix `C` of the log (docs/storage-format.md). A change collects its records in one
+/* The records of the store under prefix `C` of the log (docs/internals/storage-format.md). A change collects its records in one
  * batch, so the maps, the files and the totals always agree after a crash. */
 #include "data/store/store.h"
 

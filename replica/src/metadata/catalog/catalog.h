@@ -1,4 +1,4 @@
-/* The entries of the catalog, as its readers and writers share them. docs/bucket-format.md has the encoding. */
+/* The entries of the catalog, as its readers and writers share them. docs/internals/bucket-format.md has the encoding. */
 #ifndef REPLICA_SRC_CATALOG_H
 #define REPLICA_SRC_CATALOG_H
 

@@ -1,6 +1,6 @@
 /* Keys of the log's records. They begin with v and the volume, so that all of a volume lie together; but what
  * says that a commit needs a content begins with that content, which is what is asked for.
- * docs/storage-format.md, "Log", has the list. */
+ * docs/internals/storage-format.md, "Log", has the list. */
 #include "metadata/volume/log_key.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* Keys of the log kv that belong to volumes: prefix `v`, the volume's id, a tag. docs/storage-format.md,
+/* Keys of the log kv that belong to volumes: prefix `v`, the volume's id, a tag. docs/internals/storage-format.md,
  * "Log". */
 #ifndef REPLICA_SRC_LOG_KEY_H
 #define REPLICA_SRC_LOG_KEY_H

@@ -1,4 +1,4 @@
-/* The items of an archive's parts, as the exporter and the importer share them. docs/bucket-format.md has the encoding.
+/* The items of an archive's parts, as the exporter and the importer share them. docs/internals/bucket-format.md has the encoding.
  *
  * A base has two halves, like the store that it comes from. The commits that are in the log keep their op lists. What lies
  * before them is the *snapshot*: versions by target, each with its *place* in the order of application. Place 1 stands for

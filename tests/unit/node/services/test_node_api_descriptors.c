@@ -9,7 +9,7 @@
 #include <sys/un.h>
 
 #define PATIENCE_MS 60000
-#define FDS_MAX     64 /* of one message, as docs/api.md says */
+#define FDS_MAX     64 /* of one message, as docs/reference/api.md says */
 
 /* One connection, and the messages that this test writes to it by itself. */
 struct raw {

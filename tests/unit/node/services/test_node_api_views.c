@@ -1,4 +1,4 @@
-/* The methods of docs/api.md on a real node: the node itself, volumes, views. */
+/* The methods of docs/reference/api.md on a real node: the node itself, volumes, views. */
 #include "node_fixture.h"
 
 /* What the node waits for, in words; "" once it is ready. */

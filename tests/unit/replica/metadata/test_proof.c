@@ -27,7 +27,7 @@ static void only_its_maker_knows_a_mark(void **state)
     (void)state;
     say(&statement, 7, "held", 5);
     replica_proof_make(&statement, &proof);
-    assert_memory_equal(proof.bytes, KNOWN, sizeof KNOWN); /* docs/protocol-volumes.md, "Marks" */
+    assert_memory_equal(proof.bytes, KNOWN, sizeof KNOWN); /* docs/internals/protocol-volumes.md, "Marks" */
     say(&statement, 7, "held", 5);
     assert_true(replica_proof_check(&statement, &proof));
     say(&statement, 8, "held", 5);

@@ -12,7 +12,7 @@ import { transfers } from "./transfers.js";
 import { volume } from "./volume.js";
 
 /**
- * What the node last said, in its own words (docs/api.md).
+ * What the node last said, in its own words (docs/reference/api.md).
  * @typedef {object} Store
  * @property {any} status of cluster.status
  * @property {any[]} members

@@ -4,7 +4,7 @@ import { encode } from "./text.js";
 /** @typedef {{symbol: string, text: string}} Refusal */
 
 export class NodeError extends Error {
-  /** @param {string} symbol as docs/api.md has them; "GONE": the node does not answer @param {string} text */
+  /** @param {string} symbol as docs/reference/api.md has them; "GONE": the node does not answer @param {string} text */
   constructor(symbol, text) {
     super(text);
     this.symbol = symbol;

@@ -14,7 +14,7 @@ void cli_show_time(const struct remora_entry *entry, char ret_text[CLI_TIME_TEXT
 void cli_show_name(const struct cli *cli, const char *name);
 /* After the last name of a line. */
 void cli_show_end(const struct cli *cli);
-/* The object that docs/cli.md describes. */
+/* The object that docs/reference/cli.md describes. */
 void cli_show_entry(const struct cli *cli, const char *path, const struct remora_entry *entry);
 
 #endif

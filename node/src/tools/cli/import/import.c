@@ -1,4 +1,4 @@
-/* remora import (docs/models.md).
+/* remora import (docs/guides/models.md).
  *
  *   take the turn ──▸ list the source ──▸ plan ──▸ download ──▸ commit ──▸ pass the result to the imports that wait
  *     turn.h           source.h           plan.h   window.h

@@ -1,4 +1,4 @@
-/* turn: lets one of several identical imports in the cluster work, while the others wait. It uses a lease (docs/api.md), whose
+/* turn: lets one of several identical imports in the cluster work, while the others wait. It uses a lease (docs/reference/api.md), whose
  * note carries the holder's progress and finally its result. A thread with its own connection renews the lease, because the
  * main thread makes calls of any duration.
  *

@@ -1,4 +1,4 @@
-/* remora watch: prints changes as they are committed, by a series of long polls (docs/api.md, "volume.watch"). */
+/* remora watch: prints changes as they are committed, by a series of long polls (docs/reference/api.md, "volume.watch"). */
 #include "tools/cli/cli.h"
 
 #include <ctype.h>

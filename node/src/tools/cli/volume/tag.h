@@ -4,7 +4,7 @@
 
 #include "tools/cli/cli.h"
 
-/* Visits each tag (docs/api.md, "tag.list") in name order, until visit returns an exit code. 0 or an exit code. */
+/* Visits each tag (docs/reference/api.md, "tag.list") in name order, until visit returns an exit code. 0 or an exit code. */
 int cli_tag_each(struct cli *cli, const char *volume,
                  int (*visit)(void *context, const struct cli_value *tag), void *context);
 

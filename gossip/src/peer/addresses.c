@@ -63,11 +63,11 @@ void peer_addresses_keep(struct gossip_peer *peer, struct gossip_update *update)
     struct peer_addresses *addresses = &peer->addresses;
     uint64_t changes = gossip_member_changes(peer->member);
     struct gossip_control_status status;
-    struct addresses now = {.n = 0}, kept = {.n = 0};
     gossip_control_status(peer->control, &status);
     if (changes == addresses->changes && status.members_n == addresses->n &&
         memcmp(status.members, addresses->stores, status.members_n * sizeof status.members[0]) == 0)
         return;
+    struct addresses now = {.n = 0}, kept = {.n = 0};
     addresses->changes = changes;
     addresses->n = status.members_n;
     memcpy(addresses->stores, status.members, sizeof addresses->stores);

@@ -4,9 +4,12 @@
 
 #include <string.h>
 
+/* Orders as memcmp does. Ids are random, so the first byte nearly always decides, and a test for equality needs no call. */
 int replica_id_compare(const struct replica_id *a, const struct replica_id *b)
 {
-    return memcmp(a->bytes, b->bytes, sizeof a->bytes);
+    if (a->bytes[0] != b->bytes[0])
+        return a->bytes[0] < b->bytes[0] ? -1 : 1;
+    return replica_id_equal(a, b) ? 0 : memcmp(a->bytes, b->bytes, sizeof a->bytes);
 }
 
 void replica_hex_format(const uint8_t *bytes, size_t n, char *ret_text)

@@ -17,6 +17,11 @@ static size_t position(const struct replica_vector *vector, const struct replica
     return i;
 }
 
+static bool is_same_actor(const struct replica_actor *a, const struct replica_actor *b)
+{
+    return a->epoch == b->epoch && replica_id_equal(&a->store, &b->store);
+}
+
 void replica_vector_clear(struct replica_vector *vector)
 {
     vector->since = 0;
@@ -25,11 +30,12 @@ void replica_vector_clear(struct replica_vector *vector)
 
 uint64_t replica_vector_get(const struct replica_vector *vector, const struct replica_actor *actor)
 {
-    bool found;
-    size_t at = position(vector, actor, &found);
     if (actor->epoch < vector->since)
         return REPLICA_SEQ_ALL;
-    return found ? vector->entries[at].seq : 0;
+    for (size_t i = 0; i < vector->n; i++)
+        if (is_same_actor(&vector->entries[i].actor, actor))
+            return vector->entries[i].seq;
+    return 0;
 }
 
 int replica_vector_set(struct replica_vector *vector, const struct replica_actor *actor, uint64_t seq)
@@ -75,6 +81,8 @@ static void begin_at(struct replica_vector *vector, uint64_t since)
 
 int replica_vector_join(struct replica_vector *into, const struct replica_vector *from)
 {
+    if (replica_vector_covers(into, from))
+        return 0;
     struct replica_vector joined = *into;
     if (from->since > joined.since)
         begin_at(&joined, from->since);
@@ -134,7 +142,13 @@ uint64_t replica_vector_count(const struct replica_vector *vector)
 
 bool replica_vector_equal(const struct replica_vector *a, const struct replica_vector *b)
 {
-    return a->since == b->since && a->n == b->n && replica_vector_covers(a, b) && replica_vector_covers(b, a);
+    if (a->since != b->since || a->n != b->n)
+        return false;
+    for (size_t i = 0; i < a->n; i++)
+        if (a->entries[i].seq != b->entries[i].seq ||
+            !is_same_actor(&a->entries[i].actor, &b->entries[i].actor))
+            return false;
+    return true;
 }
 
 void replica_vector_cut(struct replica_vector *vector, uint64_t since, const struct replica_vector *cut)

@@ -8,6 +8,7 @@
 #include "sim/purge.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -200,9 +201,8 @@ static uint8_t *fill(int64_t seed, size_t n)
         abort();
     gossip_random_init(&random, (uint64_t)seed, 0);
     for (size_t i = 0; i < n; i += sizeof(uint64_t)) {
-        uint64_t word = gossip_random_next(&random);
-        for (size_t b = 0; b < sizeof word; b++)
-            bytes[i + b] = (uint8_t)(word >> (8 * b));
+        const uint64_t word = htole64(gossip_random_next(&random));
+        memcpy(bytes + i, &word, sizeof word);
     }
     return bytes;
 }

@@ -2,7 +2,11 @@
  * share and its last words in a file without a name. Both are there from the pool's beginning to its end. */
 #include "program/pool.h"
 
+#include "replica/merkle.h"
+
 #include <assert.h>
+#include <limits.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,6 +19,9 @@
 /* Of processor time, so that a busy machine fails nothing. A run takes well below a second, with sanitizers
  * longer. */
 #define RUN_S_MAX 120
+
+#define HEAP_BYTES      (16 << 20) /* Most runs need less. */
+#define HUGE_PAGE_BYTES (2 << 20)
 
 struct slot {
     pid_t pid; /* 0: free */
@@ -38,12 +45,25 @@ static void open_slot(struct slot *slot)
         abort();
 }
 
+/* A run starts with an empty heap, and would spend a sixth of its time on page faults. So its heap gets huge pages, and
+ * keeps what is freed. If the system or a sanitizer's allocator ignores that, the run is only slower. */
+static void prepare_heap(void)
+{
+    mallopt(M_MMAP_THRESHOLD, 2 * HEAP_BYTES);
+    mallopt(M_TRIM_THRESHOLD, INT_MAX);
+    uint8_t *heap = malloc(HEAP_BYTES);
+    if (heap != NULL)
+        (void)madvise(heap + -(uintptr_t)heap % HUGE_PAGE_BYTES, HEAP_BYTES - HUGE_PAGE_BYTES, MADV_HUGEPAGE);
+    free(heap);
+}
+
 struct pool *pool_new(uint64_t jobs)
 {
     size_t n = jobs > 0 ? (size_t)jobs : (size_t)sysconf(_SC_NPROCESSORS_ONLN);
     struct pool *pool = calloc(1, sizeof *pool + n * sizeof pool->slots[0]);
     if (pool == NULL)
         abort();
+    replica_merkle_hash_bytes("", 0, &(struct replica_hash){{0}}); /* Else each run initializes libcrypto. */
     pool->n = n;
     pool->limit_s = RUN_S_MAX;
     for (size_t i = 0; i < n; i++)
@@ -98,6 +118,7 @@ void pool_start(struct pool *pool, const struct plan *plan, uint64_t tag)
     if (slot->pid == 0) {
         dup2(slot->words, STDERR_FILENO);
         setrlimit(RLIMIT_CPU, &(struct rlimit){pool->limit_s, RLIM_INFINITY}); /* then SIGXCPU */
+        prepare_heap();
         plan_run(plan, NULL, slot->result);
         exit(0); /* with the checks and counts of a sanitizer or gcov */
     }

@@ -3,6 +3,8 @@
 #include "oracle/promises.h"
 
 #include "gossip/answer.h"
+#include "peer/peer.h"
+#include "volume/quorum/quorum_writer.h"
 
 #include <assert.h>
 #include <string.h>
@@ -56,6 +58,17 @@ static void name(struct world *world, struct world_call *call, const struct repl
                 (unsigned long long)call->token, id->bytes[0], id->bytes[1], id->bytes[2], id->bytes[3]);
 }
 
+/* Whether the call waits for the view's next commit. The commit before it can take several ids meanwhile: one for each
+ * part, and a new one when it starts again. */
+static bool is_queued(const struct world *world, const struct world_call *call)
+{
+    const struct commit *commit = quorum_writer_find(&world->nodes[call->node].peer->quorum, &call->view);
+    for (size_t i = 0; commit != NULL && i < commit->later_n; i++)
+        if (commit->later[i].token == call->token)
+            return true;
+    return false;
+}
+
 /* Of changes that are too many for one commit the view commits one part after the other. */
 static void look_at_view(struct world *world, struct world_call *call)
 {
@@ -63,7 +76,9 @@ static void look_at_view(struct world *world, struct world_call *call)
     struct replica_id *before;
     if (replica_id_is_zero(&id) || replica_id_equal(&id, &call->oracle.in_flight))
         return;
-    if (replica_id_is_zero(&call->oracle.commit)) {
+    if (is_queued(world, call)) {
+        call->oracle.in_flight = id;
+    } else if (replica_id_is_zero(&call->oracle.commit)) {
         name(world, call, &id);
     } else if (!replica_id_equal(&id, &call->oracle.part)) {
         before = hash_table_put(&world->oracle->parts, &id);

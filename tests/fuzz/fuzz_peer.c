@@ -91,7 +91,7 @@ static void write_past(struct world *world, bool member)
     assert(registry != NULL);
     volume.creator = world->principals[0].store;
     volume.index = 1;
-    volume.features = GOSSIP_FEATURES;
+    volume.features = GOSSIP_VOLUME_FEATURES;
     volume.configuration =
         (struct gossip_configuration){.epoch = 1, .phase = GOSSIP_PHASE_FINAL, .minting = 1};
     for (size_t i = 0; i < 3; i++)

@@ -80,8 +80,8 @@ int world_cluster_create(struct world *world, size_t node, const char *name, str
 int world_cluster_enable_features(struct world *world, size_t node, const char *name)
 {
     const struct gossip_control_request request = {
-        .kind = GOSSIP_CONTROL_SET, .name = name, .features = GOSSIP_FEATURES};
-    struct everywhere everywhere = {.world = world, .name = name, .features = GOSSIP_FEATURES};
+        .kind = GOSSIP_CONTROL_SET, .name = name, .features = GOSSIP_VOLUME_FEATURES};
+    struct everywhere everywhere = {.world = world, .name = name, .features = GOSSIP_VOLUME_FEATURES};
     const int rv = world_call_wait(world, world_cluster_control(world, node, &request));
     if (rv != 0)
         return rv;

@@ -178,7 +178,9 @@ void control_feature_explain(const struct gossip_control *control, const struct 
     char name[GOSSIP_NAME_MAX + 1];
     gossip_member_name(control->member, older, name);
     const bool is_known = gossip_member_find(control->member, older, &record);
-    if (is_known && record.features == GOSSIP_FEATURES && involves_encryption(control, proposal))
+    if (is_known &&
+        (record.features & (GOSSIP_VOLUME_FEATURES | GOSSIP_MEMBER_ENCRYPTED)) == GOSSIP_VOLUME_FEATURES &&
+        involves_encryption(control, proposal))
         explain_encryption(proposal, name, ret_reason);
     else if (proposal->kind == CONTROL_CHANGE)
         snprintf(ret_reason, CONTROL_REASON_MAX,

@@ -81,7 +81,7 @@ uint32_t control_record_features_needed(const struct control_proposal *proposal)
         needed |= GOSSIP_FEATURE_BUCKETS;
     if ((settings->safeguards_on | settings->safeguards_off) != 0 || is_encrypted(&settings->bucket))
         needed |= GOSSIP_FEATURE_SAFEGUARDS;
-    if ((needed & GOSSIP_FEATURES) != 0 || settings->has_history ||
+    if ((needed & GOSSIP_VOLUME_FEATURES) != 0 || settings->has_history ||
         (proposal->kind == CONTROL_SET && settings->has_frees_history))
         needed |= GOSSIP_FEATURE_VERSIONS;
     return needed;

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-static const char *const NAMES[] = {"versions", "buckets", "safeguards"}; /* by bit */
+static const char *const NAMES[] = {"versions", "buckets", "safeguards", "lifetimes"}; /* by bit */
 #define NAMES_N (sizeof NAMES / sizeof NAMES[0])
 _Static_assert(GOSSIP_FEATURES == (1u << NAMES_N) - 1, "every feature has a name");
 

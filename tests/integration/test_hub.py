@@ -2,6 +2,7 @@
 import concurrent.futures
 import hashlib
 import http.client
+import itertools
 import json
 import mmap
 import os
@@ -378,6 +379,23 @@ class Access(HubTest):
         self.hub.route = lambda handler, _: send_json(handler, "Moved", 302, {"Location": self.hub.cdn.url})
         self.hub.cdn.route = lambda handler, _: send_json(handler, "Down for maintenance")
         self.assertEqual([endpoint.status(MODEL, token=token) for token in (None, "wrong")], [502, 502])
+
+    def test_what_a_token_fetches_before_the_refresh_stays_private(self):
+        nodes = self.start("--hub-refresh", "3600", caches=1)
+        public = self.hub.publish("o/m", {"model.bin": b"public"}, "old", tokens=("good",))
+        self.assertEqual([endpoint.get(resolve("o/m", revision=public), token="good") for endpoint in nodes], [b"public"] * 2)
+        self.hub.down = True
+        self.assertEqual([endpoint.get(resolve("o/m", revision=public)) for endpoint in nodes], [b"public"] * 2)
+        self.hub.down = False
+        commit = self.hub.publish("o/m", {"model.bin": b"secret"}, "next", private=True)
+        for target in (resolve("o/m", revision=commit), resolve("o/m", revision="next"), f"/api/models/o/m/tree/{commit}",
+                       "/api/models/o/m/revision/next", "/api/models/o/m/refs"):
+            nodes[0].get(target, token="good")
+            for endpoint, token in itertools.product(reversed(nodes), (None, "wrong")):
+                self.assertIn(endpoint.status(target, token=token), (401, 404), target)
+        self.hub.down = True
+        self.assertEqual(nodes[0].get(resolve("o/m", revision=commit), token="good"), b"secret")
+        self.assertNotEqual(nodes[1].status(resolve("o/m", revision=commit)), 200)
 
     def close_repository(self, endpoint):
         self.hub.repositories["o/m"].private = True

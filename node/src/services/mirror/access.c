@@ -69,8 +69,9 @@ bool mirror_access_check(struct mirror *mirror, const struct hub_repo *repo, con
         .kind = MIRROR_DOCUMENT_PUBLIC, .repo = repo, .revision = "main", .authorization = authorization};
     struct mirror_document *info = mirror_document_get(mirror, &query, ret_failure);
     const bool is_public = info != NULL && info->revision.is_public;
-    /* A repository with stale information may have become private, and a token would then fetch its files for everybody. */
-    *ret_access = (struct mirror_access){is_public && info->is_stale ? "" : authorization, info};
+    *ret_access = (struct mirror_access){is_public ? info->revision.commit : NULL, info};
+    if (info != NULL && info->is_restricted && authorization[0] == '\0')
+        mirror_cache_release(&ret_access->main);
     if (info == NULL && authorization[0] == '\0' && ret_failure->refusal != HUB_REFUSAL_REVISION)
         return false;
     return is_public || check_token(mirror, repo, authorization, ret_failure);

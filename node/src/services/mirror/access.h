@@ -8,7 +8,7 @@
 #include "services/mirror/document.h"
 
 struct mirror_access {
-    const char *authorization;    /* for requests to the Hub: the caller's, or "" */
+    const char *public_commit;    /* for queries (document.h); it points into `main` */
     struct mirror_document *main; /* the information about "main", or NULL */
 };
 

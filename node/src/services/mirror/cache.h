@@ -14,9 +14,9 @@
 /* One response of the Hub. Only its atomic fields change once it is in the cache. */
 struct mirror_document {
     atomic_uint references;
-    atomic_bool is_stale;    /* It has expired, and the Hub was unavailable. */
     atomic_bool needs_token; /* The last refresh had no token, and met the rate limit. */
     uint64_t fetched_ms;     /* since 1970 */
+    bool is_restricted;      /* It was fetched with a token, and is not known to be public (document.h). */
     struct mirror_failure failure;
     struct replica_buffer body;
     struct hub_revision revision; /* of a revision's information */

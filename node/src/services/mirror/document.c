@@ -59,13 +59,28 @@ static bool is_about_commit(const struct mirror_query *query)
     return hub_repo_is_hex(query->revision, HUB_SHA1_HEX);
 }
 
-/* How long the best document stays fresh; 0 if it has expired or is missing. */
+static bool has_token(const struct mirror_query *query)
+{
+    return query->authorization[0] != '\0';
+}
+
+/* Whether the caller may get a document that another request has fetched. */
+static bool may_reuse(const struct lookup *lookup, const struct mirror_document *document)
+{
+    const struct mirror_query *query = lookup->query;
+    if (query->kind == MIRROR_DOCUMENT_PUBLIC)
+        return !document->revision.is_public ||
+               !mirror_cache_is_revoked(lookup->mirror->cache, lookup->key, document->fetched_ms);
+    return !document->is_restricted || (query->public_commit == NULL && has_token(query));
+}
+
+/* How long the best document stays fresh; 0 if it has expired, is missing, or is not for this caller. */
 static uint64_t fresh_ms(const struct lookup *lookup)
 {
     const struct mirror_document *document = lookup->document;
     const uint64_t now_ms = node_wall_ms(), life_ms = lookup->mirror->config->refresh_ms;
     uint64_t age_ms;
-    if (document == NULL || mirror_failure_is_outage(&document->failure))
+    if (document == NULL || mirror_failure_is_outage(&document->failure) || !may_reuse(lookup, document))
         return 0;
     if (document->failure.status == 0 && is_about_commit(lookup->query))
         return UINT64_MAX;
@@ -105,6 +120,7 @@ static struct mirror_document *read_document(struct lookup *lookup, const struct
     uint8_t *data;
     if (document == NULL)
         return NULL;
+    document->is_restricted = stat->is_restricted;
     if (stat->size == 0) {
         mirror_failure_refuse(&document->failure, 404,
                               lookup->query->kind == MIRROR_DOCUMENT_REVISION ? HUB_REFUSAL_REVISION
@@ -165,9 +181,11 @@ static bool commit_document(const struct lookup *lookup, struct mirror_session *
         !mirror_space_make(session, &(struct mirror_need){.repo = lookup->query->repo, .bytes = body->size},
                            ret_failure))
         return false;
+    session->restricts = lookup->document->is_restricted;
     if (rv == 0)
         rv = mirror_session_put(session, lookup->path.text, body->data, body->size,
                                 lookup->document->fetched_ms);
+    session->restricts = false;
     if (rv == 0) {
         note_branch(lookup, session);
         rv = mirror_session_commit(session);
@@ -195,13 +213,7 @@ static void store_document(struct lookup *lookup)
 
 static bool has_fallback(const struct lookup *lookup)
 {
-    return lookup->stored &&
-           !mirror_cache_is_revoked(lookup->mirror->cache, lookup->key, lookup->stored->fetched_ms);
-}
-
-static bool has_token(const struct mirror_query *query)
-{
-    return query->authorization[0] != '\0';
+    return lookup->stored && may_reuse(lookup, lookup->stored);
 }
 
 static struct replica_buffer document_url(const char *base, const struct mirror_query *query)
@@ -224,6 +236,35 @@ static struct replica_buffer document_url(const char *base, const struct mirror_
     return url;
 }
 
+/* Asks whether the repository is still public, and otherwise makes this node's next request refresh that information. */
+static bool is_still_public(const struct lookup *lookup)
+{
+    struct mirror *mirror = lookup->mirror;
+    const struct mirror_query query = {
+        .kind = MIRROR_DOCUMENT_PUBLIC, .repo = lookup->query->repo, .revision = "main"};
+    const struct mirror_request request = {.url = document_url(mirror->config->upstream, &query),
+                                           .authorization = lookup->query->authorization,
+                                           .has_fallback = true};
+    struct replica_buffer body = {0};
+    struct hub_revision revision;
+    const bool is_known = mirror_upstream_get(mirror, request, &body, &(struct mirror_failure){0}) &&
+                          hub_answer_revision(body.data, body.size, &revision) == 0;
+    replica_buffer_close(&body);
+    if (is_known && !revision.is_public)
+        mirror_cache_revoke(mirror->cache, mirror_cache_key(mirror->cache, document_path(&query).text),
+                            node_wall_ms());
+    return is_known && revision.is_public;
+}
+
+/* For a document that has just been fetched. If the repository is public afterwards, so is all that it had before. */
+static bool is_known_public(const struct lookup *lookup)
+{
+    const char *public_commit = lookup->query->public_commit;
+    return lookup->document->revision.is_public ||
+           (public_commit != NULL &&
+            (strcmp(lookup->query->revision, public_commit) == 0 || is_still_public(lookup)));
+}
+
 static void ask_hub(const struct lookup *lookup, const char *authorization)
 {
     const struct mirror_query *query = lookup->query;
@@ -234,8 +275,9 @@ static void ask_hub(const struct lookup *lookup, const char *authorization)
                                            .must_be_small = query->must_be_small};
     struct mirror_document *document = lookup->document;
     document->failure = (struct mirror_failure){0};
-    if (mirror_upstream_get(lookup->mirror, request, &document->body, &document->failure))
-        parse_document(query, document);
+    if (mirror_upstream_get(lookup->mirror, request, &document->body, &document->failure) &&
+        parse_document(query, document))
+        document->is_restricted = authorization[0] != '\0' && !is_known_public(lookup);
 }
 
 /* failure: what another node has just been told, or NULL to ask the Hub. Each token has a rate limit of its own. */
@@ -254,13 +296,15 @@ static void request_document(struct lookup *lookup, const struct mirror_failure 
         ask_hub(lookup, query->authorization);
 }
 
-/* A refusal of one caller's token says nothing about other callers. */
+/* A refusal of one caller's token says nothing about other callers. Nodes of release 0.2 ignore the restriction of a document, so
+ * it is not stored while the repository seems public. */
 static bool is_shareable(const struct lookup *lookup)
 {
     const struct mirror_document *document = lookup->document;
-    return document != NULL && (lookup->query->kind == MIRROR_DOCUMENT_PUBLIC ||
-                                (document->failure.refusal != HUB_REFUSAL_REPO &&
-                                 document->failure.refusal != HUB_REFUSAL_GATED));
+    return document != NULL &&
+           (lookup->query->kind == MIRROR_DOCUMENT_PUBLIC ||
+            (may_reuse(lookup, document) && document->failure.refusal != HUB_REFUSAL_REPO &&
+             document->failure.refusal != HUB_REFUSAL_GATED));
 }
 
 /* Waits until the volume has a fresh copy (HELD), or the caller has to get one. */
@@ -326,7 +370,6 @@ static void revalidate(struct lookup *lookup)
         node_log(NODE_LOG_WARNING, "hub_stale", "repository=%s text=\"%s\"", lookup->query->repo->name,
                  lookup->document->failure.text);
         mirror->counters.stale_answers++;
-        lookup->stored->is_stale = true;
         adopt_document(lookup, mirror_cache_retain(lookup->stored));
     } else {
         valid_ms = OUTAGE_MS < valid_ms ? OUTAGE_MS : valid_ms;
@@ -371,7 +414,8 @@ struct mirror_document *mirror_document_get(struct mirror *mirror, const struct 
 {
     bool is_valid;
     struct lookup lookup = begin_lookup(mirror, query, &is_valid);
-    if (!is_valid || (lookup.document->needs_token && has_token(query)))
+    if (!is_valid || !may_reuse(&lookup, lookup.document) ||
+        (lookup.document->needs_token && has_token(query)))
         revalidate(&lookup);
     end_lookup(&lookup);
     if (lookup.has_committed) /* The volume may have all files of the new commit, so that no fetch follows. */

@@ -2,7 +2,12 @@
  *
  * A lookup tries this node's memory, then the volume, then the Hub under a claim. A document about a commit never expires,
  * and any other after --hub-refresh. During an outage of the Hub, the volume's expired copy is used. A refusal replaces that
- * copy with an empty file, but creates no file, so that requests for missing names cannot fill the volume. */
+ * copy with an empty file, but creates no file, so that requests for missing names cannot fill the volume.
+ *
+ * A repository may have become private since it was last seen to be public, and a token then fetches private data. So a
+ * document that was fetched with a token is *restricted*, unless the Hub has shown its revision to be public. Only callers
+ * whose token the Hub has accepted get a restricted document from memory or from the volume; for all others, the Hub is asked
+ * again. File data is reached only through a listing, so this rule covers it too. */
 #ifndef MIRROR_DOCUMENT_H
 #define MIRROR_DOCUMENT_H
 
@@ -22,8 +27,10 @@ struct mirror_query {
     enum mirror_document_kind kind;
     const struct hub_repo *repo;
     const char *revision;
-    const char *authorization; /* as in upstream.h. All who pass access.h share the result. */
-    bool must_be_small;        /* as in upstream.h */
+    const char *authorization; /* as in upstream.h */
+    /* The head of "main" if the caller was admitted because the repository seems public, and otherwise NULL. */
+    const char *public_commit;
+    bool must_be_small; /* as in upstream.h */
     /* A PART has the paths in this body of a paths-info request or, if that is NULL, the entries of a directory. */
     const char *form, *directory;
     bool is_recursive;

@@ -21,6 +21,7 @@
 #include "replica/path.h"
 
 #define MIRROR_XATTR      "user.remora.hub"
+#define MIRROR_RESTRICTED "user.remora.hub.restricted" /* a further attribute of a restricted document */
 #define MIRROR_REPOS      ".hub/repos"
 #define MIRROR_USED       ".hub/used"
 #define MIRROR_WRONG      ".hub/suspect/wrong"

@@ -37,7 +37,8 @@ struct mirror_document *mirror_listing_get(struct mirror *mirror, const struct m
     struct mirror_query whole = {.kind = MIRROR_DOCUMENT_TREE,
                                  .repo = part->repo,
                                  .revision = part->revision,
-                                 .authorization = part->authorization};
+                                 .authorization = part->authorization,
+                                 .public_commit = part->public_commit};
     struct mirror_document *document;
     size_t parts_n;
     if ((part->form == NULL && part->directory[0] == '\0' && part->is_recursive) || is_cached(mirror, &whole))

@@ -25,7 +25,8 @@ static struct mirror_document *get_document(struct call *call, enum mirror_docum
     const struct mirror_query query = {.kind = kind,
                                        .repo = &call->route.repo,
                                        .revision = revision,
-                                       .authorization = call->access.authorization};
+                                       .authorization = call->exchange->authorization,
+                                       .public_commit = call->access.public_commit};
     return mirror_document_get(call->mirror, &query, &call->exchange->failure);
 }
 
@@ -91,7 +92,7 @@ static bool serve_file(struct call *call, const struct hub_entry *entry)
     if (strcmp(exchange->method, "HEAD") == 0 && file.size > 0) /* Clients send no GET for an empty file. */
         return true;
     exchange->body =
-        mirror_body_open(call->mirror, &file, call->access.authorization, range, &exchange->failure);
+        mirror_body_open(call->mirror, &file, exchange->authorization, range, &exchange->failure);
     if (exchange->body == NULL)
         exchange->content_range[0] = '\0';
     return exchange->body != NULL;
@@ -120,7 +121,8 @@ static struct mirror_document *get_listing(struct call *call)
     struct mirror_query part = {.kind = MIRROR_DOCUMENT_PART,
                                 .repo = &call->route.repo,
                                 .revision = exchange->commit,
-                                .authorization = call->access.authorization,
+                                .authorization = exchange->authorization,
+                                .public_commit = call->access.public_commit,
                                 .directory = call->route.path,
                                 .is_recursive = exchange->is_recursive};
     if (call->route.kind == MIRROR_ROUTE_FILE) {

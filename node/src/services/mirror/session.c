@@ -154,12 +154,17 @@ int mirror_session_commit(struct mirror_session *session)
     return rv;
 }
 
-bool mirror_session_is_own(const struct remora_entry *entry)
+static bool has_xattr(const struct remora_entry *entry, const char *name)
 {
     for (size_t i = 0; i < entry->xattrs_n; i++)
-        if (strcmp(entry->xattrs[i].name, MIRROR_XATTR) == 0)
+        if (strcmp(entry->xattrs[i].name, name) == 0)
             return true;
     return false;
+}
+
+bool mirror_session_is_own(const struct remora_entry *entry)
+{
+    return has_xattr(entry, MIRROR_XATTR);
 }
 
 int mirror_session_stat(struct mirror_session *session, const char *path, struct mirror_stat *ret_stat)
@@ -168,8 +173,9 @@ int mirror_session_stat(struct mirror_session *session, const char *path, struct
     const int rv = remora_stat(session->remora, &session->view, path, &entry);
     if (rv != 0)
         return rv;
-    *ret_stat = (struct mirror_stat){entry.size, (uint64_t)entry.mtime_ns / NS_PER_MS,
-                                     mirror_session_is_own(&entry), entry.complete};
+    *ret_stat =
+        (struct mirror_stat){entry.size, (uint64_t)entry.mtime_ns / NS_PER_MS, mirror_session_is_own(&entry),
+                             entry.complete, has_xattr(&entry, MIRROR_RESTRICTED)};
     remora_entry_free(&entry);
     return 0;
 }
@@ -275,15 +281,16 @@ int mirror_session_walk(struct mirror_session *session, const char *path,
 static int put_marked(struct mirror_session *session, const char *path, struct remora_entry entry,
                       uint64_t mtime_ms)
 {
-    struct remora_xattr mark = {(char *)MIRROR_XATTR, (uint8_t *)"1", 1};
+    struct remora_xattr marks[] = {{(char *)MIRROR_XATTR, (uint8_t *)"1", 1},
+                                   {(char *)MIRROR_RESTRICTED, (uint8_t *)"1", 1}};
     entry.path = (char *)path;
     entry.kind = entry.target ? REMORA_SYMLINK : REMORA_FILE;
     entry.mode = entry.target ? 0777 : 0644;
     entry.uid = geteuid();
     entry.gid = getegid();
     entry.mtime_ns = (int64_t)mtime_ms * NS_PER_MS;
-    entry.xattrs = &mark;
-    entry.xattrs_n = 1;
+    entry.xattrs = marks;
+    entry.xattrs_n = session->restricts ? 2 : 1;
     return remora_put(session->remora, &session->view, &entry, 1, true);
 }
 

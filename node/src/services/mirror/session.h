@@ -16,6 +16,7 @@ struct mirror_session {
     struct mirror *mirror;
     bool writes;
     bool hashes;         /* The caller checks all that it streams, so the node need not. */
+    bool restricts;      /* What it writes gets MIRROR_RESTRICTED. */
     uint32_t timeout_ms; /* 0: the API's default */
 
     struct remora *remora;
@@ -31,6 +32,7 @@ struct mirror_stat {
     uint64_t size, mtime_ms;
     bool is_own;   /* The endpoint has written it. */
     bool is_local; /* All of its data is on this node. */
+    bool is_restricted;
 };
 
 /* Sets session->remora, unless it is connected. */

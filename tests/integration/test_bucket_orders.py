@@ -144,6 +144,15 @@ class AnyServer(WithShells):
             self.voter(PUT, key, url=url, bytes=body, digest=digest)
             self.assertTrue(self.stored(key) == body)
 
+    def test_a_url_omits_the_sha256_only_if_the_server_refuses_it(self):
+        digest = bytes(32) + hashlib.md5(b"1").digest()
+        for key in "first", "second":
+            self.proxy.requests.clear()
+            url = msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=1, digest=digest, valid_ms=600_000))[0]
+            self.assertEqual("x-amz-checksum-sha256" in url, self.server.profile != "gcs")
+        self.assertEqual(self.proxy.requests, [], "the signer tries the server only once")
+        self.assertNotIn("Contents", self.server.s3.list_objects_v2(Bucket="bucket", Prefix=f"{self.prefix}/"))
+
     def test_objects_are_read_listed_copied_and_deleted(self):
         self.voter.all([{"operation": PUT, "key": f"p/{i}", "bytes": (b"x" * i).hex()} for i in range(4)])
         self.store("p/" + "long" * 40, b"of another program")

@@ -302,6 +302,7 @@ static void presign_now(struct node_bucket_task *task)
                              ? node_bucket_cipher_stored_size(order->size)
                              : order->size;
     request->digest = is_put ? (const struct s3_digest *)order->digest : NULL;
+    request->may_omit_sha256 = task->site->sha256 == NODE_BUCKET_SHA256_REFUSED;
     node_bucket_task_send(task, presigned);
 }
 
@@ -313,7 +314,7 @@ static void probed(struct node_bucket_task *task)
     site->is_probing = false;
     node_bucket_orders_unpark(task->orders, site, has_failed ? error : NULL);
     if (site->has_answered)
-        presign_now(task);
+        node_bucket_binding_await(task, presign_now);
     else
         end_with_request(task);
 }
@@ -321,7 +322,7 @@ static void probed(struct node_bucket_task *task)
 void node_bucket_simple_presign(struct node_bucket_task *task)
 {
     if (task->site->has_answered) {
-        presign_now(task);
+        node_bucket_binding_await(task, presign_now);
     } else if (task->site->is_probing) {
         task->is_parked = true;
     } else {

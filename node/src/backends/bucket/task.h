@@ -19,6 +19,11 @@ struct node_bucket_site {
     bool is_probing;
     bool has_answered;                 /* a signed request, so its region is known */
     struct s3_negotiation negotiation; /* Hashers read it. */
+    enum {
+        NODE_BUCKET_SHA256_UNTESTED,
+        NODE_BUCKET_SHA256_ACCEPTED,
+        NODE_BUCKET_SHA256_REFUSED
+    } sha256; /* binding.c */
 };
 
 struct node_bucket_orders {
@@ -55,7 +60,7 @@ struct node_bucket_task {
     char key[GOSSIP_BUCKET_ADDRESS_MAX + GOSSIP_BUCKET_KEY_MAX + 2]; /* within the bucket */
     size_t prefix_n;                                                 /* the part before order->key */
     struct s3_request request;
-    void *state;                      /* of upload.c or download.c */
+    void *state;                      /* of upload.c, download.c or binding.c */
     struct node_bucket_secret secret; /* if the object is encrypted */
     const struct node_bucket_receiver *receiver;
     struct node_bucket_decryptor *decryptor;
@@ -91,6 +96,9 @@ const char *node_bucket_receive_fault(const struct node_bucket_task *task);
 /* Begins the parked tasks of a site again, or all of them if site is NULL. If error is not NULL, they fail with it. */
 void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
                                const struct s3_error *error);
+
+/* Calls `next` once site->sha256 is known, or at once if the order is no PRESIGN_PUT that omits the SHA-256. */
+void node_bucket_binding_await(struct node_bucket_task *task, node_bucket_step_fn *next);
 
 /* The first step of each operation. */
 node_bucket_step_fn node_bucket_upload_begin, node_bucket_download_begin, node_bucket_simple_get,

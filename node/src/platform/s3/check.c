@@ -72,6 +72,7 @@ static void submit_step(struct s3_check *check, const struct step *step)
                                    .is_ranged = reads,
                                    .offset = RANGE_OFFSET,
                                    .digest = &check->digest,
+                                   .may_omit_sha256 = true,
                                    .page_size = 1,
                                    .valid_s = URL_VALID_S,
                                    .done = step_done,

@@ -80,6 +80,7 @@ struct s3_request {
     uint64_t offset;
     const char *if_match;           /* an ETag: fail with CHANGED if the object has another one */
     const struct s3_digest *digest; /* of data; a PUT computes it if it is NULL */
+    bool may_omit_sha256; /* Otherwise a presigned PUT requires the SHA-256, whatever the digest has. */
     const char *const *keys;
     size_t keys_n;
     const char *source_bucket, *source_key;

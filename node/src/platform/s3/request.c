@@ -351,7 +351,7 @@ int s3_request_presign(struct s3_request *request, const struct s3_settings *set
             settings->endpoint[0] == '\0' || strstr(settings->endpoint, ".amazonaws.com") != NULL;
         snprintf(size, sizeof size, "%" PRIu64, request->data.size);
         put_header(internal, "content-length", size);
-        put_presigned_checksums(internal, is_aws);
+        put_presigned_checksums(internal, is_aws || !request->may_omit_sha256);
         put_encryption(internal, &settings->encryption);
         if (!is_aws)
             put_presigned_guards(internal);

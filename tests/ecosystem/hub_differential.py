@@ -104,6 +104,8 @@ class Run:
                       env={**os.environ, "HF_ENDPOINT": self.random.choice([self.upstream, node]).url})
         self.imported[revision], _ = load(revision, patterns, self.own_cache, self.direct.url)
         self.compare_offline(revision, patterns)
+        commit, files = load(revision, EVERYTHING, self.volume())  # A program need not repeat the patterns.
+        assert commit == self.imported[revision] and files.items() >= self.files(commit, patterns).items()
 
     def outage(self):
         self.upstream.down = True

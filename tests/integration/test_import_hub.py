@@ -79,15 +79,17 @@ class Files(ImportTest):
         path = f"models--lab--model/trees/{commit}.json"
         return {path: self.node.cli("cat", self.volume, path).stdout}
 
-    def test_a_pinned_import_has_the_listing_of_its_whole_commit(self):
+    def test_a_pinned_import_has_the_listing_of_its_snapshot(self):
         self.hub.page_size = 1000
         files = {**SMALL, 'a "b"': b"", **{f"{i:0250}": b"" for i in range(4000)}}  # The listing exceeds 1 MiB.
         commit = self.hub.publish("lab/model", files)
         self.imports(SOURCE, "--hub-cache", "--include", "empty")
         self.assert_tree({"refs/main": commit.encode(), f"snapshots/{commit}/empty": b""}, "models--lab--model/")
         self.imports(f"{SOURCE}@{commit}", "--hub-cache", "--include", "empty")
+        self.assertEqual(set(json.loads(*self.manifest(commit).values())["files"]), {"empty"})
+        self.imports(f"{SOURCE}@{commit}", "--hub-cache", "--exclude", "empty", "--exclude", "config.json")
         listed = json.loads(*self.manifest(commit).values())["files"]
-        self.assertEqual(set(listed), set(files))
+        self.assertEqual(set(listed), set(files) - {"config.json"})
         file = self.hub.repositories["lab/model"].commits[commit]["onnx/model.onnx"]
         self.assertEqual(listed[file.path], {"size": 70000, "blob_id": file.entry["oid"], "lfs_sha256": file.etag, "lfs_size": 70000})
 

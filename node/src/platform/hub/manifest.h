@@ -1,4 +1,4 @@
-/* manifest: trees/COMMIT.json in HF_HUB_CACHE, which lists all files of a commit. Without it, huggingface_hub 1.32 cannot load
+/* manifest: trees/COMMIT.json in HF_HUB_CACHE, which lists the files of a snapshot. Without it, huggingface_hub 1.32 cannot load
  * a pinned snapshot offline. With it, clients refuse a snapshot that lacks a requested file. Any thread. */
 #ifndef HUB_MANIFEST_H
 #define HUB_MANIFEST_H

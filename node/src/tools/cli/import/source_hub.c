@@ -22,7 +22,8 @@ struct hub_source {
     size_t prefix_n; /* of the listing */
     struct import_listing *listing;
     struct replica_buffer manifest; /* of a Hub cache */
-    bool is_partial;                /* The patterns leave files out. */
+    bool is_partial;                /* The manifest leaves files out. */
+    bool has_snapshot;              /* The volume has some files of the commit already. */
 };
 
 /* Settings */
@@ -194,6 +195,30 @@ static int pin_revision(struct hub_source *hub)
     return code;
 }
 
+static bool is_in_snapshot(const struct hub_source *hub, const char *name)
+{
+    const struct import_listing *listing = hub->listing;
+    struct cli *cli = hub->source.cli;
+    char path[REPLICA_PATH_MAX + 1];
+    struct remora_entry entry;
+    const int n = snprintf(path, sizeof path, "%s/%.*s%s%s", listing->root, (int)hub->prefix_n - 1,
+                           listing->prefix, name[0] != '\0' ? "/" : "", name);
+    if (n >= (int)sizeof path || remora_stat(cli->remora, &cli->view, path, &entry) != 0)
+        return false;
+    remora_entry_free(&entry);
+    return true;
+}
+
+/* The manifest lists only what the snapshot will have, because an offline client refuses a snapshot that lacks a listed file. */
+static void add_to_manifest(struct hub_source *hub, const struct hub_entry *entry)
+{
+    if (import_words_select(hub->source.words, entry->path, false) ||
+        (hub->has_snapshot && is_in_snapshot(hub, entry->path)))
+        hub_manifest_add(&hub->manifest, entry);
+    else
+        hub->is_partial = true;
+}
+
 static int offer_hub_entry(void *context, const struct hub_entry *entry)
 {
     struct hub_source *hub = context;
@@ -202,8 +227,7 @@ static int offer_hub_entry(void *context, const struct hub_entry *entry)
     if (entry->is_directory)
         return 0;
     if (hub->source.words->is_hub_cache)
-        hub_manifest_add(&hub->manifest, entry);
-    hub->is_partial |= !import_words_select(hub->source.words, entry->path, false);
+        add_to_manifest(hub, entry);
     return import_listing_offer(hub->listing, &offer);
 }
 
@@ -226,7 +250,7 @@ static int list_tree(struct hub_source *hub)
     return code;
 }
 
-/* A part of a branch gets no manifest, because programs that ask for the whole snapshot offline would then fail. */
+/* A part of a branch gets no manifest, because clients need none, and online they would download only the listed files. */
 static int add_ref_and_manifest(struct hub_source *hub)
 {
     const bool is_pinned = strcmp(hub->revision, hub->pinned.commit) == 0;
@@ -256,6 +280,7 @@ static int list_hub(struct import_source *source, struct import_listing *listing
     snprintf(listing->blobs, sizeof listing->blobs, "%.*s/blobs",
              (int)(sizeof listing->blobs - sizeof "/blobs"), is_cache ? listing->root : hub->repo.folder);
     hub->listing = listing;
+    hub->has_snapshot = is_cache && is_in_snapshot(hub, "");
     code = list_tree(hub);
     return code == 0 && is_cache && listing->n > 0 ? add_ref_and_manifest(hub) : code;
 }

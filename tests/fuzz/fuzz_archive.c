@@ -4,6 +4,7 @@
 #include "replica/archive_import.h"
 #include "replica/catalog.h"
 #include "replica/error.h"
+#include "replica/transaction.h"
 
 #include <assert.h>
 
@@ -93,7 +94,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
                            : REPLICA_ARCHIVE_NEWEST;
     assert(replica_kv_memory_new(&store.log) == 0 && replica_kv_memory_new(&store.map) == 0 &&
            memory_contents_new(&store.contents) == 0);
-    assert(replica_volume_new(&store, &volume) == 0 && replica_archive_import_new(&options, &import) == 0);
+    struct replica_volume_options through = store;
+    struct replica_transaction log;
+    replica_transaction_init(&log, store.log);
+    replica_transaction_begin(&log, &log_batch);
+    through.log = &log.kv;
+    assert(replica_volume_new(&through, &volume) == 0 && replica_archive_import_new(&options, &import) == 0);
     rv = import_all(import, data + reader.offset, n - reader.offset);
     replica_archive_import_destroy(&import);
     replica_volume_destroy(&volume);

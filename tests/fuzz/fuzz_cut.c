@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/kv_memory.h"
 #include "replica/layer.h"
+#include "replica/transaction.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -63,9 +64,12 @@ static void open_store(void)
            memory_contents_new(&contents) == 0);
     replica_kv_batch_init(&log_batch);
     replica_kv_batch_init(&map_batch);
+    static struct replica_transaction log;
+    replica_transaction_init(&log, log_kv);
+    replica_transaction_begin(&log, &log_batch);
     assert(replica_volume_new(
                &(struct replica_volume_options){
-                   .log = log_kv, .map = map_kv, .contents = contents, .volume = VOLUME},
+                   .log = &log.kv, .map = map_kv, .contents = contents, .volume = VOLUME},
                &volume) == 0);
     for (size_t i = 0; i < sizeof HLCS; i++)
         store_commit(i + 1, HLCS[i]);
@@ -94,7 +98,7 @@ static void take_steps(struct replica_cut *cut)
     size_t reads = 0;
     int rv = 0;
     for (int i = 0; i < 3 && rv == 0; i++)
-        rv = replica_cut_step(volume, NULL, cut, &parts, &reads);
+        rv = replica_cut_step(volume, cut, &parts, &reads);
     assert(rv == 0 ? cut->phase == REPLICA_CUT_DONE : rv != REPLICA_E_CORRUPT);
     assert(replica_cut_part_each(parts.data, parts.size, visit_version, NULL) == 0);
     replica_buffer_close(&parts);

@@ -15,7 +15,7 @@ static uint64_t newest_seq(const struct test_bucket *test, const struct replica_
     size_t reads = 0;
     replica_cut_init_time(&cut, REPLICA_CUT_CHANGES, world_time(test->three.world, 0).wall_ms);
     while (cut.phase < REPLICA_CUT_LISTING)
-        assert_int_equal(replica_cut_step(volume, NULL, &cut, &part, &reads), 0);
+        assert_int_equal(replica_cut_step(volume, &cut, &part, &reads), 0);
     replica_buffer_close(&part);
     return cut.newest_seq;
 }

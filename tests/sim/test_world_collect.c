@@ -543,7 +543,7 @@ static struct replica_content_id newest_list(const struct test_three *three, siz
     struct replica_dot dot;
     replica_buffer_init(&record);
     assert_int_equal(replica_volume_at(volume, replica_volume_state(volume)->applied_seq, &dot), 0);
-    assert_int_equal(replica_volume_read(volume, NULL, &dot, &record), 0);
+    assert_int_equal(replica_volume_read(volume, &dot, &record), 0);
     assert_int_equal(replica_delta_decode(record.data, record.size, &delta), 0);
     assert_null(delta.ops);
     replica_buffer_close(&record);

@@ -147,9 +147,9 @@ static int claim_and_fetch(enum claim claim, size_t size, bool is_early, bool is
     world_run_for(scene.world, 3000);
     code = world_call_wait(scene.world, world_call_request(scene.world, CACHE, &fetch));
     if (is_scoped) /* A group commit would take the proposal from the log. */
-        assert_int_equal(replica_volume_proposal_read(world_volume(scene.world, 0, &scene.own), NULL,
-                                                      &CLAIMING_COMMIT, &record),
-                         REPLICA_E_NOTFOUND);
+        assert_int_equal(
+            replica_volume_proposal_read(world_volume(scene.world, 0, &scene.own), &CLAIMING_COMMIT, &record),
+            REPLICA_E_NOTFOUND);
     world_run_for(scene.world, 61000);
     assert_null(world_peer(scene.world, 0)->quorum.admissions.first);
     replica_buffer_close(&record);

@@ -97,7 +97,7 @@ struct bucket_part {
     /* In every timer step, before any other module has written. It sets its own wake-up, and keeps update->reads within
      * GOSSIP_STEP_READS_MAX. */
     int (*tick)(struct gossip_bucket *bucket, struct bucket_volume *volume);
-    /* A note about that volume, or about none. The map does not show what this step has written. */
+    /* A note about that volume, or about none. */
     int (*note)(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct gossip_note *note);
     /* The volume is gone, or the peer is being destroyed; then bucket->update is NULL. */
     void (*close)(struct gossip_bucket *bucket, struct bucket_volume *volume);

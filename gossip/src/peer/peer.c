@@ -258,11 +258,13 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
         return REPLICA_E_NOMEM;
     peer->principal = options->principal;
     peer->self = options->self.store;
-    peer->log = log;
-    peer->map = map;
+    replica_transaction_init(&peer->log_transaction, log);
+    replica_transaction_init(&peer->map_transaction, map);
+    peer->log = &peer->log_transaction.kv;
+    peer->map = &peer->map_transaction.kv;
     peer->contents = contents;
     gossip_random_init(&peer->random, options->seed, GOSSIP_STREAM_PEER);
-    attached_volume_table_init(&peer->table, log, map, contents, &peer->self, &options->secret);
+    attached_volume_table_init(&peer->table, peer->log, peer->map, contents, &peer->self, &options->secret);
     rv = make_modules(peer, options);
     if (rv != 0) {
         gossip_peer_destroy(&peer);

@@ -6,6 +6,7 @@
 #include "gossip/peer.h"
 #include "gossip/survey.h"
 #include "replica/rewind.h"
+#include "replica/transaction.h"
 #include "retention/retention.h"
 #include "volume/quorum/quorum.h"
 #include "volume/replication/attached_volume.h"
@@ -33,7 +34,8 @@ struct peer_addresses {
 struct gossip_peer {
     struct gossip_principal principal;
     struct replica_id self;
-    struct replica_kv *log, *map;
+    struct replica_transaction log_transaction, map_transaction; /* over the batches of the running step */
+    struct replica_kv *log, *map;                                /* those two, which all modules read */
     struct replica_contents *contents;
     struct gossip_member *member;
     struct gossip_control *control;

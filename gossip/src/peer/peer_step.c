@@ -300,8 +300,6 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
     return rv;
 }
 
-/* Contents are let go of first: what this very step pins or names is not yet seen by those who look whether
- * anything needs a content, while whoever pins or names one sees that it has gone. */
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -447,6 +445,8 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     peer->running.update = update;
     peer->running.batch = event->batch;
     peer->running.synced = event->synced;
+    replica_transaction_begin(&peer->log_transaction, &update->log);
+    replica_transaction_begin(&peer->map_transaction, &update->map);
     gossip_rpc_begin_step(&peer->rpc, event->time.now_ms, update);
     bucket_begin_step(peer->bucket, event->time, update);
     const bool is_handled =
@@ -473,6 +473,8 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     for (size_t i = 0; peer->running.failed != 0 && i < update->answers_n; i++)
         update->answers[i].durable =
             false; /* no sync will come; and what is answered stands on nothing new */
+    replica_transaction_end(&peer->log_transaction);
+    replica_transaction_end(&peer->map_transaction);
     if (rv == 0 && update->failed)
         rv = REPLICA_E_NOMEM;
     return rv;

@@ -110,8 +110,7 @@ static int examine(struct batch *batch, const struct replica_content_id *content
     if (replica_content_id_equal(&batch->verdict.content, content))
         return 0;
     batch->cost += COST_KEPT;
-    batch->verdict = (struct retention_verdict){
-        .caller = RETENTION_BY_EVICTION, .content = *content, .update = batch->update};
+    batch->verdict = (struct retention_verdict){.caller = RETENTION_BY_EVICTION, .content = *content};
     rv = retention_reasons_find(batch->retention, &batch->verdict);
     if (batch->verdict.reasons == RETENTION_UNVERSIONED)
         rv = retention_reasons_refer(batch->retention, NULL, content, &refers);

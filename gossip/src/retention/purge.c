@@ -145,7 +145,7 @@ static int release_proposal(const struct purge_step *step, const struct replica_
     const struct purge_job *job = step->job;
     struct attached_volume *attached = step->attached;
     struct replica_dot dot;
-    int rv = replica_volume_find(attached->volume, NULL, &job->proposal,
+    int rv = replica_volume_find(attached->volume, &job->proposal,
                                  &replica_volume_state(attached->volume)->applied, &dot);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
@@ -165,7 +165,7 @@ static int await_proposals(const struct purge_step *step)
     struct replica_buffer record;
     int rv;
     replica_buffer_init(&record);
-    rv = replica_volume_proposal_read(step->attached->volume, NULL, &job->proposal, &record);
+    rv = replica_volume_proposal_read(step->attached->volume, &job->proposal, &record);
     if (rv == 0)
         rv = release_proposal(step, &record);
     replica_buffer_close(&record);

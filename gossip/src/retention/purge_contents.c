@@ -43,7 +43,7 @@ static int drop_obsolete_need(void *context, const struct replica_id *commit)
     bool is_in_log = false;
     int rv = 0;
     if (replica_view_find(search->step->retention->views, commit) == NULL || !search->is_purged)
-        rv = replica_volume_find(volume, NULL, commit, &replica_volume_state(volume)->base, &dot);
+        rv = replica_volume_find(volume, commit, &replica_volume_state(volume)->base, &dot);
     if (rv == 0 && !search->is_purged)
         rv = replica_volume_ids_is_in_log(volume, commit, &is_in_log);
     if (rv != 0 || is_in_log)

@@ -2,7 +2,6 @@
 
 #include "replica/contents_wipe.h"
 #include "replica/layer.h"
-#include "replica/mutant.h"
 #include "volume/replication/rescue.h"
 
 #include <assert.h>
@@ -11,31 +10,10 @@ struct search {
     const struct gossip_retention *retention;
     const struct replica_id *volume;
     const struct replica_content_id *content;
-    const struct gossip_update *update;
     enum retention_reason reason; /* the one that is being looked for */
     bool has_asked_volumes;
     unsigned of_volumes; /* SEAT, UNCOVERED, RESCUE and ALONE, which one walk finds together */
 };
-
-/* The keys of all references begin with a letter and the content id, and those of a backlog end with it
- * (docs/internals/storage-format.md). */
-static int is_reference(void *context, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)
-{
-    (void)n;
-    return value != NULL && key_n > REPLICA_CONTENT_ID_SIZE &&
-           memcmp(key + (key[0] == 'v' ? key_n - REPLICA_CONTENT_ID_SIZE : 1), context,
-                  REPLICA_CONTENT_ID_SIZE) == 0;
-}
-
-static int find_pending(struct search *search, bool *ret_holds)
-{
-    uint8_t encoded[REPLICA_CONTENT_ID_SIZE];
-    replica_content_id_encode(search->content, encoded);
-    *ret_holds = (replica_kv_batch_each(&search->update->log, is_reference, encoded) != 0 ||
-                  replica_kv_batch_each(&search->update->map, is_reference, encoded) != 0) &&
-                 !REPLICA_MUTANT(EVICT_WHAT_A_STEP_NEEDS);
-    return 0;
-}
 
 static int find_fetch(struct search *search, bool *ret_holds)
 {
@@ -160,8 +138,6 @@ static const struct {
     int (*find)(struct search *search, bool *ret_holds);
     unsigned overridden_by; /* bits of enum retention_caller */
 } REASONS[] = {
-    /* Only eviction runs in the middle of a step, which may just have counted on the content for a commit. */
-    {RETENTION_PENDING, find_pending, OF_UNVERSIONED | RETENTION_BY_RELEASE},
     /* A file that exceeds the cache is evicted while it is read. */
     {RETENTION_FETCH, find_fetch, RETENTION_BY_EVICTION | RETENTION_BY_BUCKET},
     {RETENTION_VERSION, find_version, OF_COPIES},
@@ -185,10 +161,7 @@ static const struct {
 static int find_among(const struct gossip_retention *retention, struct retention_verdict *verdict,
                       unsigned among)
 {
-    struct search search = {.retention = retention,
-                            .volume = verdict->volume,
-                            .content = &verdict->content,
-                            .update = verdict->update};
+    struct search search = {.retention = retention, .volume = verdict->volume, .content = &verdict->content};
     verdict->reasons = 0;
     for (size_t i = 0;
          i < sizeof REASONS / sizeof REASONS[0] && (verdict->reasons == 0 || verdict->is_complete); i++) {

@@ -11,21 +11,20 @@
 struct gossip_retention;
 
 enum retention_reason {
-    RETENTION_PENDING = 1 << 0,   /* The running step has added a reference, which lookups cannot see yet. */
-    RETENTION_FETCH = 1 << 1,     /* It is being fetched. */
-    RETENTION_VERSION = 1 << 2,   /* A committed version references it. */
-    RETENTION_OVERLAY = 1 << 3,   /* The changes of a view reference it, whether committed or not. */
-    RETENTION_COMMIT = 1 << 4,    /* It is the op list of a commit in flight, or was offered for a commit. */
-    RETENTION_IN_FLIGHT = 1 << 5, /* The same, except for offers to volumes with a bucket. */
-    RETENTION_UNVERSIONED = 1 << 6, /* No version references it, so it may be new, and exist nowhere else. */
-    RETENTION_UNCOMMITTED = 1 << 7, /* An uncommitted change of a view references it. */
-    RETENTION_NEED = 1 << 8,        /* A proposal, a delta or a rescue has a need record for it. */
-    RETENTION_SEAT = 1 << 9,        /* This node holds it as a voter. */
-    RETENTION_UNCOVERED = 1 << 10,  /* It is in no backlog, but this voter knows no location in the bucket. */
-    RETENTION_RESCUE = 1 << 11,     /* The cluster has lost its volume, or some of that volume's commits. */
-    RETENTION_PIN = 1 << 12,        /* A pinned path leads to it. */
-    RETENTION_ALONE = 1 << 13,  /* So many voters are offline that this may be the only copy within reach. */
-    RETENTION_WANTED = 1 << 14, /* A fetch needs all of its chunks at once. */
+    RETENTION_FETCH = 1 << 0,     /* It is being fetched. */
+    RETENTION_VERSION = 1 << 1,   /* A committed version references it. */
+    RETENTION_OVERLAY = 1 << 2,   /* The changes of a view reference it, whether committed or not. */
+    RETENTION_COMMIT = 1 << 3,    /* It is the op list of a commit in flight, or was offered for a commit. */
+    RETENTION_IN_FLIGHT = 1 << 4, /* The same, except for offers to volumes with a bucket. */
+    RETENTION_UNVERSIONED = 1 << 5, /* No version references it, so it may be new, and exist nowhere else. */
+    RETENTION_UNCOMMITTED = 1 << 6, /* An uncommitted change of a view references it. */
+    RETENTION_NEED = 1 << 7,        /* A proposal, a delta or a rescue has a need record for it. */
+    RETENTION_SEAT = 1 << 8,        /* This node holds it as a voter. */
+    RETENTION_UNCOVERED = 1 << 9,   /* It is in no backlog, but this voter knows no location in the bucket. */
+    RETENTION_RESCUE = 1 << 10,     /* The cluster has lost its volume, or some of that volume's commits. */
+    RETENTION_PIN = 1 << 11,        /* A pinned path leads to it. */
+    RETENTION_ALONE = 1 << 12,  /* So many voters are offline that this may be the only copy within reach. */
+    RETENTION_WANTED = 1 << 13, /* A fetch needs all of its chunks at once. */
 };
 
 enum retention_caller {
@@ -41,8 +40,7 @@ enum retention_caller {
 struct retention_verdict {
     enum retention_caller caller;
     struct replica_content_id content;
-    const struct replica_id *volume;    /* BUCKET: only its references count (borrowed). Otherwise NULL. */
-    const struct gossip_update *update; /* EVICTION: of the running step (borrowed) */
+    const struct replica_id *volume; /* BUCKET: only its references count (borrowed). Otherwise NULL. */
     bool is_complete; /* Otherwise the search ends at the first reason, in the order of the bits. */
     unsigned reasons; /* the result: bits of enum retention_reason that the caller may not override */
 };

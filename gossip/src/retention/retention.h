@@ -148,7 +148,7 @@ struct gossip_retention {
 /* Loads the pins and the state of the eviction policy. limit: bytes of contents; 0: none. Errors: CORRUPT, IO, NOMEM. */
 int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed);
 void retention_close(struct gossip_retention *retention);
-/* The work of a TIMER step, except for purges. It must precede all that adds references in the step. */
+/* The work of a TIMER step, except for purges. */
 int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update);
 void retention_check_invariants(const struct gossip_retention *retention);
 

@@ -2,7 +2,7 @@
  * them yet (replica/catalog.h). A voter is a cache for all other contents of such a volume.
  *
  * Each content of the backlog has a record in the log. A voter that held data before the volume had a bucket first has to
- * *seed* its backlog, and keeps everything until then. Reads do not see what a batch has yet to write. Pure.
+ * *seed* its backlog, and keeps everything until then. Pure.
  *
  * Errors of all functions: CORRUPT, IO, NOMEM. */
 #ifndef REPLICA_BACKLOG_H

@@ -63,8 +63,8 @@ void replica_cut_init_time(struct replica_cut *cut, enum replica_cut_goal goal, 
  *   EXPIRED    This store's history does not reach back to the cut.
  *   BUSY       This store is not ready, and the step can be repeated later.
  *   CORRUPT, IO, NOMEM. */
-int replica_cut_step(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                     struct replica_cut *cut, struct replica_buffer *part, size_t *reads);
+int replica_cut_step(const struct replica_volume *volume, struct replica_cut *cut,
+                     struct replica_buffer *part, size_t *reads);
 
 void replica_cut_code(struct replica_codec *c, struct replica_cut *cut);
 void replica_cut_pack(struct replica_buffer *out, const struct replica_cut *cut);

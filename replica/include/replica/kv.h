@@ -15,14 +15,15 @@
 #define REPLICA_KV_KEY_MAX   8192 /* two paths of 4096 bytes less what precedes them never meet in one key */
 #define REPLICA_KV_VALUE_MAX (1 << 20) /* larger values stall LevelDB; bytes belong into contents */
 
-/* A list of puts and deletes, applied in order, all or nothing. Keeps an index of its keys so that a step can
- * read what it is about to write. Caller-owned. */
+/* A list of puts and deletes, applied in order, all or nothing. Caller-owned. replica/transaction.h reads
+ * through it. */
 struct replica_kv_batch {
     struct replica_buffer bytes; /* per operation: kind u8, key size u32, value size u32, key, value */
     size_t count;
-    uint32_t *index; /* open-addressed hash of the last operation on each key: offset in bytes + 1, 0 free */
-    size_t index_capacity;
-    bool failed; /* an operation did not get memory; write refuses the batch */
+    uint32_t *index;                /* kv_batch.c */
+    size_t index_n, index_capacity; /* in words */
+    size_t indexed;                 /* the bytes that the index covers */
+    bool failed;                    /* an operation did not get memory; write refuses the batch */
 };
 
 void replica_kv_batch_init(struct replica_kv_batch *batch);
@@ -69,10 +70,6 @@ struct replica_kv_cursor {
 /* The value of key into ret_value (cleared first, initialised by the caller).
  * Errors: NOTFOUND; IO; CORRUPT (a damaged table or record); NOMEM. */
 int replica_kv_get(struct replica_kv *kv, const void *key, size_t key_n, struct replica_buffer *ret_value);
-
-/* As get, but an operation on that key in pending (may be NULL) is what counts. */
-int replica_kv_get_through(struct replica_kv *kv, const struct replica_kv_batch *pending, const void *key,
-                           size_t key_n, struct replica_buffer *ret_value);
 
 /* Applies a batch (borrowed). Errors: NOMEM (a failed batch; nothing written), IO, NOSPACE, CORRUPT. */
 int replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch *batch);

@@ -140,7 +140,7 @@
     X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
     X(FREE_SHARED_CHUNKS, "a chunk stays while another content uses it")                                     \
     X(EVICT_HELD_CHUNKS, "a chunk that a reader holds is not evicted")                                       \
-    X(EVICT_WHAT_A_STEP_NEEDS, "a content that the running step has referenced is not evicted")              \
+    X(CURSOR_IGNORES_BATCH, "a step's cursors see what the step has written")                                \
     X(FREE_WHAT_OTHERS_SHOW, "a full voter keeps the history that views on other nodes show")                \
     X(FREE_WHAT_CHANGES_NEED, "a full voter keeps the history that uncommitted changes reference")           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \

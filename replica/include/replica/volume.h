@@ -27,7 +27,7 @@
 struct replica_volume;
 
 struct replica_volume_options {
-    struct replica_kv *log, *map;      /* borrowed; only read here */
+    struct replica_kv *log, *map;      /* borrowed; transactions over the batches that the calls write */
     struct replica_contents *contents; /* borrowed */
     struct replica_id volume;
     struct replica_id store;      /* this one */
@@ -88,24 +88,23 @@ struct replica_minted {
     struct replica_proof proof;
 };
 /* Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
-int replica_volume_minted(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                          const struct replica_id *store, struct replica_minted *ret_minted);
+int replica_volume_minted(const struct replica_volume *volume, const struct replica_id *store,
+                          struct replica_minted *ret_minted);
 /* Whether this store gave that dot to that commit, whether it remembers that or not. */
 bool replica_volume_proves(const struct replica_volume *volume, const struct replica_minted *minted);
 
 /* A stored delta's record. Errors: NOTFOUND, CORRUPT. */
-int replica_volume_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                        const struct replica_dot *dot, struct replica_buffer *ret_record);
+int replica_volume_read(const struct replica_volume *volume, const struct replica_dot *dot,
+                        struct replica_buffer *ret_record);
 
 /* A dot of that commit id that `within` covers (held: what this voter knows; committed: its fate). Errors:
  * NOTFOUND. */
-int replica_volume_find(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                        const struct replica_id *commit, const struct replica_vector *within,
-                        struct replica_dot *ret_dot);
+int replica_volume_find(const struct replica_volume *volume, const struct replica_id *commit,
+                        const struct replica_vector *within, struct replica_dot *ret_dot);
 
 /* The hlc of a known commit's stamp. Errors: NOTFOUND. */
-int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                            const struct replica_id *commit, uint64_t *ret_hlc);
+int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_id *commit,
+                            uint64_t *ret_hlc);
 
 /* The dot is next in its actor's prefix, its dependencies are held and its closure is filled (all checked by
  * the caller): held grows. */
@@ -174,8 +173,8 @@ int replica_volume_truncate(struct replica_volume *volume, uint64_t bytes_max, u
  * takes its place. Errors: MALFORMED, MISMATCH (another proposal under that id), NOTFOUND. */
 int replica_volume_proposal_add(struct replica_volume *volume, const uint8_t *record, size_t n,
                                 struct replica_kv_batch *log);
-int replica_volume_proposal_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                                 const struct replica_id *commit, struct replica_buffer *ret_record);
+int replica_volume_proposal_read(const struct replica_volume *volume, const struct replica_id *commit,
+                                 struct replica_buffer *ret_record);
 /* All that are in the log, in no order. visit's first non-zero result ends it and is returned. */
 int replica_volume_proposal_each(const struct replica_volume *volume,
                                  int (*visit)(void *context, const uint8_t *record, size_t n), void *context);

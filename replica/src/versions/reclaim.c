@@ -27,7 +27,7 @@ enum protection { UNPROTECTED, LAST_RESORT, LATER, SHOWN };
 static int read_dots(const struct replica_volume *volume, const struct replica_id *commit,
                      struct volume_known *ret_known)
 {
-    const int rv = volume_ids_read(volume, NULL, commit, ret_known);
+    const int rv = volume_ids_read(volume, commit, ret_known);
     if (rv == REPLICA_E_NOTFOUND)
         ret_known->n = 0;
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

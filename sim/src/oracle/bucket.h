@@ -9,6 +9,7 @@
 #define SIM_SRC_ORACLE_BUCKET_H
 
 #include "oracle/promises.h"
+#include "replica/transaction.h"
 
 #include "bucket/format/bucket_record.h"
 #include "replica/catalog.h"
@@ -18,6 +19,7 @@ struct imported {
     char path[WORLD_BUCKET_PATH_SIZE]; /* "": none */
     struct bucket_point point;
     struct replica_kv *log, *map;
+    struct replica_transaction transaction; /* of the log, during the import */
     struct replica_disk *files;
     struct replica_contents *contents;
     struct replica_volume *volume;

@@ -30,7 +30,8 @@ static void open_volume(struct imported *imported)
         replica_contents_open(imported->files, &(struct replica_contents_options){.log = imported->log},
                               &imported->contents) != 0)
         abort();
-    const struct replica_volume_options options = {.log = imported->log,
+    replica_transaction_init(&imported->transaction, imported->log);
+    const struct replica_volume_options options = {.log = &imported->transaction.kv,
                                                    .map = imported->map,
                                                    .contents = imported->contents,
                                                    .volume = {{2}},
@@ -124,6 +125,7 @@ const char *oracle_bucket_import(struct world_bucket *bucket, const char *addres
     open_volume(imported);
     if (bucket_record_read_point(object->body->bytes.data, object->body->bytes.size, &imported->point) != 0)
         return "it cannot be decoded";
+    replica_transaction_begin(&imported->transaction, &importing.log);
     const struct replica_archive_import_options options = {.archive = imported->point.archive,
                                                            .until_ms = REPLICA_ARCHIVE_NEWEST,
                                                            .actor = {.store = STORE, .epoch = 1},
@@ -133,6 +135,7 @@ const char *oracle_bucket_import(struct world_bucket *bucket, const char *addres
     replica_kv_batch_init(&importing.log);
     replica_kv_batch_init(&importing.map);
     const char *failure = import_parts(bucket, address, &importing);
+    replica_transaction_end(&imported->transaction);
     replica_kv_batch_close(&importing.log);
     replica_kv_batch_close(&importing.map);
     replica_archive_import_destroy(&importing.import);

@@ -412,7 +412,7 @@ static bool has_stray_need(const struct world *world, size_t node, size_t volume
         found = memcmp(key + volume_at, world->oracle->volumes[volume].id.bytes, REPLICA_ID_SIZE) == 0 &&
                 hash_table_get(&world->oracle->groups->ids, &commit) != NULL &&
                 ledger_commit(world->oracle, &commit) == NULL &&
-                replica_volume_proposal_read(oracle_replica(world, node, volume), NULL, &commit, &proposal) ==
+                replica_volume_proposal_read(oracle_replica(world, node, volume), &commit, &proposal) ==
                     REPLICA_E_NOTFOUND;
     }
     replica_buffer_close(&proposal);

@@ -131,7 +131,7 @@ void ledger_stored(struct world *world, size_t node, size_t volume, const struct
     struct replica_buffer record;
     struct replica_delta delta;
     replica_buffer_init(&record);
-    if (replica_volume_read(replica, NULL, dot, &record) != 0 ||
+    if (replica_volume_read(replica, dot, &record) != 0 ||
         replica_delta_decode(record.data, record.size, &delta) != 0) {
         world_fail(world, "node %zu stored a delta that it cannot read", node);
         replica_buffer_close(&record);
@@ -161,7 +161,7 @@ static bool went_with_its_stamp(struct world *world, size_t node, const struct d
     const struct replica_volume *replica = oracle_replica(world, node, seen->volume);
     struct replica_dot dot;
     return !seen->revealed && replica_id_equal(&seen->dot.actor.store, &world->nodes[node].disk.store) &&
-           (replica == NULL || replica_volume_find(replica, NULL, &seen->stamp.commit,
+           (replica == NULL || replica_volume_find(replica, &seen->stamp.commit,
                                                    &replica_volume_state(replica)->stored, &dot) != 0);
 }
 
@@ -213,7 +213,7 @@ void ledger_read_ops(struct world *world, size_t node, struct delta_seen *delta)
         return;
     replica_buffer_init(&record);
     replica_buffer_init(&list);
-    if (replica_volume_read(oracle_replica(world, node, delta->volume), NULL, &delta->dot, &record) == 0 &&
+    if (replica_volume_read(oracle_replica(world, node, delta->volume), &delta->dot, &record) == 0 &&
         replica_delta_decode(record.data, record.size, &decoded) == 0 &&
         storage_peek_ops(&world->nodes[node], &decoded, &list, &ops, &n) == 0)
         copy_ops(delta, ops, n);

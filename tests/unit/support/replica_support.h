@@ -7,6 +7,7 @@
 #include "replica/error.h"
 #include "replica/kv.h"
 #include "replica/map.h"
+#include "replica/transaction.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,5 +40,14 @@ struct replica_entry support_content_file(uint8_t kind, uint64_t size); /* by a 
 
 /* Every entry of a map as "text" → for comparing: the number of keys under a kv prefix. */
 size_t support_count(struct replica_kv *kv, const void *prefix, size_t n);
+
+/* A kv that reads through the batch, as the modules of a peer do during a step. */
+static inline struct replica_kv *support_transaction(struct replica_transaction *transaction,
+                                                     struct replica_kv *base, struct replica_kv_batch *batch)
+{
+    replica_transaction_init(transaction, base);
+    replica_transaction_begin(transaction, batch);
+    return &transaction->kv;
+}
 
 #endif

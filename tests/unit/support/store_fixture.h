@@ -4,6 +4,7 @@
 
 #include "memory_contents.h"
 #include "replica/kv_memory.h"
+#include "replica/transaction.h"
 #include "replica/volume.h"
 #include "replica_support.h"
 
@@ -12,6 +13,7 @@ struct store {
     struct replica_contents *contents;
     struct replica_volume *volume;
     struct replica_kv_batch log, map; /* of the step under way */
+    struct replica_transaction log_transaction, map_transaction;
     /* image_fixture.h: */
     uint64_t seq;  /* commits so far */
     uint64_t back; /* how far their stamps lie in the past */
@@ -29,7 +31,9 @@ static inline struct replica_volume_options store_options(const struct store *st
 /* As a new process does; what was not flushed is gone. */
 static inline void store_load(struct store *store)
 {
-    const struct replica_volume_options options = store_options(store);
+    struct replica_volume_options options = store_options(store);
+    options.log = support_transaction(&store->log_transaction, store->log_kv, &store->log);
+    options.map = support_transaction(&store->map_transaction, store->map_kv, &store->map);
     replica_volume_destroy(&store->volume);
     replica_kv_batch_clear(&store->log);
     replica_kv_batch_clear(&store->map);

@@ -19,6 +19,7 @@ struct fixture {
     struct replica_volume *volume;
     struct replica_views *views;
     struct replica_kv_batch log, map;
+    struct replica_transaction log_transaction;
     uint64_t commits, objects;
     bool restarts; /* between a commit's stamp and its outcome: views are other ones then */
 };
@@ -31,11 +32,12 @@ static inline int setup(void **state)
     assert_int_equal(replica_kv_memory_new(&fixture->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&fixture->map_kv), 0);
     assert_int_equal(memory_contents_new(&fixture->contents), 0);
-    options = (struct replica_volume_options){.log = fixture->log_kv,
-                                              .map = fixture->map_kv,
-                                              .contents = fixture->contents,
-                                              .volume = support_id(9, 9),
-                                              .store = support_id(1, 1)};
+    options = (struct replica_volume_options){
+        .log = support_transaction(&fixture->log_transaction, fixture->log_kv, &fixture->log),
+        .map = fixture->map_kv,
+        .contents = fixture->contents,
+        .volume = support_id(9, 9),
+        .store = support_id(1, 1)};
     assert_int_equal(replica_volume_new(&options, &fixture->volume), 0);
     assert_int_equal(replica_view_table_new(fixture->log_kv, fixture->map_kv, &fixture->views), 0);
     replica_kv_batch_init(&fixture->log);

@@ -46,7 +46,7 @@ int bucket_point_read_commit(struct gossip_bucket *bucket, const struct replica_
 {
     struct replica_buffer record = {.size = 0};
     struct replica_delta delta;
-    int rv = replica_volume_read(replica, &bucket->update->log, dot, &record);
+    int rv = replica_volume_read(replica, dot, &record);
     bucket->update->reads += 2;
     if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0)
         rv = REPLICA_E_CORRUPT;

@@ -305,7 +305,7 @@ static int has_last_point(const struct gossip_bucket *bucket, const struct point
         if (dot.actor.epoch >= configuration->cut.since && !gossip_configuration_admits(configuration, &dot))
             *ret_has = false;
     }
-    rv = replica_volume_find_hlc(replica, &bucket->update->log, &last->archive.stamp.commit, &hlc);
+    rv = replica_volume_find_hlc(replica, &last->archive.stamp.commit, &hlc);
     if (rv == REPLICA_E_NOTFOUND && last->archive.stamp.hlc > replica_volume_state(replica)->swept_floor)
         *ret_has = false;
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -315,8 +315,7 @@ static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucke
 {
     struct point_round *round = job;
     bool has_last = true;
-    int rv = replica_volume_find_hlc(replica_of(bucket, round), &bucket->update->log, &round->mark,
-                                     &round->cut.hlc);
+    int rv = replica_volume_find_hlc(replica_of(bucket, round), &round->mark, &round->cut.hlc);
     (void)answer;
     if (rv == REPLICA_E_NOTFOUND)
         return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,

@@ -33,7 +33,6 @@ struct bucket_recover_replica {
     struct attached_volume *attached;
     struct replica_archive_import *import;
     uint64_t batch; /* has to be durable before the next step */
-    bool has_written_map;
     /* Parts, by their position in the order of the import */
     uint64_t requested_n, imported_n, imported_bytes;
     struct download downloads[DOWNLOADS];
@@ -210,7 +209,6 @@ static int explain(struct gossip_bucket *bucket, struct bucket_recover_replica *
                    char ret_reason[BUCKET_REASON_MAX])
 {
     replica->attached->applying = true;
-    replica->has_written_map = bucket->update->map.count > 0;
     if (rv == REPLICA_E_VERSION)
         snprintf(ret_reason, BUCKET_REASON_MAX,
                  "the metadata in %s has a newer format than this node can read; upgrade Remora",
@@ -222,14 +220,6 @@ static int explain(struct gossip_bucket *bucket, struct bucket_recover_replica *
         snprintf(ret_reason, BUCKET_REASON_MAX,
                  "this node has no space for the volume's metadata; free some, or raise its --capacity");
     return rv == 0 || rv == REPLICA_E_AGAIN ? go_on(bucket) : rv;
-}
-
-/* Other volumes apply their commits only in steps that have not written to the map, so they get every second one. */
-static bool may_import(struct gossip_bucket *bucket, struct bucket_recover_replica *replica)
-{
-    const bool is_turn = !replica->has_written_map && bucket->update->map.count == 0;
-    replica->has_written_map = false;
-    return is_turn;
 }
 
 static int check_time(const struct bucket_recover_replica *replica, char ret_reason[BUCKET_REASON_MAX])
@@ -260,8 +250,6 @@ int bucket_recover_replica_read(struct gossip_bucket *bucket, struct bucket_reco
         return count_unapplied(replica) > 0 ? wait_for_store(bucket) : check_time(replica, ret_reason);
     if (!next->has_arrived)
         return REPLICA_E_AGAIN;
-    if (!may_import(bucket, replica))
-        return go_on(bucket);
     rv = replica_archive_import_part(replica->import, replica->attached->volume, next->bytes.data,
                                      next->bytes.size, &update->reads, &update->log, &update->map);
     if (rv == 0) {
@@ -338,8 +326,6 @@ int bucket_recover_replica_seal(struct gossip_bucket *bucket, struct bucket_reco
         return checkpoint(bucket, replica);
     if (replica->stage == SYNCING)
         return bucket->running->synced < replica->batch ? wait_for_store(bucket) : 0;
-    if (!may_import(bucket, replica))
-        return go_on(bucket);
     if (replica->stage == RETIRING)
         return retire_announced(bucket, replica, announced);
     rv = replica->stage == READING

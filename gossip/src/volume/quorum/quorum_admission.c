@@ -392,7 +392,7 @@ static int find_in_log(const struct attached_volume *attached, const struct repl
                        struct gossip_update *update)
 {
     struct replica_buffer record = {.size = 0};
-    const int rv = replica_volume_proposal_read(attached->volume, &update->log, commit, &record);
+    const int rv = replica_volume_proposal_read(attached->volume, commit, &record);
     replica_buffer_close(&record);
     update->reads++;
     return rv;

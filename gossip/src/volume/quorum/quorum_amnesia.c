@@ -269,7 +269,7 @@ void quorum_amnesia_send_heard(const struct attached_volume *attached,
     if (contradicted != NULL)
         heard.minted = *contradicted;
     else
-        (void)replica_volume_minted(attached->volume, &update->log, to, &heard.minted);
+        (void)replica_volume_minted(attached->volume, to, &heard.minted);
     QUORUM_SEND(update, to, QUORUM_HEARD, &attached->id, quorum_wire_heard, &heard, false);
 }
 
@@ -310,7 +310,7 @@ bool quorum_amnesia_contradicts(const struct attached_volume *attached, const st
     struct replica_delta known;
     bool differs;
     replica_buffer_init(&record);
-    differs = replica_volume_read(attached->volume, &update->log, dot, &record) == 0 &&
+    differs = replica_volume_read(attached->volume, dot, &record) == 0 &&
               replica_delta_decode(record.data, record.size, &known) == 0 &&
               !replica_id_equal(&known.commit, commit);
     if (differs)

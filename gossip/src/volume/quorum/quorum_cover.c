@@ -1,5 +1,5 @@
 /* A content is counted as covered in the same step that writes its need record, and only against a map that shows all
- * retirements which this voter has applied before that step. So whoever later asks this voter whether it depends on a
+ * retirements which this voter has applied. So whoever later asks this voter whether it depends on a
  * retired object finds the content, either in a need record or in the map. */
 #include "volume/quorum/quorum_voter.h"
 
@@ -97,11 +97,11 @@ static int has_writer_seen(const struct judge *judge, const struct replica_stamp
 {
     struct replica_dot dot;
     uint64_t hlc;
-    int rv = replica_volume_find(judge->volume, NULL, &claim->commit, &judge->delta->deps, &dot);
+    int rv = replica_volume_find(judge->volume, &claim->commit, &judge->delta->deps, &dot);
     judge->update->reads++;
     *ret_has = true;
     if (rv == REPLICA_E_NOTFOUND && !REPLICA_MUTANT(BUCKET_COUNT_UNSEEN_CLAIM)) {
-        rv = replica_volume_find_hlc(judge->volume, NULL, &claim->commit, &hlc);
+        rv = replica_volume_find_hlc(judge->volume, &claim->commit, &hlc);
         *ret_has = rv == REPLICA_E_NOTFOUND;
     }
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -146,18 +146,15 @@ static int is_covered(const struct gossip_quorum *quorum, const struct attached_
     return rv != 0 ? rv : judge.error;
 }
 
-/* Whether the map shows all locations on which the writer may rely. It does not show what this step has applied. */
+/* Whether the map shows all locations on which the writer may rely. */
 static bool knows_locations(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                            const struct replica_delta *delta, struct gossip_update *update)
+                            const struct replica_delta *delta)
 {
     const struct gossip_configuration *configuration = &entry_of(quorum, attached)->configuration;
-    if (!quorum_cover_is_trusted(quorum, attached) ||
-        (delta != NULL &&
-         !replica_vector_covers_causes(&replica_volume_state(attached->volume)->applied,
-                                       configuration->minting, &delta->deps, &configuration->cut)))
-        return false;
-    update->again = update->again || update->map.count > 0;
-    return update->map.count == 0;
+    return quorum_cover_is_trusted(quorum, attached) &&
+           (delta == NULL ||
+            replica_vector_covers_causes(&replica_volume_state(attached->volume)->applied,
+                                         configuration->minting, &delta->deps, &configuration->cut));
 }
 
 void quorum_cover_arrived(const struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -193,7 +190,7 @@ int quorum_cover_count(const struct gossip_quorum *quorum, struct attached_volum
     if (is_here && !covered)
         quorum_cover_arrived(quorum, attached, content, update);
     /* The dependencies may add a location, or retire an object that the writer has found missing. */
-    if ((covered ? delta != NULL : !is_here) && !knows_locations(quorum, attached, delta, update)) {
+    if ((covered ? delta != NULL : !is_here) && !knows_locations(quorum, attached, delta)) {
         if (delta != NULL)
             quorum_count_want(attached, &delta->deps, NULL, update);
         return REPLICA_E_BUSY;
@@ -241,7 +238,7 @@ static int continue_closure(const struct gossip_quorum *quorum, struct attached_
 {
     const uint64_t seq = replica_volume_state(attached->volume)->applied_seq;
     const bool is_due = closure->missing_n > 0 && (pass->is_running || pass->seq != seq);
-    if ((!closure->is_paused && !is_due) || !knows_locations(quorum, attached, &closure->delta, update))
+    if ((!closure->is_paused && !is_due) || !knows_locations(quorum, attached, &closure->delta))
         return 0;
     closure->is_paused = false;
     if (!is_due)

@@ -274,7 +274,7 @@ static int step_here(struct gossip_quorum *quorum, struct reload *reload,
 {
     struct cut_job *job = reload->cut;
     const enum replica_cut_phase before = job->cut.phase;
-    const int rv = replica_cut_step(attached->volume, &update->log, &job->cut, &job->part, &update->reads);
+    const int rv = replica_cut_step(attached->volume, &job->cut, &job->part, &update->reads);
     if (rv == REPLICA_E_CORRUPT || rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM)
         return rv;
     end_step(quorum, reload, before, rv, time, update);

@@ -14,7 +14,7 @@ static int take_step(const struct gossip_quorum *quorum, const struct replica_id
                                   update) ||
         !replica_vector_covers(&replica_volume_state(attached->volume)->applied, &request->applied))
         return REPLICA_E_BUSY;
-    return replica_cut_step(attached->volume, &update->log, &request->cut, part, &update->reads);
+    return replica_cut_step(attached->volume, &request->cut, part, &update->reads);
 }
 
 int quorum_cut_serve(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,

@@ -308,14 +308,14 @@ static int end_if_committed(struct gossip_quorum *quorum, struct group *group,
     struct group_outcome *outcome = &group->outcome;
     struct replica_buffer record;
     struct replica_delta delta;
-    int rv = replica_volume_find(volume, &update->log, &group->attempt.id,
-                                 &replica_volume_state(volume)->committed, &outcome->dot);
+    int rv = replica_volume_find(volume, &group->attempt.id, &replica_volume_state(volume)->committed,
+                                 &outcome->dot);
     if (rv == 0)
-        rv = replica_volume_find_hlc(volume, &update->log, &group->attempt.id, &outcome->hlc);
+        rv = replica_volume_find_hlc(volume, &group->attempt.id, &outcome->hlc);
     if (rv != 0)
         return rv;
     replica_buffer_init(&record);
-    if (replica_volume_read(volume, &update->log, &outcome->dot, &record) == 0 &&
+    if (replica_volume_read(volume, &outcome->dot, &record) == 0 &&
         replica_delta_decode(record.data, record.size, &delta) == 0) { /* The log may have been truncated. */
         outcome->op_count = delta.op_count;
         outcome->byte_count = delta.byte_count;
@@ -334,7 +334,7 @@ static int drive(struct gossip_quorum *quorum, struct group *group, const struct
     struct replica_delta delta;
     int rv;
     replica_buffer_init(&proposal);
-    rv = replica_volume_proposal_read(volume, &update->log, &stamp.commit, &proposal);
+    rv = replica_volume_proposal_read(volume, &stamp.commit, &proposal);
     if (rv == 0 && replica_delta_decode(proposal.data, proposal.size, &delta) != 0)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0) { /* The proposal is a better witness than a member. */
@@ -367,7 +367,7 @@ static int take_over(struct gossip_quorum *quorum, struct group *group, const st
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, &group->volume);
     const struct replica_volume_state *state = replica_volume_state(volume);
     struct replica_dot dot;
-    int rv = replica_volume_find(volume, &update->log, &group->attempt.id, &state->held, &dot);
+    int rv = replica_volume_find(volume, &group->attempt.id, &state->held, &dot);
     const bool is_unknown = rv == REPLICA_E_NOTFOUND;
     bool is_lost;
     if (entry == NULL || (rv != 0 && !is_unknown))

@@ -156,7 +156,7 @@ static int load_parts(struct gossip_quorum *quorum, struct group_merge *merge,
             break;
         }
         replica_buffer_clear(&record);
-        rv = replica_volume_proposal_read(volume, &update->log, &cursor->entry->part, &record);
+        rv = replica_volume_proposal_read(volume, &cursor->entry->part, &record);
         if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0)
             rv = REPLICA_E_CORRUPT;
         if (rv == 0)

@@ -92,7 +92,7 @@ static int is_proposed(const struct attached_volume *attached, const struct repl
     replica_buffer_init(&kept);
     replica_buffer_init(&given);
     if (rv == 0)
-        rv = replica_volume_proposal_read(attached->volume, &update->log, &delta->commit, &kept);
+        rv = replica_volume_proposal_read(attached->volume, &delta->commit, &kept);
     update->reads++;
     *ret_proposed = rv == 0;
     if (rv == 0) {
@@ -136,7 +136,7 @@ static int start_aheads(struct attached_volume *attached, struct gossip_update *
             ahead = &voting->aheads[voting->aheads_n];
             memset(ahead, 0, sizeof *ahead);
             replica_buffer_init(&record);
-            rv = replica_volume_read(attached->volume, &update->log, &dot, &record);
+            rv = replica_volume_read(attached->volume, &dot, &record);
             update->reads++;
             if (rv == 0)
                 rv = replica_closure_init(&ahead->closure, record.data, record.size);

@@ -264,10 +264,6 @@ int quorum_learn(struct gossip_quorum *quorum, struct attached_volume *attached,
     int rv = 0;
     if (voting->learning == NULL && !quorum_learn_is_needed(attached) && !is_stuck(attached, time, update))
         return 0;
-    if (update->map.count > 0) { /* scans do not see what this step writes */
-        update->again = true;
-        return 0;
-    }
     if (voting->learning == NULL)
         rv = start_learning(attached);
     if (rv != 0)

@@ -97,7 +97,7 @@ static int replicate_again(struct gossip_quorum *quorum, struct attached_volume 
     struct replica_buffer record;
     int rv;
     replica_buffer_init(&record);
-    rv = replica_volume_read(attached->volume, &update->log, dot, &record);
+    rv = replica_volume_read(attached->volume, dot, &record);
     if (rv == 0)
         replicate(quorum, attached, configuration, record.data, record.size, update);
     replica_buffer_close(&record);
@@ -117,10 +117,9 @@ static uint64_t stamp_max(const struct replica_volume_state *state, struct gossi
 /* The proposal, if its closure is here. Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
 static int read_proposal(const struct attached_volume *attached,
                          const struct gossip_configuration *configuration, const struct replica_id *commit,
-                         const struct gossip_update *update, struct replica_buffer *proposal,
-                         struct replica_delta *ret_delta)
+                         struct replica_buffer *proposal, struct replica_delta *ret_delta)
 {
-    int rv = replica_volume_proposal_read(attached->volume, &update->log, commit, proposal);
+    int rv = replica_volume_proposal_read(attached->volume, commit, proposal);
     if (rv == REPLICA_E_NOTFOUND || !quorum_prepare_is_done(attached->voting, configuration->epoch, commit))
         return REPLICA_E_STALE;
     if (rv == 0 && replica_delta_decode(proposal->data, proposal->size, ret_delta) != 0)
@@ -154,7 +153,7 @@ static int mint(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     assert(!attached->voting->is_checking); /* with amnesia it may have given this dot to another commit */
     replica_buffer_init(&proposal);
     replica_buffer_init(&record);
-    rv = read_proposal(attached, configuration, commit, update, &proposal, &delta);
+    rv = read_proposal(attached, configuration, commit, &proposal, &delta);
     /* Only its writer has a proposal minted. Several voters may drive one group commit, so this is no error: each prepares it
      * again under its own name, and then asks another coordinator. */
     if (rv == 0 && !replica_id_equal(&delta.node, writer))
@@ -222,7 +221,7 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
-    rv = replica_volume_find(attached->volume, &update->log, &asked.commit,
+    rv = replica_volume_find(attached->volume, &asked.commit,
                              REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);
     if (rv == 0 && !REPLICA_MUTANT(MINT_KNOWN_AGAIN)) { /* known: driven on, never minted again */
         if (replica_vector_covers_dot(&state->committed, &dot) || REPLICA_MUTANT(OUTCOME_BEFORE_MAJORITY)) {

@@ -127,8 +127,7 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
     /* The scan of a proposal can wait for locations until its commit has been applied. */
     if (closure->count != NULL && closure->delta.dot.seq == 0) {
         struct replica_dot dot;
-        context.is_applied =
-            replica_volume_find(attached->volume, &update->log, &context.commit, applied, &dot) == 0;
+        context.is_applied = replica_volume_find(attached->volume, &context.commit, applied, &dot) == 0;
         update->reads++;
     }
     /* A lookup in the catalog takes several reads. */
@@ -523,7 +522,7 @@ static int answer_at_once(const struct gossip_quorum *quorum, const struct gossi
         return 0;
     }
     ret_verdict->verdict = QUORUM_VERDICT_KNOWN;
-    return replica_volume_find(attached->volume, &update->log, &proposal->commit,
+    return replica_volume_find(attached->volume, &proposal->commit,
                                REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held,
                                &ret_verdict->dot);
 }

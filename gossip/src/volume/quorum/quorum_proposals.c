@@ -167,7 +167,7 @@ static int load_one(void *context, const uint8_t *record, size_t n)
     if (replica_delta_decode(record, n, &delta) != 0)
         return REPLICA_E_CORRUPT;
     if (voting->kept_n >= PROPOSALS_MAX || find_kept(voting, &delta.commit) != NULL ||
-        (replica_volume_find(attached->volume, NULL, &delta.commit, &state->stored, &dot) == 0 &&
+        (replica_volume_find(attached->volume, &delta.commit, &state->stored, &dot) == 0 &&
          !replica_vector_covers_dot(&state->applied, &dot)))
         return 0;
     return add_kept(voting, &delta, bytes_of(&delta, n));
@@ -199,7 +199,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, bo
     if (release == NULL)
         return REPLICA_E_NOMEM;
     replica_buffer_init(&record);
-    rv = replica_volume_proposal_read(attached->volume, &update->log, &kept->commit, &record);
+    rv = replica_volume_proposal_read(attached->volume, &kept->commit, &record);
     if (rv == 0)
         rv = replica_closure_init(&release->closure, record.data, record.size);
     replica_buffer_close(&record);
@@ -228,7 +228,7 @@ int quorum_proposals_release(struct attached_volume *attached, const struct repl
     int rv;
     if (kept == NULL || kept->releasing)
         return 0;
-    rv = replica_volume_find(attached->volume, &update->log, commit, &state->stored, &dot);
+    rv = replica_volume_find(attached->volume, commit, &state->stored, &dot);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? start_release(attached, kept, false, update) : rv;
     /* Applying a delta removes its proposal, unless the commit arrived in an image or the proposal arrived later. */
@@ -334,8 +334,8 @@ static int ask_one(struct gossip_quorum *quorum, struct attached_volume *attache
     kept->ask_at_ms = time.now_ms + ASK_MS;
     if (first || kept->releasing)
         return 0;
-    rv = replica_volume_find(attached->volume, &update->log, &kept->commit,
-                             &replica_volume_state(attached->volume)->stored, &dot);
+    rv = replica_volume_find(attached->volume, &kept->commit, &replica_volume_state(attached->volume)->stored,
+                             &dot);
     update->reads++;
     if (rv != REPLICA_E_NOTFOUND)
         return rv == 0 ? quorum_proposals_release(attached, &commit, update) : rv;

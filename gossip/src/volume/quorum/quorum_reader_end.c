@@ -100,7 +100,7 @@ static void answer_reload(struct gossip_quorum *quorum, const struct attached_vo
             break;
         }
         if (replica_volume_at(attached->volume, seq, &dot) != 0 ||
-            replica_volume_read(attached->volume, NULL, &dot, &record) != 0 ||
+            replica_volume_read(attached->volume, &dot, &record) != 0 ||
             replica_delta_decode(record.data, record.size, &delta) != 0 || is_own(reload, &delta.commit))
             continue;
         bytes += delta.ops == NULL ? delta.ops_content.length : record.size;
@@ -121,7 +121,6 @@ static void answer_reload(struct gossip_quorum *quorum, const struct attached_vo
 
 struct covers_context {
     const struct replica_volume *volume;
-    const struct replica_kv_batch *pending;
     const struct replica_vector *applied;
     struct replica_buffer *own;
 };
@@ -131,7 +130,7 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
     const struct covers_context *c = context;
     struct replica_dot found;
     if (!replica_vector_covers_dot(c->applied, dot) &&
-        replica_volume_find(c->volume, c->pending, commit, c->applied, &found) != 0)
+        replica_volume_find(c->volume, commit, c->applied, &found) != 0)
         return false;
     (void)replica_buffer_append(c->own, commit, sizeof *commit); /* without memory it is told as changed */
     return true;
@@ -190,11 +189,6 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
     }
     reload->options.snapshot = state->applied_seq;
     reload->options.vector = state->applied;
-    if ((reload->options.sub.size > 0 || reload->options.version.kind != REPLICA_VIEW_LATEST) &&
-        update->map.count > 0) { /* Lookups do not see what this step writes. */
-        update->again = true;
-        return 0;
-    }
     return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
 }
 
@@ -264,7 +258,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     struct replica_view *view = replica_view_find(quorum->views, &reload->view);
     struct gossip_snapshot target;
     struct covers_context context = {
-        .volume = attached->volume, .pending = &update->log, .applied = &target.vector, .own = &reload->own};
+        .volume = attached->volume, .applied = &target.vector, .own = &reload->own};
     const struct replica_view_info *info;
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
@@ -280,10 +274,6 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     }
     info = replica_view_info(view);
     choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
-    if (info->options.version.kind == REPLICA_VIEW_TAG && update->map.count > 0) {
-        update->again = true; /* Lookups do not see what this step writes. */
-        return 0;
-    }
     rv = follow_tag(quorum, reload, view, target.apply_seq, update);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : 0;

@@ -78,7 +78,7 @@ int quorum_tag_check(const struct attached_volume *attached, const struct replic
         return 0;
     if (quorum_proposals_has_rival(attached->voting, &proposal->tag))
         return REPLICA_E_EXISTS;
-    if (state->map_lost || update->map.count > 0) /* Lookups do not see what this step writes. */
+    if (state->map_lost)
         return REPLICA_E_BUSY;
     rv = replica_volume_commits(attached->volume, 0, UNAPPLIED_MAX, visit_unapplied, &scan);
     update->reads += 2 * scan.n + 3;

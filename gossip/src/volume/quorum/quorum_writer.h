@@ -86,9 +86,6 @@ struct commit {
     bool withdrawn;                                /* its callers do not want it any more */
     bool again; /* it has ended: the next step begins the commit that `later` waits for, or frees this */
     struct replica_dot dot; /* once committed */
-    /* APPLYING: the batch of the step that found it applied. The answer is made in a later one, which can
-     * read the map records that say whose versions it met; 0: not applied yet */
-    uint64_t applied_batch;
     /* APPLYING: commits of others that went on beside this one, at most one of each actor. The answer waits
      * for them until beside_until_ms (quorum_writer_beside.c) */
     struct replica_dot beside[REPLICA_VECTOR_MAX];

@@ -21,7 +21,7 @@ static bool may_meet(const struct attached_volume *attached, const struct replic
     bool may = true;
     replica_buffer_init(&record);
     update->reads++;
-    if (own->ops != NULL && replica_volume_read(attached->volume, &update->log, dot, &record) == 0 &&
+    if (own->ops != NULL && replica_volume_read(attached->volume, dot, &record) == 0 &&
         replica_delta_decode(record.data, record.size, &other) == 0 && other.ops != NULL)
         may = replica_ops_meet(own->ops, own->ops_size, other.ops, other.ops_size);
     replica_buffer_close(&record);

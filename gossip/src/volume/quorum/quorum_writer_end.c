@@ -119,16 +119,7 @@ void quorum_writer_end_finish(struct gossip_quorum *quorum, struct commit *commi
     assert(commit->phase == COMMIT_APPLYING);
     assert(!commit->again);
     if ((!applied || waits) && time.now_ms < until_ms) {
-        commit->applied_batch = 0;
         gossip_update_wake(update, until_ms);
-        return;
-    }
-    /* The answer names the versions that this commit met. They are found by scans of the map, which do not
-     * see what this very step writes: so the next one makes it. */
-    if (applied && update->map.count > 0 &&
-        (commit->applied_batch == 0 || commit->applied_batch == quorum->batch)) {
-        commit->applied_batch = quorum->batch;
-        update->again = true;
         return;
     }
     if (commit->parted)
@@ -168,7 +159,6 @@ int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commi
     if (rose)
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &commit->volume, NULL, NULL);
     commit->phase = COMMIT_APPLYING;
-    commit->applied_batch = 0;
     commit->beside_n = 0;
     if (attached != NULL && commit->callers_n > 0) {
         quorum_count_all_held(attached, &beside);

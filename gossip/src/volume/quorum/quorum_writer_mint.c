@@ -158,7 +158,7 @@ int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit 
         (patient && !replica_id_equal(&commit->coordinator, &quorum->table->self)) ||
         quorum_mint_awaits_majority(attached, &commit->id)) /* spares the log a question for each */
         return 0;
-    rv = replica_volume_find(attached->volume, &update->log, &commit->id,
+    rv = replica_volume_find(attached->volume, &commit->id,
                              &replica_volume_state(attached->volume)->committed, &dot);
     update->reads++;
     if (rv == REPLICA_E_NOTFOUND)

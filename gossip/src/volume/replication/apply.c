@@ -23,7 +23,6 @@ static int apply_some(struct attached_volume *attached, const struct gossip_repl
     struct replica_content_id wanted;
     size_t ordered;
     int rv;
-    assert(update->map.count == 0); /* what another volume's step wrote there would not be seen */
     rv = replica_volume_order(attached->volume, ORDER_MAX, &update->log, &ordered);
     if (rv != 0)
         return rv;
@@ -87,16 +86,16 @@ int apply_committed(struct gossip_replication *replication, const struct gossip_
         int rv;
         if (!attached->applying)
             continue;
-        /* The map's reads are scans, which do not see what this very step is about to write. */
-        if (update->map.count > 0 || update->reads >= GOSSIP_STEP_READS_MAX) {
+        if (update->reads >= GOSSIP_STEP_READS_MAX) {
             update->again = true;
             return 0;
         }
         age = checkpoint_age(attached);
+        const size_t written = update->map.bytes.size;
         rv = apply_some(attached, event, update);
         if (rv != 0)
             return rv;
-        attached->applied_bytes += update->map.bytes.size;
+        attached->applied_bytes += update->map.bytes.size - written;
         if (checkpoint_is_due(attached, checkpoint_age(attached) > age))
             rv = apply_checkpoint(replication, attached, update);
         if (rv != 0)

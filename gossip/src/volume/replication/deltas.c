@@ -27,7 +27,7 @@ static int pack_deltas(const struct attached_volume *attached, const struct repl
     int rv = 0;
     replica_buffer_init(&record);
     for (dot.seq = from; dot.seq <= to && rv == 0; dot.seq++) {
-        rv = replica_volume_read(attached->volume, &update->log, &dot, &record);
+        rv = replica_volume_read(attached->volume, &dot, &record);
         update->reads++;
         if (rv != 0)
             break;

@@ -260,10 +260,6 @@ static int clear_some(struct attached_volume *attached, struct gossip_update *up
 {
     int rv;
     assert(attached->image->phase == IMAGE_CLEARING);
-    if (update->map.count > 0) { /* scans do not see what this step writes */
-        update->again = true;
-        return 0;
-    }
     rv = replica_image_clear(attached->volume, &update->reads, &update->map);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;

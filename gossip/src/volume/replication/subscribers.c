@@ -41,7 +41,7 @@ static int append_record(struct backlog *backlog, uint64_t seq, struct replica_b
     struct replica_dot dot;
     int rv = replica_volume_at(backlog->attached->volume, seq, &dot);
     if (rv == 0)
-        rv = replica_volume_read(backlog->attached->volume, NULL, &dot, record);
+        rv = replica_volume_read(backlog->attached->volume, &dot, record);
     if (rv != 0)
         return rv;
     if (backlog->count == DELTAS_MAX ||

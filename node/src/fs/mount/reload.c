@@ -80,7 +80,7 @@ static int add_commit(struct mount_reload *reload, const struct replica_volume *
     replica_buffer_init(&record);
     replica_buffer_init(&ops);
     if (rv == 0)
-        rv = replica_volume_read(volume, NULL, &dot, &record);
+        rv = replica_volume_read(volume, &dot, &record);
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &delta);
     if (rv == 0 && delta.op_count > *ops_left)
@@ -127,7 +127,7 @@ static bool has_commit(const struct replica_volume *volume, const struct replica
 {
     struct replica_dot found;
     return replica_vector_covers_dot(vector, dot) ||
-           (volume != NULL && replica_volume_find(volume, NULL, commit, vector, &found) == 0);
+           (volume != NULL && replica_volume_find(volume, commit, vector, &found) == 0);
 }
 
 /* An own commit that the old snapshot already has is not among the reload's commits. If it has lost to another one, its

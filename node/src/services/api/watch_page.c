@@ -167,7 +167,7 @@ static int read_records(struct watch_page *page, const struct replica_volume *vo
          seq++) {
         rv = replica_volume_at(volume, seq, &dot);
         if (rv == 0)
-            rv = replica_volume_read(volume, NULL, &dot, &record);
+            rv = replica_volume_read(volume, &dot, &record);
         if (rv == 0)
             replica_pack_bin(&page->records, record.data, record.size);
     }

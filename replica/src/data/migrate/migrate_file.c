@@ -47,7 +47,7 @@ int migrate_file_find(struct migration *migration, const struct migrate_name *na
     int rv;
     *file = (struct migrate_file){.name = *name};
     replica_buffer_init(&file->listing);
-    rv = replica_kv_get_through(store->options.log, &store->batch, key.bytes, key.n, &file->listing);
+    rv = replica_kv_get(&store->transaction.kv, key.bytes, key.n, &file->listing);
     if (rv != 0)
         return rv;
     if (file->listing.size != listing_size(name))

@@ -223,6 +223,8 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
     pthread_mutex_init(&store->lock, NULL);
     pthread_cond_init(&store->changed, NULL);
     replica_kv_batch_init(&store->batch);
+    replica_transaction_init(&store->transaction, store->options.log);
+    replica_transaction_begin(&store->transaction, &store->batch);
     replica_buffer_init(&store->value);
     return store_record_load_totals(store);
 }

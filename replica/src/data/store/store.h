@@ -37,6 +37,7 @@
 #include "replica/error.h"
 #include "replica/scan.h"
 #include "replica/table.h"
+#include "replica/transaction.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -157,14 +158,15 @@ struct store {
     uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */
     _Atomic uint64_t capacity, releasing, temporaries;
     pthread_mutex_t sync_lock, reclaim_lock;
-    pthread_mutex_t pack_lock;     /* Held while a pack is appended to or punched. */
-    uint64_t pack_size;            /* by pack_lock */
-    pthread_mutex_t lock;          /* everything below */
-    pthread_cond_t changed;        /* A write or a gathering has ended. */
-    struct replica_kv_batch batch; /* It is empty whenever the lock is free. */
-    struct replica_buffer value;   /* for one record at a time */
-    int failed;                    /* the first error of a sync or of the log */
-    bool has_lost_batch;           /* Memory differs from the log for good, so nothing more is recorded. */
+    pthread_mutex_t pack_lock;              /* Held while a pack is appended to or punched. */
+    uint64_t pack_size;                     /* by pack_lock */
+    pthread_mutex_t lock;                   /* everything below */
+    pthread_cond_t changed;                 /* A write or a gathering has ended. */
+    struct replica_kv_batch batch;          /* It is empty whenever the lock is free. */
+    struct replica_transaction transaction; /* reads the log through the batch */
+    struct replica_buffer value;            /* for one record at a time */
+    int failed;                             /* the first error of a sync or of the log */
+    bool has_lost_batch; /* Memory differs from the log for good, so nothing more is recorded. */
     struct store_totals totals;
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */

@@ -65,7 +65,7 @@ struct store_key store_record_ids_key(const struct replica_content_id *id, struc
 
 int store_record_get(struct store *store, const struct store_key *key)
 {
-    return replica_kv_get_through(store->options.log, &store->batch, key->bytes, key->n, &store->value);
+    return replica_kv_get(&store->transaction.kv, key->bytes, key->n, &store->value);
 }
 
 int store_record_missing_error(const struct store *store)

@@ -120,15 +120,14 @@ static void add_place(struct replica_cut *cut, const struct replica_delta *delta
                                               .message = replica_delta_message(delta)};
 }
 
-static int walk_places(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                       struct replica_cut *cut, size_t *reads)
+static int walk_places(const struct replica_volume *volume, struct replica_cut *cut, size_t *reads)
 {
     struct replica_buffer record;
     struct replica_delta delta;
     int rv = pass_start(&volume->places, cut);
     replica_buffer_init(&record);
     for (size_t i = 0; rv == 0 && i < PLACES_MAX && cut->walked_seq < cut->end_seq; i++, *reads += 2) {
-        rv = volume_places_read(volume, pending, cut->walked_seq + 1, &record, &delta);
+        rv = volume_places_read(volume, cut->walked_seq + 1, &record, &delta);
         if (rv == 0)
             add_place(cut, &delta);
     }
@@ -152,9 +151,8 @@ static int check_retained(const struct replica_volume *volume, const struct repl
     return cut->newest_seq > oldest ? 0 : REPLICA_E_EXPIRED;
 }
 
-/* The step that fixes end_seq never lists, because the map may not have that step's batch yet. */
-int replica_cut_step(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                     struct replica_cut *cut, struct replica_buffer *part, size_t *reads)
+int replica_cut_step(const struct replica_volume *volume, struct replica_cut *cut,
+                     struct replica_buffer *part, size_t *reads)
 {
     int rv = 0;
     if (!volume_places_are_known(volume) || volume->image_seq != 0 || volume->state.map_lost ||
@@ -167,6 +165,6 @@ int replica_cut_step(const struct replica_volume *volume, const struct replica_k
     if (cut->phase == REPLICA_CUT_NAMING)
         rv = begin_placing(volume, cut, reads);
     if (rv == 0)
-        rv = walk_places(volume, pending, cut, reads);
+        rv = walk_places(volume, cut, reads);
     return rv == 0 && cut->phase == REPLICA_CUT_LISTING ? check_retained(volume, cut) : rv;
 }

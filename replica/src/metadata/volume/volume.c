@@ -272,7 +272,7 @@ int replica_volume_forget(struct replica_volume *volume, const struct replica_ac
     int rv;
     assert(!replica_vector_covers_dot(&state->ordered, &dot));
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, log, &dot, &record);
+    rv = replica_volume_read(volume, &dot, &record);
     if (rv == REPLICA_E_NOTFOUND || (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0))
         rv = REPLICA_E_CORRUPT;
     if (rv == 0)
@@ -317,11 +317,11 @@ int replica_volume_mint(struct replica_volume *volume, const struct replica_acto
     return rv;
 }
 
-int replica_volume_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                        const struct replica_dot *dot, struct replica_buffer *ret_record)
+int replica_volume_read(const struct replica_volume *volume, const struct replica_dot *dot,
+                        struct replica_buffer *ret_record)
 {
     struct replica_log_key key = replica_log_key_delta(&volume->state.id, dot);
-    return replica_kv_get_through(volume->log, pending, key.bytes, key.size, ret_record);
+    return replica_kv_get(volume->log, key.bytes, key.size, ret_record);
 }
 
 int replica_volume_hold(struct replica_volume *volume, const struct replica_dot *dot)
@@ -398,7 +398,7 @@ static int visit_dot(struct replica_volume *volume, const struct replica_dot *do
     struct replica_delta delta;
     int rv;
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, NULL, dot, &record);
+    rv = replica_volume_read(volume, dot, &record);
     if (rv == REPLICA_E_NOTFOUND)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) != 0)
@@ -442,7 +442,7 @@ int replica_volume_summaries(const struct replica_volume *volume, uint64_t befor
     int rv = 0;
     replica_buffer_init(&record);
     for (; seq > 0 && max > 0 && rv == 0; seq--, max--) {
-        rv = volume_places_read(volume, NULL, seq, &record, &delta);
+        rv = volume_places_read(volume, seq, &record, &delta);
         if (rv == 0)
             rv = visit(context, seq, true, &delta);
     }

@@ -161,8 +161,8 @@ int volume_ids_look_up(const struct replica_volume *volume, const struct replica
                        enum volume_done *ret_done);
 int volume_ids_decode(const uint8_t *value, size_t n, struct volume_known *ret_known); /* Errors: CORRUPT */
 /* Errors: NOTFOUND, CORRUPT. */
-int volume_ids_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                    const struct replica_id *commit, struct volume_known *ret_known);
+int volume_ids_read(const struct replica_volume *volume, const struct replica_id *commit,
+                    struct volume_known *ret_known);
 int volume_ids_add(const struct replica_volume *volume, const struct replica_id *commit, uint64_t hlc,
                    const struct replica_dot *dot, struct replica_kv_batch *log);
 int volume_ids_remove(const struct replica_volume *volume, const struct replica_id *commit,
@@ -192,8 +192,8 @@ bool volume_places_are_known(const struct replica_volume *volume);
 void volume_places_keep_summary(struct replica_volume *volume, uint64_t seq, struct replica_delta *delta,
                                 struct replica_kv_batch *log);
 /* The delta at a place after the start, perhaps without its ops. It borrows from record. Errors: EXPIRED, CORRUPT, IO. */
-int volume_places_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                       uint64_t seq, struct replica_buffer *record, struct replica_delta *ret_delta);
+int volume_places_read(const struct replica_volume *volume, uint64_t seq, struct replica_buffer *record,
+                       struct replica_delta *ret_delta);
 /* The highest stamp with that hlc. */
 struct replica_stamp volume_places_last_stamp(uint64_t hlc);
 

@@ -18,7 +18,7 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     assert(volume->state.applied_seq < volume->order_synced); /* else a crash may give the place to another */
     rv = replica_volume_at(volume, volume->state.applied_seq + 1, &dot);
     if (rv == 0)
-        rv = replica_volume_read(volume, NULL, &dot, &job->record);
+        rv = replica_volume_read(volume, &dot, &job->record);
     if (rv == 0)
         rv = replica_delta_decode(job->record.data, job->record.size, &job->delta);
     if (rv != 0)

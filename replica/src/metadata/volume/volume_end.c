@@ -35,7 +35,7 @@ static int discard(struct replica_volume *volume, const struct replica_dot *dot,
     struct volume_known known = {.n = 0};
     int rv;
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, log, dot, &record);
+    rv = replica_volume_read(volume, dot, &record);
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &delta);
     if (rv != 0) {
@@ -47,7 +47,7 @@ static int discard(struct replica_volume *volume, const struct replica_dot *dot,
     if (!REPLICA_MUTANT(KNOW_WHAT_NEVER_WAS))
         rv = volume_ids_remove(volume, &delta.commit, dot, log);
     if (rv == 0)
-        rv = volume_ids_read(volume, log, &delta.commit, &known);
+        rv = volume_ids_read(volume, &delta.commit, &known);
     if (rv == REPLICA_E_NOTFOUND)
         rv = propose_again(volume, &delta, ended, log);
     replica_buffer_close(&record);

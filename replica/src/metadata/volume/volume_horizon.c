@@ -72,7 +72,7 @@ static int read_hlc_at(const struct replica_volume *volume, uint64_t seq, size_t
     int rv = replica_volume_at(volume, seq, &dot);
     replica_buffer_init(&record);
     if (rv == 0)
-        rv = replica_volume_read(volume, NULL, &dot, &record);
+        rv = replica_volume_read(volume, &dot, &record);
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &delta);
     if (rv == 0)

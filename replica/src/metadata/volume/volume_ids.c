@@ -26,14 +26,14 @@ int volume_ids_decode(const uint8_t *value, size_t n, struct volume_known *ret_k
     return 0;
 }
 
-int volume_ids_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                    const struct replica_id *commit, struct volume_known *ret_known)
+int volume_ids_read(const struct replica_volume *volume, const struct replica_id *commit,
+                    struct volume_known *ret_known)
 {
     struct replica_log_key key = replica_log_key_commit(&volume->state.id, commit);
     struct replica_buffer value;
     int rv;
     replica_buffer_init(&value);
-    rv = replica_kv_get_through(volume->log, pending, key.bytes, key.size, &value);
+    rv = replica_kv_get(volume->log, key.bytes, key.size, &value);
     if (rv == 0)
         rv = volume_ids_decode(value.data, value.size, ret_known);
     replica_buffer_close(&value);
@@ -65,7 +65,7 @@ int volume_ids_add(const struct replica_volume *volume, const struct replica_id 
                    const struct replica_dot *dot, struct replica_kv_batch *log)
 {
     struct volume_known known;
-    int rv = volume_ids_read(volume, log, commit, &known);
+    int rv = volume_ids_read(volume, commit, &known);
     if (rv == REPLICA_E_NOTFOUND)
         known.n = 0;
     else if (rv != 0)
@@ -85,7 +85,7 @@ int volume_ids_remove(const struct replica_volume *volume, const struct replica_
                       const struct replica_dot *dot, struct replica_kv_batch *log)
 {
     struct volume_known known;
-    int rv = volume_ids_read(volume, log, commit, &known);
+    int rv = volume_ids_read(volume, commit, &known);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     for (size_t i = 0; i < known.n; i++)
@@ -95,12 +95,11 @@ int volume_ids_remove(const struct replica_volume *volume, const struct replica_
     return 0;
 }
 
-int replica_volume_find(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                        const struct replica_id *commit, const struct replica_vector *within,
-                        struct replica_dot *ret_dot)
+int replica_volume_find(const struct replica_volume *volume, const struct replica_id *commit,
+                        const struct replica_vector *within, struct replica_dot *ret_dot)
 {
     struct volume_known known;
-    int rv = volume_ids_read(volume, pending, commit, &known);
+    int rv = volume_ids_read(volume, commit, &known);
     for (size_t i = 0; rv == 0 && i < known.n; i++)
         if (replica_vector_covers_dot(within, &known.dots[i])) {
             *ret_dot = known.dots[i];
@@ -109,11 +108,11 @@ int replica_volume_find(const struct replica_volume *volume, const struct replic
     return rv != 0 ? rv : REPLICA_E_NOTFOUND;
 }
 
-int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                            const struct replica_id *commit, uint64_t *ret_hlc)
+int replica_volume_find_hlc(const struct replica_volume *volume, const struct replica_id *commit,
+                            uint64_t *ret_hlc)
 {
     struct volume_known known;
-    const int rv = volume_ids_read(volume, pending, commit, &known);
+    const int rv = volume_ids_read(volume, commit, &known);
     if (rv == 0)
         *ret_hlc = known.hlc;
     return rv;
@@ -161,7 +160,7 @@ static int compare_with(const struct replica_volume *volume, const struct replic
     struct replica_delta other;
     int rv;
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, NULL, dot, &record);
+    rv = replica_volume_read(volume, dot, &record);
     *ret_done = VOLUME_MAYBE_DONE;
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &other) != 0 ? REPLICA_E_CORRUPT : 0;
@@ -175,7 +174,7 @@ int volume_ids_look_up(const struct replica_volume *volume, const struct replica
                        enum volume_done *ret_done)
 {
     struct volume_known known;
-    int rv = volume_ids_read(volume, NULL, &delta->commit, &known);
+    int rv = volume_ids_read(volume, &delta->commit, &known);
     *ret_done = VOLUME_NEW;
     for (size_t i = 0; rv == 0 && i < known.n; i++) {
         enum volume_done done = VOLUME_NEW;
@@ -190,7 +189,7 @@ int replica_volume_ids_is_in_log(const struct replica_volume *volume, const stru
                                  bool *ret_is)
 {
     struct volume_known known;
-    int rv = volume_ids_read(volume, NULL, commit, &known);
+    int rv = volume_ids_read(volume, commit, &known);
     *ret_is = false;
     for (size_t i = 0; rv == 0 && i < known.n; i++)
         *ret_is = *ret_is || (replica_vector_covers_dot(&volume->state.stored, &known.dots[i]) &&
@@ -201,7 +200,7 @@ int replica_volume_ids_is_in_log(const struct replica_volume *volume, const stru
 bool replica_volume_ids_is_held(const struct replica_volume *volume, const struct replica_delta *delta)
 {
     struct volume_known known;
-    if (volume_ids_read(volume, NULL, &delta->commit, &known) != 0)
+    if (volume_ids_read(volume, &delta->commit, &known) != 0)
         return false;
     for (const struct replica_dot *other = known.dots; other < known.dots + known.n; other++) {
         enum volume_done done;
@@ -230,7 +229,7 @@ bool replica_volume_ids_is_retry(const struct replica_volume *volume, const stru
                                  uint64_t apply_seq)
 {
     struct volume_known known;
-    if (volume_ids_read(volume, NULL, &delta->commit, &known) != 0)
+    if (volume_ids_read(volume, &delta->commit, &known) != 0)
         return false;
     for (const struct replica_dot *other = known.dots; other < known.dots + known.n; other++) {
         enum volume_done done;

@@ -49,14 +49,14 @@ void volume_minted_keep(const struct replica_volume *volume, const struct replic
     replica_kv_batch_put(log, key.bytes, key.size, value, sizeof value);
 }
 
-int replica_volume_minted(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                          const struct replica_id *store, struct replica_minted *ret_minted)
+int replica_volume_minted(const struct replica_volume *volume, const struct replica_id *store,
+                          struct replica_minted *ret_minted)
 {
     struct replica_log_key key = replica_log_key_minted(&volume->state.id, store);
     struct replica_buffer value;
     int rv;
     replica_buffer_init(&value);
-    rv = replica_kv_get_through(volume->log, pending, key.bytes, key.size, &value);
+    rv = replica_kv_get(volume->log, key.bytes, key.size, &value);
     if (rv == 0 && value.size != MINTED_SIZE)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0) {

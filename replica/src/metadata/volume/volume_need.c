@@ -69,7 +69,7 @@ static int sweep_record(const struct replica_volume *volume, const uint8_t *key,
     if (memcmp(commit_bytes - REPLICA_ID_SIZE, volume->state.id.bytes, REPLICA_ID_SIZE) != 0)
         return 0;
     memcpy(commit.bytes, commit_bytes, REPLICA_ID_SIZE);
-    rv = volume_ids_read(volume, log, &commit, &known);
+    rv = volume_ids_read(volume, &commit, &known);
     if (rv == 0 && has_left_log(volume, &known))
         replica_kv_batch_delete(log, key, n);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* A proposal or a rescue has no dot. */

@@ -6,7 +6,7 @@
 #include <assert.h>
 
 static int next_to_order(struct replica_volume *volume, const struct replica_actor *actor,
-                         struct replica_kv_batch *log, struct replica_dot *ret_dot)
+                         struct replica_dot *ret_dot)
 {
     struct replica_volume_state *state = &volume->state;
     struct replica_buffer record;
@@ -17,7 +17,7 @@ static int next_to_order(struct replica_volume *volume, const struct replica_act
         !(REPLICA_MUTANT(APPLY_UNCOMMITTED) || replica_vector_covers_dot(&state->committed, &dot)))
         return REPLICA_E_NOTFOUND;
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, log, &dot, &record);
+    rv = replica_volume_read(volume, &dot, &record);
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &delta);
     if (rv != 0)
@@ -58,7 +58,7 @@ int replica_volume_order(struct replica_volume *volume, size_t max, struct repli
         progress = false;
         for (size_t i = 0; i < volume->state.stored.n && n < max; i++) {
             struct replica_dot dot;
-            int rv = next_to_order(volume, &volume->state.stored.entries[i].actor, log, &dot);
+            int rv = next_to_order(volume, &volume->state.stored.entries[i].actor, &dot);
             if (rv == REPLICA_E_NOTFOUND)
                 continue;
             if (rv == 0)

@@ -27,11 +27,10 @@ static void raise_stamp(struct replica_stamp *highest, const struct replica_stam
         *highest = *stamp;
 }
 
-static int read_summary(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                        uint64_t seq, struct replica_buffer *ret_record)
+static int read_summary(const struct replica_volume *volume, uint64_t seq, struct replica_buffer *ret_record)
 {
     const struct replica_log_key key = replica_log_key_summary(&volume->state.id, seq);
-    return replica_kv_get_through(volume->log, pending, key.bytes, key.size, ret_record);
+    return replica_kv_get(volume->log, key.bytes, key.size, ret_record);
 }
 
 int volume_places_load(struct replica_volume *volume)
@@ -49,7 +48,7 @@ int volume_places_load(struct replica_volume *volume)
         replica_stamp_decode(value.data + 8, &places->start_stamp);
     }
     if ((rv == 0 || rv == REPLICA_E_NOTFOUND) && places->start_seq < volume->state.base_seq) {
-        rv = read_summary(volume, NULL, volume->state.base_seq, &value);
+        rv = read_summary(volume, volume->state.base_seq, &value);
         if (rv == 0)
             places->known_seq = volume->state.base_seq;
     }
@@ -99,23 +98,23 @@ void volume_places_keep_summary(struct replica_volume *volume, uint64_t seq, str
 }
 
 /* Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
-static int find_place(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                      uint64_t seq, struct replica_buffer *record, struct replica_delta *ret_delta)
+static int find_place(const struct replica_volume *volume, uint64_t seq, struct replica_buffer *record,
+                      struct replica_delta *ret_delta)
 {
     struct replica_dot dot;
     int rv;
     if (seq <= volume->state.base_seq)
-        rv = read_summary(volume, pending, seq, record);
+        rv = read_summary(volume, seq, record);
     else if ((rv = replica_volume_at(volume, seq, &dot)) == 0)
-        rv = replica_volume_read(volume, pending, &dot, record);
+        rv = replica_volume_read(volume, &dot, record);
     return rv == 0 && replica_delta_decode(record->data, record->size, ret_delta) != 0 ? REPLICA_E_CORRUPT
                                                                                        : rv;
 }
 
-int volume_places_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                       uint64_t seq, struct replica_buffer *record, struct replica_delta *ret_delta)
+int volume_places_read(const struct replica_volume *volume, uint64_t seq, struct replica_buffer *record,
+                       struct replica_delta *ret_delta)
 {
-    const int rv = find_place(volume, pending, seq, record, ret_delta);
+    const int rv = find_place(volume, seq, record, ret_delta);
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_EXPIRED : rv;
 }
 
@@ -130,7 +129,7 @@ static int pass_places(struct replica_volume *volume, uint64_t upto_seq, size_t 
     int rv = 0;
     replica_buffer_init(&record);
     while (places->start_seq < upto_seq && places->start_seq - before < PLACES_MAX &&
-           (rv = find_place(volume, log, places->start_seq + 1, &record, &delta)) == 0) {
+           (rv = find_place(volume, places->start_seq + 1, &record, &delta)) == 0) {
         const struct replica_log_key key = replica_log_key_summary(&volume->state.id, ++places->start_seq);
         const struct replica_stamp stamp = replica_delta_stamp(&delta);
         raise_stamp(&places->start_stamp, &stamp);

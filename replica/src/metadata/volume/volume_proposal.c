@@ -35,7 +35,7 @@ int replica_volume_proposal_add(struct replica_volume *volume, const uint8_t *re
         return REPLICA_E_MALFORMED;
     key = replica_log_key_proposal(&volume->state.id, &delta.commit);
     replica_buffer_init(&old);
-    rv = replica_kv_get_through(volume->log, log, key.bytes, key.size, &old);
+    rv = replica_kv_get(volume->log, key.bytes, key.size, &old);
     same = rv == 0 && old.size == n && memcmp(old.data, record, n) == 0;
     if (rv == REPLICA_E_NOTFOUND || (rv == 0 && !same && is_signed_anew(&old, &delta, record, n))) {
         replica_kv_batch_put(log, key.bytes, key.size, record, n);
@@ -47,11 +47,11 @@ int replica_volume_proposal_add(struct replica_volume *volume, const uint8_t *re
     return rv;
 }
 
-int replica_volume_proposal_read(const struct replica_volume *volume, const struct replica_kv_batch *pending,
-                                 const struct replica_id *commit, struct replica_buffer *ret_record)
+int replica_volume_proposal_read(const struct replica_volume *volume, const struct replica_id *commit,
+                                 struct replica_buffer *ret_record)
 {
     struct replica_log_key key = replica_log_key_proposal(&volume->state.id, commit);
-    return replica_kv_get_through(volume->log, pending, key.bytes, key.size, ret_record);
+    return replica_kv_get(volume->log, key.bytes, key.size, ret_record);
 }
 
 int replica_volume_proposal_each(const struct replica_volume *volume,

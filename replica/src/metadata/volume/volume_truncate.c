@@ -37,7 +37,7 @@ static int cut_one(struct replica_volume *volume, const struct replica_vector *k
     if (kept != NULL && !replica_vector_covers_dot(kept, &dot))
         return REPLICA_E_NOTFOUND;
     replica_buffer_init(&record);
-    rv = replica_volume_read(volume, NULL, &dot, &record);
+    rv = replica_volume_read(volume, &dot, &record);
     if (rv == 0 && replica_delta_decode(record.data, record.size, &delta) == 0) {
         *ret_bytes += replica_volume_bytes_of(&delta, record.size);
         volume_places_keep_summary(volume, state->base_seq + 1, &delta, log);

@@ -102,7 +102,7 @@ static int read_place(struct step *step, uint64_t seq)
 {
     step->places++;
     *step->reads += 2;
-    return volume_places_read(step->volume, NULL, seq, &step->export->record, &step->export->commit);
+    return volume_places_read(step->volume, seq, &step->export->record, &step->export->commit);
 }
 
 static int report_content(const struct step *step, const struct replica_entry *entry)

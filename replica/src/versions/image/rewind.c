@@ -83,11 +83,11 @@ static int go_back_over(struct going_back *back)
     replica_buffer_init(&record);
     replica_buffer_init(&ops);
     if (rv == 0)
-        rv = replica_volume_read(back->volume, NULL, &dot, &record);
+        rv = replica_volume_read(back->volume, &dot, &record);
     if (rv == 0)
         rv = replica_delta_decode(record.data, record.size, &delta) == 0 ? 0 : REPLICA_E_CORRUPT;
     if (rv == 0)
-        rv = volume_ids_read(back->volume, back->log, &delta.commit, &known);
+        rv = volume_ids_read(back->volume, &delta.commit, &known);
     if (rv == 0 && replica_delta_ops(&delta, back->volume->contents, &ops, &list, &n) == 0)
         rv = replica_ops_each(list, n, keep_replaced, back);
     *back->reads += 3;

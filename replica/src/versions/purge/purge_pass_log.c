@@ -43,9 +43,8 @@ static int examine_ops(struct replica_purge_pass *pass, uint64_t hlc)
 static int examine_place(struct replica_purge_pass *pass)
 {
     struct purge_ops *ops = &pass->ops;
-    int rv = ops->record.size > 0
-                 ? 0
-                 : volume_places_read(pass->volume, NULL, pass->log_seq, &ops->record, &ops->delta);
+    int rv =
+        ops->record.size > 0 ? 0 : volume_places_read(pass->volume, pass->log_seq, &ops->record, &ops->delta);
     if (rv == 0)
         rv = examine_ops(pass, ops->delta.stamp_hlc);
     if (rv != REPLICA_E_AGAIN)

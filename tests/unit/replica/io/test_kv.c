@@ -204,37 +204,6 @@ static void a_snapshot_stays_as_it_is(void **state)
     assert_string_equal(get(fixture, "c"), "3");
 }
 
-static void reads_look_through_a_pending_batch(void **state)
-{
-    struct fixture *fixture = *state;
-    char key[20];
-    put(fixture, "kept", "1");
-    put(fixture, "gone", "1");
-    apply(fixture);
-    for (int i = 0; i < 1000; i++) { /* the index grows */
-        snprintf(key, sizeof key, "key %d", i);
-        put(fixture, key, key);
-    }
-    put(fixture, "kept", "2");
-    replica_kv_batch_delete(&fixture->batch, "gone", 4);
-    for (int i = 0; i < 1000; i++) {
-        snprintf(key, sizeof key, "key %d", i);
-        assert_int_equal(
-            replica_kv_get_through(fixture->kv, &fixture->batch, key, strlen(key), &fixture->value), 0);
-        assert_int_equal(fixture->value.size, strlen(key));
-        assert_memory_equal(fixture->value.data, key, strlen(key));
-    }
-    assert_int_equal(replica_kv_get_through(fixture->kv, &fixture->batch, "kept", 4, &fixture->value), 0);
-    assert_memory_equal(fixture->value.data, "2", 1);
-    assert_int_equal(replica_kv_get_through(fixture->kv, &fixture->batch, "gone", 4, &fixture->value),
-                     REPLICA_E_NOTFOUND);
-    assert_int_equal(replica_kv_get_through(fixture->kv, NULL, "gone", 4, &fixture->value), 0);
-    replica_kv_batch_clear(&fixture->batch);
-    assert_int_equal(replica_kv_get_through(fixture->kv, &fixture->batch, "gone", 4, &fixture->value), 0);
-    assert_int_equal(replica_kv_get_through(fixture->kv, &fixture->batch, "key 5", 5, &fixture->value),
-                     REPLICA_E_NOTFOUND);
-}
-
 static int collect(void *context, const uint8_t *key, size_t key_n, const uint8_t *value, size_t n)
 {
     char *text = context;
@@ -439,7 +408,6 @@ static void a_copy_is_what_is_durable(void **state)
         cmocka_unit_test_setup_teardown(a_scan_ends_with_its_prefix, setup, teardown),                       \
         cmocka_unit_test_setup_teardown(cursors_see_the_map_as_it_was, setup, teardown),                     \
         cmocka_unit_test_setup_teardown(a_snapshot_stays_as_it_is, setup, teardown),                         \
-        cmocka_unit_test_setup_teardown(reads_look_through_a_pending_batch, setup, teardown),                \
         cmocka_unit_test_setup_teardown(batches_can_be_walked, setup, teardown),                             \
         cmocka_unit_test_setup_teardown(random_batches_agree_with_a_table, setup, teardown),                 \
         cmocka_unit_test_setup_teardown(after_a_failure_nothing_is_written, setup, teardown)

@@ -136,7 +136,7 @@ static int step(struct store *source, struct replica_cut *cut, struct replica_bu
     struct replica_pack_reader reader;
     struct replica_buffer packed;
     size_t reads = 0;
-    const int rv = replica_cut_step(source->volume, NULL, cut, part, &reads);
+    const int rv = replica_cut_step(source->volume, cut, part, &reads);
     replica_buffer_init(&packed);
     replica_cut_pack(&packed, cut);
     replica_pack_reader_init(&reader, packed.data, packed.size);

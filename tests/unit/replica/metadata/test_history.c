@@ -33,6 +33,7 @@ struct replica {
     struct replica_contents *contents;
     struct replica_volume *volume;
     struct replica_kv_batch log, map;
+    struct replica_transaction log_transaction;
     struct shown shown; /* by an open view */
 };
 
@@ -65,11 +66,12 @@ static void flush(struct replica *replica)
 
 static void load(struct replica *replica)
 {
-    struct replica_volume_options options = {.log = replica->log_kv,
-                                             .map = replica->map_kv,
-                                             .contents = replica->contents,
-                                             .volume = support_id(9, 9),
-                                             .store = support_id(1, 1)};
+    struct replica_volume_options options = {
+        .log = support_transaction(&replica->log_transaction, replica->log_kv, &replica->log),
+        .map = replica->map_kv,
+        .contents = replica->contents,
+        .volume = support_id(9, 9),
+        .store = support_id(1, 1)};
     replica_volume_destroy(&replica->volume);
     assert_int_equal(replica_volume_new(&options, &replica->volume), 0);
     replica_volume_order_synced(replica->volume, at(replica)->ordered_seq);

@@ -46,6 +46,7 @@ struct store {
     struct replica_contents *contents;
     struct replica_volume *volume;
     struct replica_kv_batch batch;
+    struct replica_transaction log_transaction;
 };
 
 static void begin(struct store *store, uint64_t number)
@@ -56,11 +57,11 @@ static void begin(struct store *store, uint64_t number)
     assert_int_equal(replica_kv_memory_new(&store->log), 0);
     assert_int_equal(replica_kv_memory_new(&store->map), 0);
     assert_int_equal(memory_contents_new(&store->contents), 0);
-    options.log = store->log;
+    replica_kv_batch_init(&store->batch);
+    options.log = support_transaction(&store->log_transaction, store->log, &store->batch);
     options.map = store->map;
     options.contents = store->contents;
     assert_int_equal(replica_volume_new(&options, &store->volume), 0);
-    replica_kv_batch_init(&store->batch);
 }
 
 static void end(struct store *store)
@@ -99,13 +100,13 @@ static void others_keep_what_a_store_has_minted(void **state)
     begin(&a, 1);
     begin(&b, 2);
     replica_buffer_init(&record);
-    assert_int_equal(replica_volume_minted(b.volume, NULL, &id, &minted), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_minted(b.volume, &id, &minted), REPLICA_E_NOTFOUND);
     for (uint8_t commit = 1; commit <= 2; commit++) {
         mint(&a, 1, commit, &record);
         assert_int_equal(replica_volume_store(b.volume, record.data, record.size, &b.batch), 0);
         support_apply(b.log, &b.batch);
     }
-    assert_int_equal(replica_volume_minted(b.volume, NULL, &id, &minted), 0);
+    assert_int_equal(replica_volume_minted(b.volume, &id, &minted), 0);
     assert_int_equal(minted.dot.seq, 2);
     assert_true(replica_volume_proves(a.volume, &minted));
     assert_false(replica_volume_proves(b.volume, &minted));

@@ -33,14 +33,13 @@ static void deltas_are_stored_in_order(void **state)
                      REPLICA_E_MALFORMED);
     assert_int_equal(store->log.count, 0);
     store_record(store, 0);
-    assert_int_equal(replica_volume_read(store->volume, &store->log, &dot, &record),
-                     0); /* through the batch */
+    assert_int_equal(replica_volume_read(store->volume, &dot, &record), 0); /* through the batch */
     assert_memory_equal(record.data, records[0].data, record.size);
     assert_int_equal(replica_volume_store(store->volume, records[0].data, records[0].size, &store->log),
                      REPLICA_E_EXISTS);
     store_flush(store);
     dot.seq = 2;
-    assert_int_equal(replica_volume_read(store->volume, NULL, &dot, &record), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_read(store->volume, &dot, &record), REPLICA_E_NOTFOUND);
     assert_true(replica_volume_state(store->volume)->hlc_high == 10);
     replica_buffer_close(&record);
 }
@@ -130,13 +129,13 @@ static void proposals_wait_for_their_outcome(void **state)
     assert_int_equal(replica_volume_proposal_add(store->volume, proposal.data, proposal.size, &store->log),
                      0);
     replica_volume_need(store->volume, &commit, &content, &store->log);
-    assert_int_equal(replica_volume_proposal_read(store->volume, &store->log, &commit, &read), 0);
+    assert_int_equal(replica_volume_proposal_read(store->volume, &commit, &read), 0);
     assert_memory_equal(read.data, proposal.data, proposal.size);
     store_flush(store);
     store_load(store);
-    assert_int_equal(replica_volume_proposal_read(store->volume, NULL, &commit, &read), 0);
+    assert_int_equal(replica_volume_proposal_read(store->volume, &commit, &read), 0);
     assert_int_equal(read.size, proposal.size);
-    assert_int_equal(replica_volume_proposal_read(store->volume, NULL, &unknown, &read), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_proposal_read(store->volume, &unknown, &read), REPLICA_E_NOTFOUND);
     assert_int_equal(replica_volume_need_exists(store->log_kv, NULL, &content, &pinned), 0);
     assert_true(pinned);
     assert_int_equal(replica_volume_need_exists(store->log_kv, &replica_volume_state(store->volume)->id,
@@ -179,17 +178,17 @@ static void minting_holding_and_the_end_of_a_proposal(void **state)
         replica_volume_mint(store->volume, &actor, record.data, 5, 50, &store->log, &dot, &record),
         REPLICA_E_CORRUPT);
     dot = dot_of(1, 1);
-    assert_int_equal(replica_volume_find(store->volume, NULL, &commit, &volume->held, &found),
+    assert_int_equal(replica_volume_find(store->volume, &commit, &volume->held, &found),
                      REPLICA_E_NOTFOUND); /* not held yet */
     assert_int_equal(replica_volume_hold(store->volume, &dot), 0);
-    assert_int_equal(replica_volume_find(store->volume, NULL, &commit, &volume->held, &found), 0);
+    assert_int_equal(replica_volume_find(store->volume, &commit, &volume->held, &found), 0);
     assert_true(found.seq == 1);
     replica_volume_set_durable(store->volume, &volume->held);
     memset(content.root, 1, sizeof content.root);
     replica_volume_need(store->volume, &commit, &content, &store->log);
     store_commit_all(store);
     store_apply_all(store);
-    assert_int_equal(replica_volume_proposal_read(store->volume, NULL, &commit, &record), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_proposal_read(store->volume, &commit, &record), REPLICA_E_NOTFOUND);
     assert_int_equal(replica_volume_need_exists(store->log_kv, NULL, &content, &pinned), 0);
     assert_true(pinned); /* its op list does not name it: the pin is not of a known content */
     store_load(store);

@@ -83,12 +83,11 @@ static void beyond_the_cut_nothing_was(void **state)
     mint(&store, &actor, 2, &record);
     assert_int_equal(replica_vector_set(&configuration.cut, &actor, 1), 0);
     assert_int_equal(end(&store, &configuration), 1);
-    assert_int_equal(replica_volume_find(store.volume, NULL, &kept, &state_of(&store)->committed, &dot), 0);
-    assert_int_equal(replica_volume_find(store.volume, NULL, &lost, &state_of(&store)->committed, &dot),
+    assert_int_equal(replica_volume_find(store.volume, &kept, &state_of(&store)->committed, &dot), 0);
+    assert_int_equal(replica_volume_find(store.volume, &lost, &state_of(&store)->committed, &dot),
                      REPLICA_E_NOTFOUND);
-    assert_int_equal(replica_volume_proposal_read(store.volume, NULL, &lost, &record),
-                     0); /* for its writer */
-    assert_int_equal(replica_volume_proposal_read(store.volume, NULL, &kept, &record), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_proposal_read(store.volume, &lost, &record), 0); /* for its writer */
+    assert_int_equal(replica_volume_proposal_read(store.volume, &kept, &record), REPLICA_E_NOTFOUND);
     apply(&store, &configuration.cut);
     assert_int_equal(state_of(&store)->applied_seq, 1);
     assert_int_equal(state_of(&store)->applied.since, 2);

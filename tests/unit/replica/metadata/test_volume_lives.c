@@ -295,9 +295,9 @@ static void the_log_is_cut_by_size(void **state)
     store_load(store);
     at = state_of(&life);
     assert_true(at->base_seq == DELTAS && at->log_bytes == 0 && at->applied_seq == DELTAS);
-    assert_int_equal(replica_volume_read(store->volume, NULL, &dot, &records[DELTAS]), REPLICA_E_NOTFOUND);
+    assert_int_equal(replica_volume_read(store->volume, &dot, &records[DELTAS]), REPLICA_E_NOTFOUND);
     assert_int_equal(replica_volume_at(store->volume, 1, &found), REPLICA_E_NOTFOUND);
-    assert_int_equal(replica_volume_find(store->volume, NULL, &commit, &at->applied, &found), 0);
+    assert_int_equal(replica_volume_find(store->volume, &commit, &at->applied, &found), 0);
     assert_int_equal(replica_volume_commits(store->volume, 0, 10, see_none, NULL), 0);
     store_close(store);
 }
@@ -332,7 +332,7 @@ static void need_records_are_swept_once_their_commit_has_left_the_log(void **sta
     store_commit_all(store);
     store_apply_all(store);
     assert_int_equal(replica_volume_at(store->volume, DELTAS, &dot), 0);
-    assert_int_equal(replica_volume_read(store->volume, NULL, &dot, &record), 0);
+    assert_int_equal(replica_volume_read(store->volume, &dot, &record), 0);
     assert_int_equal(replica_delta_decode(record.data, record.size, &last), 0);
     for (struct replica_content_id content = {.length = 1}; content.length <= n; content.length++)
         replica_volume_need(store->volume, content.length % 2 == 0 ? &proposal : &last.commit, &content,

@@ -302,7 +302,7 @@ static void describe_cut(struct store *store, uint64_t i, struct replica_buffer 
     replica_id_format(&commit, id);
     assert_int_equal(replica_cut_init_commit(&cut, REPLICA_CUT_TREE, id), 0);
     while (rv == 0 && cut.phase != REPLICA_CUT_DONE)
-        rv = replica_cut_step(store->volume, NULL, &cut, &parts, &reads);
+        rv = replica_cut_step(store->volume, &cut, &parts, &reads);
     replica_pack_bool(out, rv == 0);
     assert_int_equal(replica_cut_part_each(parts.data, parts.size, describe_listed, out), 0);
     replica_buffer_close(&parts);

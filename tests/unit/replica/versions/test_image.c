@@ -122,7 +122,7 @@ static void a_taker_stands_where_the_giver_stood(void **state)
                          0);
         assert_memory_equal(hash, replica_volume_state(giver.volume)->totals.state_hash, sizeof hash);
         assert_true(volume->totals.inodes == replica_volume_state(giver.volume)->totals.inodes);
-        assert_int_equal(replica_volume_find(taker.volume, NULL, &known, &volume->applied, &dot),
+        assert_int_equal(replica_volume_find(taker.volume, &known, &volume->applied, &dot),
                          0); /* ids are known */
         replica_version_init(&version);
         assert_int_equal(replica_map_lookup(replica_volume_map(taker.volume), support_path("a/00100"),
@@ -356,7 +356,7 @@ static void the_giver_goes_on_meanwhile(void **state)
     }
     assert_true(replica_vector_equal(&replica_volume_state(taker.volume)->applied, &image.applied));
     assert_int_equal(
-        replica_volume_find(taker.volume, NULL, &later, &replica_volume_state(taker.volume)->applied, &dot),
+        replica_volume_find(taker.volume, &later, &replica_volume_state(taker.volume)->applied, &dot),
         REPLICA_E_NOTFOUND);
     replica_buffer_close(&part);
     replica_buffer_close(&position);

@@ -27,6 +27,7 @@ struct replica_side {
     struct replica_contents *contents;
     struct replica_volume *volume;
     struct replica_kv_batch log, map;
+    struct replica_transaction log_transaction;
 };
 
 struct world {
@@ -44,11 +45,11 @@ static void side_open(struct replica_side *side, uint64_t store)
     assert_int_equal(replica_kv_memory_new(&side->log_kv), 0);
     assert_int_equal(replica_kv_memory_new(&side->map_kv), 0);
     assert_int_equal(memory_contents_new(&side->contents), 0);
-    options.log = side->log_kv;
+    replica_kv_batch_init(&side->log);
+    options.log = support_transaction(&side->log_transaction, side->log_kv, &side->log);
     options.map = side->map_kv;
     options.contents = side->contents;
     assert_int_equal(replica_volume_new(&options, &side->volume), 0);
-    replica_kv_batch_init(&side->log);
     replica_kv_batch_init(&side->map);
 }
 

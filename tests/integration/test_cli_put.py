@@ -1,8 +1,10 @@
 """put: goes on where an interrupted one ended, and says what it could not read in peace."""
 import json
+import contextlib
 import os
 import signal
 import subprocess
+import tempfile
 import threading
 import time
 import unittest
@@ -61,19 +63,19 @@ class Put(unittest.TestCase):
     def test_a_file_that_changes_is_read_again_until_it_holds_still(self):
         with remora.Alone() as node:
             node.cli("volume", "create", "v")
-            path = os.path.join(node.directory, "log")
+            path = os.path.join(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")), "log")
             ending = threading.Event()
 
             with open(path, "wb") as f:
                 f.truncate(64 * MIB)  # takes longer to read than a change takes
 
             def change():
-                """All the time, growing and shrinking by turns."""
-                with open(path, "r+b", buffering=0) as f:
-                    while not ending.is_set():
-                        for size in (64 * MIB + 1, 64 * MIB):
-                            f.truncate(size)
-                            f.write(b"x" * 4096)
+                """Appends every millisecond. Neither a busy CPU nor a busy disk may pause the writer for a whole read."""
+                with contextlib.suppress(PermissionError):
+                    os.sched_setscheduler(0, os.SCHED_FIFO, os.sched_param(1))
+                with open(path, "ab", buffering=0) as f:
+                    while not ending.wait(0.001):
+                        f.write(b"x")
 
             writer = threading.Thread(target=change)
             writer.start()

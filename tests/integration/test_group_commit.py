@@ -170,6 +170,17 @@ class Api(GroupTest):
         second.api = self.enterContext(self.nodes[1].api())
         self.assert_publishes([first, second])
 
+    def test_a_resumed_rank_learns_of_a_published_group_and_does_not_join_the_next(self):
+        first, second = self.ranks(2, label="job")
+        commit = self.assert_publishes([first, second])[0]["commit"]
+        self.nodes[1].kill()
+        self.nodes[1].start().wait_cluster()
+        second.api = self.enterContext(self.nodes[1].api())
+        self.assertEqual(second.arrive(2, published=0, resume=True).result()["commit"], commit)
+        self.assertEqual(second.api.call("view.group_state", view=second.view), {"published": 1, "fragment": False})
+        self.assertRaisesRegex(remora.ApiError, "INDETERMINATE", second.arrive(2, published=1, resume=True).result)
+        self.assertRaisesRegex(remora.ApiError, "needs `published`", second.arrive(2, resume=True).result)
+
     @remora.full("400,000 files")
     def test_more_than_one_commit_holds_is_refused_before_anything_is_published(self):
         ranks = self.ranks(2)
@@ -192,6 +203,20 @@ class Command(GroupTest):
                     self.start(self.nodes[1], self.volume, "--group", "g", "--json", "--size", "2", "--rank", "1", WORLD_SIZE="9", RANK="8")]
         self.assertEqual([json.loads(self.finish(command, 0)[0])["commit"] for command in commands], [self.commits()[0]["commit"]] * 2)
         self.assertEqual(self.commits()[0]["message"], "step 1")
+
+    def test_a_waiting_rank_survives_a_stop_and_a_crash_of_its_node(self):
+        first, second, third = self.ranks(3, label="job")
+        command = self.start(self.nodes[1], self.volume, "--group", "g", "--size", "3", "--rank", "1")
+        first.arrive(3).wait_arrived(2)
+        for end in self.nodes[1].stop, self.nodes[1].kill:
+            end()
+            self.assertIn("rank 1 waits for it to restart", command.stderr.readline())
+            first.wait_arrived(1)
+            self.nodes[1].start().wait_cluster()
+            first.wait_arrived(2)
+        self.assertEqual(third.arrive(3).result()["commit"], first.result()["commit"])
+        self.finish(command, 0)
+        self.assertEqual(first.names(), ["0", "1", "2"])
 
     def test_bad_options_and_a_timeout(self):
         self.ranks(1, label="job")
@@ -249,6 +274,30 @@ class Mounts(GroupTest):
         self.assertEqual(other.api.read(other.view, "step/2"), b"shard 2")
         with open(f"{top}/step/0", "rb") as file:
             self.assertEqual(file.read(), b"shard 0")
+
+    def test_a_run_publishes_what_a_failed_group_left_only_after_an_explicit_commit(self):
+        node, top = self.nodes[1], os.path.join(self.nodes[1].directory, self.volume)
+        commit = f"{remora.REMORA} commit {top}"
+        fail = f"echo 0 >{top}/shard; {commit} --group g --size 2 --rank 0 --timeout 0.1"
+        result = node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "sh", "-c", f"{fail}; exit 0", check=1)
+        self.assertIn(b"may be an incomplete checkpoint", result.stderr)
+        node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "true", check=1)
+        self.assertEqual(self.commits(), [])
+        node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "sh", "-c", f"{fail}; {commit}; echo >{top}/log")
+        self.assertEqual(len(self.commits()), 2)
+
+    def test_a_reload_keeps_the_order_of_directories_by_mtime(self):
+        top, other = self.mount(self.nodes[1], "--commit", "manual"), Rank(self, self.nodes[0], 0)
+        os.mkdir(f"{top}/old")
+        self.nodes[1].cli("commit", top)
+        other.api.reload(other.view)
+        other.api.write(other.view, "old/rng", b"state")
+        other.api.commit(other.view)
+        os.mkdir(f"{top}/new")
+        before = os.stat(f"{top}/old").st_mtime
+        self.nodes[1].cli("reload", top)
+        self.assertLess(before, os.stat(f"{top}/old").st_mtime)
+        self.assertLess(os.stat(f"{top}/old").st_mtime, os.stat(f"{top}/new").st_mtime)
 
     def test_a_mount_with_background_commits_must_be_held(self):
         top = self.mount(self.nodes[1])

@@ -49,6 +49,20 @@ class Running(unittest.TestCase):
         with node.api() as api:
             return [view for view in api.call("view.list", volume="v")["views"] if view["label"].startswith("run-")]
 
+    def test_a_run_mentions_leftovers_and_a_multi_node_job_and_lists_its_mode(self):
+        with Alone() as node:
+            place = os.path.join(node.directory, "place")
+            node.cli("volume", "create", "v")
+            job = {"WORLD_SIZE": "16", "LOCAL_WORLD_SIZE": "8"}
+            self.assertIn(b"spans several machines", node.cli("run", "-v", f"v:{place}", "--", "true", env=job).stderr)
+            result = node.cli("run", "-v", f"v:{place}:commit=auto", "--", REMORA, "mounts", env=job)
+            self.assertEqual((b"rw, auto" in result.stdout, result.stderr), (True, b""))
+            inner = f"{REMORA} run -v v:{place}-2 -- true"  # The outer run's changes are no leftovers while it runs.
+            result = node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "sh", "-c", f"echo 1 >{place}/f; {inner}; exit 7", check=7)
+            self.assertNotIn(b"earlier run", result.stderr)
+            self.assertIn(b"1 earlier run, which this run does not see. `remora run --label job", node.cli("run", "-v", f"v:{place}", "--", "true").stderr)
+            self.assertNotIn(b"earlier run", node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "true").stderr)
+
     def test_a_failed_program_publishes_nothing_and_can_be_taken_up_again(self):
         with Alone() as node:
             place = os.path.join(node.directory, "place")

@@ -1,4 +1,5 @@
 """A program that works in mounted directories, and publishes them by the volume's calls."""
+import concurrent.futures
 import contextlib
 import ctypes
 import os
@@ -29,6 +30,25 @@ def test_a_mounted_volume(volume, node, tmp_path):
         volume.reload()
         assert sorted(os.listdir(data)) == ["mine", "theirs"]
     assert not os.path.ismount(data)
+
+
+def test_a_rank_in_a_mount_survives_a_restart_of_its_node(monkeypatch):
+    with nodes.Alone() as node, concurrent.futures.ThreadPoolExecutor() as pool:
+        monkeypatch.setenv("REMORA_SOCKET", node.socket)
+        volume, top = remora.Volume.from_name("v", create_if_missing=True), os.path.join(node.directory, "mount")
+        node.cli("mount", "v", top, "--commit", "manual")
+        with open(f"{top}/shard", "w") as file:
+            file.write("0")
+        rank = pool.submit(volume.commit, group="g", size=2, rank=0)
+        with node.api() as api:
+            view = api.call("mount.list")["mounts"][0]["view"]
+            nodes.wait_for("the rank does not arrive", lambda: api.call("view.group_state", view=view)["fragment"])
+        node.stop()
+        node.start().wait_cluster()
+        with node.api() as api:
+            api.call("view.group_commit", view=api.view("v"), group="g", size=2, rank=1)
+        assert rank.result().paths == 1
+        assert node.cli("cat", "v", "shard").stdout == b"0"
 
 
 def test_a_mount_verifies(volume, node, tmp_path):

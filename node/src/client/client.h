@@ -124,6 +124,12 @@ struct field client_message_field(const struct remora *remora);
 int client_view_read_commit(struct remora *remora, const struct client_result *result,
                             struct remora_commit *ret_commit);
 
+/* client_group.c: remora_group_commit with more parameters. */
+#define CLIENT_GROUP_TIMEOUT_MS 600000 /* the node's default, which the client needs for its own deadline */
+int client_group_commit(struct remora *remora, const struct remora_view *view,
+                        const struct remora_group *group, const struct field *more,
+                        struct remora_commit *ret_commit);
+
 /* client_entry.c: one item each. fd_index: what the entry's descriptor is called in the message. */
 void client_entry_pack(struct replica_buffer *out, const struct remora_entry *entry, size_t fd_index);
 struct field client_entry_xattrs(const struct remora_entry *entry); /* the key "xattrs" */

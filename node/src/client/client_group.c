@@ -1,8 +1,7 @@
 /* Group commits, as a call. */
 #include "client/client.h"
 
-#define TIMEOUT_MS 600000 /* the node's default, which the client needs for its own deadline */
-#define LEAVE_MS   5000   /* for the node to confirm that a rank has left */
+#define LEAVE_MS 5000 /* for the node to confirm that a rank has left */
 
 #define RANK(view, group)                                                                                    \
     CLIENT_VIEW(view), field_text("group", (group)->name), field_uint("rank", (group)->rank)
@@ -27,11 +26,12 @@ static int leave_group(struct remora *remora, const struct remora_view *view,
                        remora->path, group->name);
 }
 
-int remora_group_commit(struct remora *remora, const struct remora_view *view,
-                        const struct remora_group *group, struct remora_commit *ret_commit)
+int client_group_commit(struct remora *remora, const struct remora_view *view,
+                        const struct remora_group *group, const struct field *more,
+                        struct remora_commit *ret_commit)
 {
     const uint32_t usual_ms = remora->timeout_ms;
-    const uint32_t timeout_ms = group->timeout_ms > 0 ? group->timeout_ms : TIMEOUT_MS;
+    const uint32_t timeout_ms = group->timeout_ms > 0 ? group->timeout_ms : CLIENT_GROUP_TIMEOUT_MS;
     struct client_result result;
     int code;
     if (group->name == NULL)
@@ -39,11 +39,11 @@ int remora_group_commit(struct remora *remora, const struct remora_view *view,
     /* After the timeout the node still needs time to end the attempt. */
     remora->timeout_ms = usual_ms == 0 || usual_ms > UINT32_MAX - timeout_ms ? 0 : usual_ms + timeout_ms;
     remora->arrived = 0;
-    code =
-        client_result_of_call(remora, "view.group_commit",
-                              FIELDS(RANK(view, group), client_message_field(remora),
-                                     field_uint("size", group->size), field_uint("timeout_ms", timeout_ms)),
-                              &result);
+    code = client_result_of_call(remora, "view.group_commit",
+                                 FIELDS(RANK(view, group), client_message_field(remora),
+                                        field_uint("size", group->size), field_uint("timeout_ms", timeout_ms),
+                                        field_group(more)),
+                                 &result);
     if (code != 0 && remora->unanswered)
         code = leave_group(remora, view, group, code);
     remora->timeout_ms = usual_ms;
@@ -51,6 +51,12 @@ int remora_group_commit(struct remora *remora, const struct remora_view *view,
         code = client_view_read_commit(remora, &result, ret_commit);
     client_result_close(&result);
     return code;
+}
+
+int remora_group_commit(struct remora *remora, const struct remora_view *view,
+                        const struct remora_group *group, struct remora_commit *ret_commit)
+{
+    return client_group_commit(remora, view, group, NULL, ret_commit);
 }
 
 uint32_t remora_group_arrived(const struct remora *remora)

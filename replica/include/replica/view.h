@@ -35,6 +35,8 @@ enum replica_view_flags {
     REPLICA_VIEW_FOLLOWS = 1u << 12,  /* Its mount reloads it after each commit … */
     REPLICA_VIEW_WARMS = 1u << 13,    /* … once the new files are local. */
     REPLICA_VIEW_VERIFIES = 1u << 14, /* Its mount checks every read against the file's hash. */
+    REPLICA_VIEW_FRAGMENT =
+        1u << 15, /* Its changes belong to an unpublished group commit: replica/view_group.h. */
 };
 
 enum replica_commit_state {
@@ -210,6 +212,11 @@ int replica_view_list_at(struct replica_view *view, uint64_t apply_seq, struct r
  * drafts. Errors: NOTFOUND. */
 int replica_view_lookup_by_commit(struct replica_view *view, struct replica_path path,
                                   const struct replica_id *commit, struct replica_version *ret_version);
+
+/* When a commit of the snapshot last changed path: the entry's mtime, or the time of the commit that removed it. Errors:
+ * NOTFOUND, IO, CORRUPT, NOMEM. */
+int replica_view_lookup_change_time(struct replica_view *view, struct replica_path path,
+                                    int64_t *ret_time_ns);
 
 /* Every version that is kept of path (replica_map_history), newest first. */
 int replica_view_lookup_history(struct replica_view *view, struct replica_path path,

@@ -297,6 +297,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     replica_kv_batch_delete(log, key, sizeof key);
     key[0] = 'J';
     replica_kv_batch_delete(log, key, sizeof key);
+    view_group_forget(view, log);
     view_index_fence(view, false, log);
     replica_array_remove(views->items, &views->n, sizeof(struct replica_view *), at);
     free_view(view);

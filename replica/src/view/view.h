@@ -423,4 +423,7 @@ int view_own_stamp(const struct replica_view *view, uint64_t generation, struct 
 int view_own_forget(const struct replica_view *view, size_t max, struct replica_kv_batch *log,
                     bool *ret_left);
 
+/* view_group.c */
+void view_group_forget(const struct replica_view *view, struct replica_kv_batch *log);
+
 #endif

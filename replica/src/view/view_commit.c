@@ -407,6 +407,7 @@ int replica_view_commit_done(struct replica_view *view, const struct replica_sta
     view->frozen.stamp = *stamp;
     view->frozen.dot = *dot;
     view->last = view->frozen;
+    view->info.options.flags &= ~(uint32_t)REPLICA_VIEW_FRAGMENT;
     if (!view->info.parted)
         view->units_max = view->parts_low = 0;
     else if (view->parts_low == 0)

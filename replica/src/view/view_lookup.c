@@ -312,6 +312,33 @@ int replica_view_lookup_by_commit(struct replica_view *view, struct replica_path
     return rv != 0 ? rv : replica_map_history_version_by(&map, full, commit, ret_version);
 }
 
+/* An entry's mtime is more exact than the time of its commit, unless a program has preserved an old mtime. */
+static int64_t change_time_ns(const struct replica_version *version)
+{
+    const int64_t day_ns = INT64_C(86400) * 1000000000;
+    const int64_t commit_ns =
+        version->time_ms < INT64_MAX / 1000000 ? (int64_t)version->time_ms * 1000000 : INT64_MAX;
+    const int64_t mtime_ns = version->entry.mtime_ns;
+    return !version->tombstone && mtime_ns < commit_ns && mtime_ns > commit_ns - day_ns ? mtime_ns
+                                                                                        : commit_ns;
+}
+
+int replica_view_lookup_change_time(struct replica_view *view, struct replica_path path, int64_t *ret_time_ns)
+{
+    const struct replica_map map = view_volume_map(view);
+    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
+    struct replica_version version;
+    char text[REPLICA_PATH_MAX + 1];
+    int rv = view_full_path(view, path, text, &name.path);
+    replica_version_init(&version);
+    if (rv == 0)
+        rv = replica_map_get(&map, &name, view->info.options.snapshot, &version);
+    if (rv == 0)
+        *ret_time_ns = change_time_ns(&version);
+    replica_version_close(&version);
+    return rv;
+}
+
 int replica_view_lookup_history(struct replica_view *view, struct replica_path path,
                                 int (*visit)(void *context, const struct replica_version *version),
                                 void *context)

@@ -12,6 +12,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_group.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -255,6 +256,18 @@ static int begin_part(struct gossip_quorum *quorum, struct group_view *member, s
     return rv;
 }
 
+static int record_group(struct gossip_quorum *quorum, const struct group_view *member,
+                        const struct group_outcome *outcome, struct gossip_update *update)
+{
+    struct replica_view *view = replica_view_find(quorum->views, &member->view);
+    const struct replica_view_group group = {.commit = outcome->dot.seq == 0 ? (struct replica_id){{0}}
+                                                                             : member->attempt.id,
+                                             .dot = outcome->dot,
+                                             .ops = outcome->op_count,
+                                             .bytes = outcome->byte_count};
+    return view == NULL ? 0 : replica_view_group_record(view, group, &update->log);
+}
+
 /* The part becomes the view's own commit, under the id of the attempt, and answers the ranks. */
 static int succeed(struct gossip_quorum *quorum, struct group_view *member,
                    const struct group_outcome *outcome, struct gossip_update *update)
@@ -264,6 +277,9 @@ static int succeed(struct gossip_quorum *quorum, struct group_view *member,
     struct commit *commit = member->part;
     if (has_changes(quorum, member) && outcome->dot.seq == 0)
         return REPLICA_E_MALFORMED;
+    const int rv = record_group(quorum, member, outcome, update);
+    if (rv != 0)
+        return rv;
     quorum_writer_prepare_abandon(quorum, commit, update);
     quorum_group_callers_hand_over(member, commit);
     member->part = NULL;
@@ -416,11 +432,14 @@ static int check_member(struct gossip_quorum *quorum, struct group_view *member,
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);
     const uint64_t deadline_ms = quorum_group_callers_expire(member, quorum->time, update);
+    struct replica_view *view = replica_view_find(quorum->views, &member->view);
+    if (view != NULL && member->callers_n > 0)
+        replica_view_group_wait(view, &update->log);
     if (deadline_ms > quorum->time.now_ms)
         gossip_update_wake(update, deadline_ms);
     if (volume == NULL || (volume->deleted && member->standing != GROUP_READY))
         return give_up(quorum, member, REPLICA_E_DELETED, "the volume was deleted", update);
-    if (member->standing != GROUP_READY && replica_view_find(quorum->views, &member->view) == NULL)
+    if (member->standing != GROUP_READY && view == NULL)
         return give_up(quorum, member, REPLICA_E_NOTFOUND,
                        "the view was closed before the group was complete", update);
     if (member->standing <= GROUP_OVERDUE)

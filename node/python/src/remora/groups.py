@@ -6,14 +6,16 @@ import contextlib
 import errno
 import math
 import os
+import time
 from typing import Any
 
 from . import mounts, writers
 from .commits import warn_of_unseen
 from .connection import Connection
-from .errors import Error, Gone, Indeterminate, Invalid
-from .view import View, connection_to
+from .errors import Error, Gone, Indeterminate, Invalid, Unavailable
+from .view import View, call, connection_to
 
+TIMEOUT_MS = 600_000  # The node's default.
 TIMEOUT_S_MAX = 1_000_000  # The command line has the same limit.
 
 
@@ -54,6 +56,34 @@ def _arrive(connection: Connection, view: bytes, params: dict[str, Any]) -> dict
             leaving = {"view": view, "group": params["group"], "rank": params["rank"]}
             connection.end(connection.begin("view.group_leave", leaving))
         raise
+
+
+def _commit_mount(socket_path: str, view: bytes, params: dict[str, Any]) -> dict[str, Any]:
+    """A mount's view survives a restart of the node, so its rank resumes the call until the group's timeout."""
+    try:
+        params = {**params, "published": call(socket_path, "view.group_state", view=view)["published"]}
+    except Invalid:  # The node is too old to resume a call.
+        return _arrive(connection_to(socket_path), view, params)
+    deadline = time.monotonic() + params.get("timeout_ms", TIMEOUT_MS) / 1000
+    connection = connection_to(socket_path)
+    while True:
+        try:
+            return _arrive(connection, view, params)
+        except Error as problem:
+            if not isinstance(problem, Gone) and problem.symbol != "AGAIN":
+                raise
+        connection = _await_restart(socket_path, connection, deadline)
+        params = {**params, "resume": True, "timeout_ms": max(1, math.ceil((deadline - time.monotonic()) * 1000))}
+
+
+def _await_restart(socket_path: str, old: Connection, deadline: float) -> Connection:
+    """Returns a connection to the next node."""
+    while time.monotonic() < deadline:
+        with contextlib.suppress(Unavailable):
+            if old.is_lost():
+                return connection_to(socket_path)
+        time.sleep(0.1)
+    raise Gone("the node has not restarted")
 
 
 def _commit_own(own: View, params: dict[str, Any]) -> dict[str, Any]:
@@ -99,7 +129,7 @@ def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
         if mounted is None:
             answer = _commit_own(own, params)
         else:
-            answer = _arrive(connection_to(own.socket_path), mounted, params)
+            answer = _commit_mount(own.socket_path, mounted, params)
     except Gone:
         raise Indeterminate("the node stopped during a commit; `Volume.log` shows whether it was published") from None
     warn_of_unseen(volume, answer, in_group=True)

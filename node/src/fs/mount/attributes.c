@@ -201,11 +201,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     is_mtime_moving = inode->is_mtime_moving;
     atime_ns = inode->atime_ns;
     ctime_ns = inode->ctime_ns;
-    if (inode->changed_ns != 0 && inode->changed_ns > found.mtime_ns)
-        found.mtime_ns = inode->changed_ns;
-    if (inode->found.kind == REPLICA_KIND_DIRECTORY && inode->found.mtime_ns == inode->reloaded_from_ns &&
-        inode->reloaded_ns > found.mtime_ns)
-        found.mtime_ns = inode->reloaded_ns;
+    found.mtime_ns = mount_inodes_names_mtime(inode);
     if (inode->standing == MOUNT_UNLINKED || (inode->names == NULL && inode != &mount->inodes.root))
         found.links = 0;
     if (inode->file != NULL) {

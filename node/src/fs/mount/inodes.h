@@ -191,9 +191,12 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
  * file), AGAIN (more is known already: look it up again). */
 int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inode,
                            const struct mount_found *found);
-/* Others have changed what is at path, as a reload tells: the directory that it is in is as new as that, unless its own entry
- * says when it was changed. path NULL: it may have been anything. */
-void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path);
+/* Others changed path at changed_ns (0: unknown), as a reload reports. Its directory gets that mtime, or at least a later one
+ * than it had, unless the directory's own entry has a new mtime. path NULL: any directory may have changed. */
+void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path,
+                                 int64_t changed_ns);
+/* The inode's mtime, including the changes of names in a directory. The caller holds the lock. */
+int64_t mount_inodes_names_mtime(const struct mount_inode *inode);
 /* Brackets a reload, from before its view moves until its paths have been reported with the function above. A directory whose
  * mtime the reload itself has set keeps that time, even if a thread finds it before the report. */
 void mount_inodes_names_reloading(struct mount_inodes *inodes, bool is_moving);

@@ -44,6 +44,7 @@ static const struct rule {
     {"view.hold", REFUSALS, NULL},
     {"view.limits", REFUSALS, NULL},
     {"view.cancel", REFUSALS, NULL},
+    {"view.group_state", REFUSALS, NULL},
     {"view.group_leave", REFUSALS, NULL},
     {"mount.remove", REFUSALS, NULL},
     {"lease.acquire", REFUSALS, NULL},

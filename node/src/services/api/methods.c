@@ -66,6 +66,7 @@ static const struct api_method METHODS[] = {
     {"view.copy", api_view_copy, API_ON_NODE, NODE_RIGHT_WRITE, false, API_CHANGES},
     {"view.cancel", api_view_cancel, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES},
     {"view.group_commit", api_view_group_commit, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES},
+    {"view.group_state", api_view_group_state, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_READS},
     {"view.group_leave", api_view_group_leave, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_READS},
     {"view.reload", api_view_reload, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
     {"view.hold", api_view_hold, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},

@@ -131,6 +131,7 @@ void api_view_cancel(struct api_call *call);
 
 /* view_group.c */
 void api_view_group_commit(struct api_call *call);
+void api_view_group_state(struct api_call *call);
 void api_view_group_leave(struct api_call *call);
 /* The node is stopping: withdraws the ranks that still wait for others. Commits in progress continue. */
 void api_view_group_stop(struct node_api *api);

@@ -302,7 +302,8 @@ static void pack_mount(struct api_pack *out, const struct node_mount_info *mount
     api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
     api_pack_bool(out, "verify", mount->verifies);
-    api_pack_cstr(out, "commit", mount->manual ? "manual" : "auto");
+    api_pack_cstr(out, "commit",
+                  view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);

@@ -98,6 +98,8 @@ void cli_restore_limits(void);
 /* A connection, within the time that verbs wait for a node. 0 or an exit code. */
 int cli_connect(struct cli *cli);
 void cli_connect_prepare(struct cli *cli); /* what a new connection in cli->remora needs */
+/* Replaces the connection if a node answers right now. It prints nothing. */
+bool cli_connect_again(struct cli *cli);
 /* Connects if need be and opens a private view: of the newest commit, unless --local was given. 0 or an exit
  * code. */
 int cli_connect_view(struct cli *cli, const char *volume, unsigned flags);

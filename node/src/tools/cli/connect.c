@@ -57,6 +57,18 @@ int cli_connect(struct cli *cli)
     return error == 0 ? 0 : cli_call_fail(cli, error, "-m");
 }
 
+bool cli_connect_again(struct cli *cli)
+{
+    struct remora *next;
+    if (remora_connect(cli_text(cli, "socket"), 0, &next, NULL) != 0)
+        return false;
+    remora_close(&cli->remora);
+    cli->remora = next;
+    cli_connect_prepare(cli);
+    (void)remora_set_message(next, cli_text(cli, "message")); /* The first connection has accepted it. */
+    return true;
+}
+
 void cli_disconnect(struct cli *cli)
 {
     cli->view_open = false; /* a private view ends with its connection */

@@ -1,11 +1,15 @@
 #include "tools/cli/mount/group.h"
 
+#include "client/client.h"
+#include "platform/process/loop.h"
 #include "tools/cli/mount/choice.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#define DIGITS_MAX 9 /* of a size or rank: more than any group has, and less than overflows */
+#define DIGITS_MAX   9 /* of a size or rank: more than any group has, and less than overflows */
+#define RECONNECT_MS 100
 
 struct waiting {
     struct cli *cli;
@@ -66,26 +70,84 @@ static int tell_failure(struct cli *cli, int error)
                     remora_error(cli->remora));
 }
 
+bool cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state)
+{
+    struct cli_value *state = NULL;
+    const int error =
+        cli_call_bare(cli->remora, "view.group_state", FIELDS(field_id("view", view->id)), -1, &state);
+    *ret_state = (struct cli_group_state){.published = cli_value_number(state, "published"),
+                                          .is_fragment = cli_value_bool(state, "fragment")};
+    cli_value_destroy(&state);
+    return error == 0;
+}
+
+/* Returns an error of remora.h. */
+static int arrive(struct cli *cli, const struct remora_group *group, const struct field *more,
+                  struct remora_commit *ret_commit)
+{
+    struct waiting waiting = {.cli = cli, .group = group};
+    cli_progress_begin(&cli->progress, "group commit", 0, cli->errors_on_terminal && !cli->quiet);
+    remora_set_timeout(cli->remora, CLI_TIMEOUT_MS); /* --timeout is the group's. */
+    remora_on_progress(cli->remora, show_arrivals, &waiting);
+    const int error = client_group_commit(cli->remora, &cli->view, group, more, ret_commit);
+    cli_connect_prepare(cli);
+    cli_progress_hide(&cli->progress);
+    return error;
+}
+
+/* Waits for the next node, and sets the group's timeout to the time that is left. 0 or an exit code. */
+static int await_restart(struct cli *cli, struct remora_group *group, uint64_t deadline_ms)
+{
+    cli_warn("the node has stopped; rank %u waits for it to restart", (unsigned)group->rank);
+    for (uint64_t now_ms = node_now_ms(); now_ms < deadline_ms && !cli_interrupted();
+         now_ms = node_now_ms()) {
+        group->timeout_ms = (uint32_t)(deadline_ms - now_ms);
+        if (remora_is_lost(cli->remora) && cli_connect_again(cli))
+            return 0;
+        usleep(RECONNECT_MS * 1000);
+    }
+    return cli_fail(cli_interrupted() ? CLI_INTERRUPTED : CLI_INDETERMINATE,
+                    "the node has not restarted, so it is not known whether group %s was published; `remora "
+                    "log` shows the outcome",
+                    group->name);
+}
+
+/* The rank outlasts restarts of its node, unless that node is too old to resume a call. 0 or an exit code. */
+static int commit_rank(struct cli *cli, struct remora_group *group, struct remora_commit *ret_commit)
+{
+    const uint64_t deadline_ms =
+        node_now_ms() + (group->timeout_ms > 0 ? group->timeout_ms : CLIENT_GROUP_TIMEOUT_MS);
+    struct cli_group_state before;
+    const bool is_resumable = cli_group_state(cli, &cli->view, &before);
+    for (bool resumes = false;; resumes = true) {
+        const int error = arrive(
+            cli, group,
+            is_resumable ? FIELDS(field_uint("published", before.published), field_bool("resume", resumes))
+                         : NULL,
+            ret_commit);
+        if (error == 0)
+            return 0;
+        if (!is_resumable || cli_interrupted() || (error != REPLICA_E_AGAIN && !remora_is_lost(cli->remora)))
+            return tell_failure(cli, error);
+        const int code = await_restart(cli, group, deadline_ms);
+        if (code != 0)
+            return code;
+    }
+}
+
 int cli_group_commit(struct cli *cli)
 {
     struct remora_group group;
     struct remora_commit commit;
-    struct waiting waiting = {.cli = cli, .group = &group};
-    int code = read_group(cli, &group), error;
+    int code = read_group(cli, &group);
     if (code == 0)
         code = cli_choice_view(cli, cli->args.words[0], NULL);
+    if (code == 0 && cli_interrupted())
+        code = cli_fail(CLI_INTERRUPTED, "interrupted before the commit");
+    if (code == 0)
+        code = commit_rank(cli, &group, &commit);
     if (code != 0)
         return code;
-    if (cli_interrupted())
-        return cli_fail(CLI_INTERRUPTED, "interrupted before the commit");
-    cli_progress_begin(&cli->progress, "group commit", 0, cli->errors_on_terminal && !cli->quiet);
-    remora_set_timeout(cli->remora, CLI_TIMEOUT_MS); /* --timeout is the group's. */
-    remora_on_progress(cli->remora, show_arrivals, &waiting);
-    error = remora_group_commit(cli->remora, &cli->view, &group, &commit);
-    cli_connect_prepare(cli);
-    cli_progress_hide(&cli->progress);
-    if (error != 0)
-        return tell_failure(cli, error);
     cli_commit_tell(cli, "group committed", NULL, &commit);
     remora_commit_free(&commit);
     return 0;

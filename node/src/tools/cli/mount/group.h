@@ -9,4 +9,11 @@ bool cli_group_is_given(const struct cli *cli);
 /* The whole command. Returns an exit code. */
 int cli_group_commit(struct cli *cli);
 
+struct cli_group_state {
+    uint64_t published; /* the number of group commits that the view has completed */
+    bool is_fragment;   /* Its changes belong to a group commit that was not published. */
+};
+/* Returns false, and a state of zeros, if the node is too old or does not answer. It prints nothing. */
+bool cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state);
+
 #endif

@@ -2,7 +2,9 @@
 #include "client/socket_path.h"
 #include "platform/config/mount_words.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/mount/group.h"
 #include "tools/cli/mount/mount.h"
+#include "tools/cli/run/advice.h"
 #include "tools/cli/run/command.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/view.h"
@@ -171,18 +173,6 @@ static void unmount(struct run *run, struct run_place *place)
 
 /* When the node restarts */
 
-static bool reconnect(struct run *run)
-{
-    struct remora *next;
-    if (remora_connect(cli_text(run->cli, "socket"), 0, &next, NULL) != 0)
-        return false;
-    remora_close(&run->cli->remora);
-    run->cli->remora = next;
-    cli_connect_prepare(run->cli);
-    (void)remora_set_message(next, cli_text(run->cli, "message")); /* The first connection has accepted it. */
-    return true;
-}
-
 /* Returns an error of remora.h. */
 static int count_served(struct run *run, size_t *ret_n)
 {
@@ -209,7 +199,7 @@ static bool is_to_serve_again(void *context)
                      "volumes return when the node restarts",
                      run->label);
         run->has_lost = true;
-        if (!reconnect(run))
+        if (!cli_connect_again(run->cli))
             return false;
     }
     if (!run->has_lost || count_served(run, &served) != 0)
@@ -237,8 +227,8 @@ static void has_served_again(void *context)
 static void wait_for_node(struct run *run)
 {
     const uint32_t timeout_ms = cli_flag(run->cli, "timeout") ? run->cli->timeout_ms : CLI_CONNECT_MS;
-    for (uint64_t waited_ms = 0;
-         remora_is_lost(run->cli->remora) && !reconnect(run) && waited_ms < timeout_ms && !cli_interrupted();
+    for (uint64_t waited_ms = 0; remora_is_lost(run->cli->remora) && !cli_connect_again(run->cli) &&
+                                 waited_ms < timeout_ms && !cli_interrupted();
          waited_ms += RECONNECT_MS)
         usleep(RECONNECT_MS * 1000);
 }
@@ -266,6 +256,12 @@ static int publish(struct run *run, const struct run_place *place)
 {
     char what[sizeof place->words.volume + 16];
     snprintf(what, sizeof what, "%s: published", place->words.volume);
+    struct cli_group_state group;
+    if (cli_group_state(run->cli, &place->view, &group) && group.is_fragment)
+        return cli_fail(
+            CLI_FAILED,
+            "%s: the program's last group commit has failed, so its changes may be an incomplete checkpoint",
+            place->words.volume);
     run->cli->view = place->view;
     return cli_commit(run->cli, what, NULL);
 }
@@ -392,6 +388,9 @@ int cli_verb_run(struct cli *cli)
         code = cli_connect(cli);
     for (size_t i = 0; i < run.n && code == 0; i++)
         code = open_place(&run, i);
+    for (size_t i = 0; i < run.n && code == 0; i++)
+        if (!run.places[i].words.read_only && !cli->quiet)
+            advice_give(cli, &run.places[i].words, &run.places[i].view);
     if (code == 0)
         code = run_command(&run);
     else if (cli->remora != NULL)

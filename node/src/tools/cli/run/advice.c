@@ -1,0 +1,87 @@
+#include "tools/cli/run/advice.h"
+
+#include "fs/mount/mount.h"
+#include "replica/plural.h"
+#include "tools/cli/view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* The unpublished changes of earlier runs. */
+struct leftovers {
+    const struct remora_view *own;
+    struct cli_value *mounts; /* the answer of mount.list */
+    size_t n;
+    char label[CLI_VIEW_TEXT]; /* of the newest */
+    uint64_t written_ms, bytes;
+};
+
+static bool is_in_use(const struct leftovers *leftovers, const struct replica_id *view)
+{
+    CLI_EACH (mount, leftovers->mounts, "mounts") {
+        const struct replica_id mounted = cli_value_id(mount, "view");
+        if (replica_id_equal(&mounted, view))
+            return true;
+    }
+    return memcmp(leftovers->own->id, view->bytes, sizeof view->bytes) == 0;
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static void count_leftover(void *context, const struct cli_value *view)
+{
+    struct leftovers *leftovers = context;
+    const struct replica_id id = cli_value_id(view, "view");
+    const char *label = cli_value_label(view, "label");
+    if (cli_value_number(view, "dirty") == 0 || label[0] == '\0' || starts_with(label, NODE_MOUNT_LABEL) ||
+        starts_with(label, CLI_VIEW_IMPORT_LABEL) || is_in_use(leftovers, &id))
+        return;
+    leftovers->n++;
+    if (cli_value_number(view, "written_ms") < leftovers->written_ms)
+        return;
+    leftovers->written_ms = cli_value_number(view, "written_ms");
+    leftovers->bytes = cli_value_number(view, "bytes");
+    snprintf(leftovers->label, sizeof leftovers->label, "%s", label);
+}
+
+/* A job that was preempted would otherwise start again without its last checkpoint, and nobody would know. */
+static void mention_leftovers(struct cli *cli, const char *volume, const struct remora_view *own)
+{
+    const struct cli_view_query query = {.volume = volume, .sizes = true};
+    struct leftovers leftovers = {.own = own};
+    if (cli_call_bare(cli->remora, "mount.list", NULL, -1, &leftovers.mounts) == 0)
+        (void)cli_view_each(cli, &query, count_leftover, &leftovers);
+    cli_value_destroy(&leftovers.mounts);
+    if (leftovers.n > 0)
+        cli_warn("%s: this node keeps unpublished changes of %zu earlier %s, which this run does not see. "
+                 "`remora run --label %s ...` "
+                 "resumes the newest (%s), and `remora discard` lists all",
+                 volume, leftovers.n, replica_plural(leftovers.n, "run", "runs"), leftovers.label,
+                 CLI_SIZE(leftovers.bytes));
+}
+
+static unsigned long number_in(const char *variable)
+{
+    const char *text = getenv(variable);
+    return text == NULL ? 0 : strtoul(text, NULL, 10);
+}
+
+/* Launchers such as torchrun set these variables. */
+static bool is_multi_node(void)
+{
+    const unsigned long local = number_in("LOCAL_WORLD_SIZE");
+    return local > 0 && number_in("WORLD_SIZE") > local;
+}
+
+void advice_give(struct cli *cli, const struct mount_words *words, const struct remora_view *view)
+{
+    mention_leftovers(cli, words->name, view);
+    if (is_multi_node() && !words->says_commit)
+        cli_warn(
+            "%s: the job spans several machines, but ranks see each other's files only after a group commit "
+            "(docs/guides/training.md); add :commit=manual to the -v option if the job makes such commits",
+            words->volume);
+}

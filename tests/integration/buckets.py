@@ -145,6 +145,7 @@ class Server:
             command, variables = self.command()
             log = stack.enter_context(open(f"{self.directory}/log", "wb"))
             process = subprocess.Popen(command, env={"PATH": os.environ["PATH"], "HOME": self.directory, **variables}, cwd=self.directory, stdout=log, stderr=log)
+            self.process = process
             stack.callback(process.wait)
             stack.callback(process.kill)
             self.s3 = stack.enter_context(contextlib.closing(original("s3", self.url, self.region)))

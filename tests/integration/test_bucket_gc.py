@@ -1,6 +1,7 @@
 """`remora volume gc NAME` on a real bucket."""
 import json
 import os
+import signal
 import tempfile
 import unittest
 
@@ -40,6 +41,15 @@ class Collect(unittest.TestCase):
             self.assertIn(b"has no bucket", refusal)
             self.assertIn(b"`remora volume gc --history plain`", refusal)
             self.assertIn(b"--dry-run", cluster[1].cli("volume", "gc", "v", "--dry-run", check=2).stderr)
+
+    def test_a_bucket_that_hangs_is_not_awaited_beyond_the_timeout(self):
+        with BucketCluster(1, arguments=SHORT) as cluster:
+            cluster.create("v")
+            cluster.server.process.send_signal(signal.SIGSTOP)
+            try:
+                self.assertIn(b"has made no progress", cluster[1].cli("volume", "gc", "v", "--timeout", "2", check=3).stderr)
+            finally:
+                cluster.server.process.send_signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":

@@ -58,6 +58,16 @@ class SlowLink(Case):
         for process in [self.begin(cache, *TIMEOUT, *command) for command in commands]:
             self.finish(process)
 
+    def test_wait_keeps_its_deadline_while_metadata_arrives(self):
+        self.voter.cli("put", "v", make_links(self.cluster.directory, 4 * 270), "/links")
+        cache = self.add("cache", "--download-limit", "256K")
+        self.assertIn(b"not ready after 2 s", cache.cli("wait", "--volume", "v", "--timeout", "2", check=3).stderr)
+
+    def test_a_change_of_voters_outlasts_the_timeout_while_the_new_voter_copies(self):
+        self.voter.cli("put", "v", "-", "/file", input=os.urandom(SLOW_MIB << 20))
+        self.add("other", "--vote", "--download-limit", "1M")
+        self.assertEqual(self.voter.cli("volume", "voters", "v", "--set", "other", *TIMEOUT).stdout, b"other\n")
+
     @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
     def test_umount_outlasts_the_timeout_while_it_uploads(self):
         cache = self.add("cache", "--upload-limit", "1M")
@@ -115,6 +125,19 @@ class Waiting(Case):
         other.kill()
         self.assertIn(b"the change is stalled", process.communicate(timeout=remora.READY_S)[1])
         self.assertEqual(process.returncode, 3)
+
+    def test_a_change_of_voters_is_not_awaited_while_the_new_voter_copies_nothing(self):
+        self.voter.cli("put", "v", "-", "/file", input=os.urandom(8 << 20))
+        self.add("other", "--vote", "--capacity", "4M")
+        self.assertIn(b"the change is stalled", self.voter.cli("volume", "voters", "v", "--set", "other", *TIMEOUT, check=3).stderr)
+
+    @remora.full("a restarted voter pauses for ten seconds")
+    def test_freeing_history_waits_for_a_voter_that_has_only_just_started(self):
+        for _ in range(2):
+            self.voter.cli("put", "-f", "v", "-", "/file", input=os.urandom(100000))
+        self.voter.stop()
+        self.voter.start()
+        self.assertIn(b"freed 97.7 KiB", self.voter.cli("volume", "gc", "--history", "v", *TIMEOUT).stdout)
 
 
 if __name__ == "__main__":

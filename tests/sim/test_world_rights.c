@@ -322,6 +322,34 @@ static void make_history(const struct rights *rights, const struct gossip_princi
     REPLICA_ENCODE(out, gossip_space_code_holders, &(struct gossip_space_holders){.lost_bytes = 0});
 }
 
+static void make_lease(const struct rights *rights, const struct gossip_principal *from,
+                       struct replica_buffer *out)
+{
+    const struct lease_list list = {.volume = rights->three.volume, .id = 1, .version = 1};
+    (void)from;
+    REPLICA_ENCODE(out, leased_wire_list, &list);
+}
+
+static void make_handover_ask(const struct rights *rights, const struct gossip_principal *from,
+                              struct replica_buffer *out)
+{
+    const struct handover_question question = {.round = 1, .after.volume = rights->three.volume};
+    (void)from;
+    REPLICA_ENCODE(out, leased_wire_handover_question, &question);
+}
+
+static void make_break_ask(const struct rights *rights, const struct gossip_principal *from,
+                           struct replica_buffer *out)
+{
+    (void)from;
+    replica_pack_array(out, 5);
+    replica_pack_id(out, &rights->three.volume);
+    replica_pack_uint(out, 1 /* round */);
+    replica_pack_bool(out, false);
+    replica_vector_pack(out, &(struct replica_vector){.n = 0});
+    replica_pack_cstr(out, "server");
+}
+
 static void make_deltas(const struct rights *rights, const struct gossip_principal *from,
                         struct replica_buffer *out)
 {
@@ -539,6 +567,9 @@ static const struct row ROWS[] = {
     {"horizon ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_horizon_ask, "xaaaxa"},
     {"free ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_free_ask, "xaaxxa"},
     {"history", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, make_history, "xxxxxx"},
+    {"break ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_break_ask, "xaaxxa"},
+    {"lease", GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE, make_lease, "xaaata"},
+    {"handover ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER_ASK, make_handover_ask, "xxxxxt"},
     {"prepare", GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, make_prepare, "xaadda"},
     {"mint", GOSSIP_MODULE_QUORUM, QUORUM_MINT, make_mint, "xaaxxa"},
     {"replicate", GOSSIP_MODULE_QUORUM, QUORUM_REPLICATE, make_replicate, "xxxxxx"},

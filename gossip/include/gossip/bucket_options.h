@@ -14,6 +14,8 @@ struct gossip_bucket_options {
     uint32_t collect_ms;   /* between garbage collections; 1 h */
     uint32_t
         grace_ms; /* An object is not retired when it is younger, and not deleted sooner after that; 1 h. */
+    /* Returns a counter that grows while orders move bytes. NULL: this node cannot tell a slow order from a stalled one. */
+    uint64_t (*count_traffic)(void);
 };
 void gossip_bucket_options_default(struct gossip_bucket_options *options);
 

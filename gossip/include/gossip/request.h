@@ -41,6 +41,9 @@ enum gossip_peer_request_kind {
     /* volume: its voters free its history now → for each voter: store, whether it has answered, the bytes that it freed,
      * and what holds the rest (gossip/space.h). DENIED: the credential may not write to the volume */
     GOSSIP_PEER_FREE_HISTORY,
+    /* volume, path (the name or id of a node, not empty): its voters break that node's leases on open files → as FREE_HISTORY,
+     * with the number of broken leases in place of the bytes */
+    GOSSIP_PEER_BREAK_LEASES,
     /* dry_run: lets go of contents that nothing needs here → struct gossip_released; BUSY: not now. Of those
      * in `offered` only, if there are any; else of those that `volume` names, if it is given */
     GOSSIP_PEER_RELEASE,

@@ -2,10 +2,12 @@
 #ifndef GOSSIP_SPACE_H
 #define GOSSIP_SPACE_H
 
+#include "gossip/control.h"
 #include "gossip/member.h"
 #include "replica/codec.h"
 
-#define GOSSIP_SPACE_ADVICE_SIZE 512
+#define GOSSIP_SPACE_ADVICE_SIZE 768
+#define GOSSIP_SPACE_PATH_SIZE   128 /* Of a longer path, the end is shown. */
 
 /* Why a voter could not find out which history is safe to free. The values are those of the protocol. */
 enum gossip_space_obstacle {
@@ -13,6 +15,15 @@ enum gossip_space_obstacle {
     GOSSIP_SPACE_OLDER_NODE,  /* A node reads the volume, and its version cannot report its views. */
     GOSSIP_SPACE_SILENT_NODE, /* A live node has not reported its views. */
     GOSSIP_SPACE_OBSTACLES
+};
+
+/* Old versions that nodes have open (gossip/open_files.h), and the largest such file. */
+struct gossip_space_leased {
+    uint64_t bytes;
+    struct replica_id volume; /* It is not sent. */
+    char node[GOSSIP_NAME_MAX + 1];
+    /* They are empty if they are unknown, or the receiver may not read that volume. */
+    char volume_name[GOSSIP_VOLUME_NAME_MAX + 1], path[GOSSIP_SPACE_PATH_SIZE];
 };
 
 /* What keeps a voter's history from being freed. The sizes are upper bounds, because versions can share data. */
@@ -23,7 +34,10 @@ struct gossip_space_holders {
     struct replica_id viewer; /* a node with such a view */
     enum gossip_space_obstacle obstacle;
     struct replica_id obstacle_node;
+    struct gossip_space_leased leased;
 };
+/* Removes the names that belong to other volumes than this one. */
+void gossip_space_hide_others(struct gossip_space_holders *holders, const struct replica_id *volume);
 void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders);
 
 /* The answer to GOSSIP_PEER_FREE_HISTORY is an array of these structs, which may be unaligned. */
@@ -32,6 +46,7 @@ struct gossip_space_voter {
     bool has_answered;
     uint64_t bytes; /* that it has freed */
     struct gossip_space_holders holders;
+    uint64_t progress; /* It changes for as long as the voter copies the volume; 0: unknown. */
 };
 
 struct gossip_space_status {

@@ -190,8 +190,11 @@ void bucket_begin_step(struct gossip_bucket *bucket, struct gossip_time time, st
     refresh_volumes(bucket);
 }
 
+#define SCAN_READS_MIN 100 /* A step with fewer reads is routine, and not part of a long scan. */
+
 int bucket_tick(struct gossip_bucket *bucket)
 {
+    const size_t reads = bucket->update->reads;
     int rv = bucket_call_deliver(bucket);
     if (rv == 0)
         rv = bucket_remote_tick(bucket);
@@ -201,6 +204,7 @@ int bucket_tick(struct gossip_bucket *bucket)
         for (size_t i = 0; rv == 0 && PARTS[p]->tick != NULL && i < bucket->volumes_n; i++)
             rv = PARTS[p]->tick(bucket, bucket->volumes[i]);
     }
+    bucket->advances += bucket->update->reads >= reads + SCAN_READS_MIN;
     return rv;
 }
 

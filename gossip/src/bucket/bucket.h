@@ -89,6 +89,7 @@ struct gossip_bucket {
     struct replica_list probes;
     struct bucket_recoveries *recoveries;
     struct replica_list jobs; /* bucket_job.h */
+    uint64_t advances;        /* counts work other than traffic, for the nodes that wait for this one */
     bool is_stopping;         /* The node is shutting down. */
 };
 

@@ -124,6 +124,7 @@ int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_
     if (found == NULL)
         return 0;
     assert(found->is_order);
+    bucket->advances += result->code == 0;
     call = take_call(bucket, found);
     return call.done == NULL ? 0 : call.done(bucket, call.context, &answer);
 }

@@ -81,7 +81,9 @@ struct asking {
     struct replica_buffer message;
     bucket_done_fn *done;
     void *context;
-    uint64_t token; /* of a forwarded request, which has no callback */
+    uint64_t token;                 /* of a forwarded request, which has no callback */
+    uint32_t stall_ms;              /* It fails after so long without progress; 0: never. */
+    uint64_t progress, progress_ms; /* what the voter has last reported, and when that changed */
 };
 
 struct working {
@@ -212,7 +214,11 @@ int bucket_remote_ask(struct gossip_bucket *bucket, const struct bucket_question
 int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_question *question,
                           uint64_t token)
 {
-    return start_asking(bucket, question, (struct asking){.token = token});
+    const bool is_long = question->method == BUCKET_METHOD_COLLECT || question->method == BUCKET_METHOD_CHECK;
+    return start_asking(bucket, question,
+                        (struct asking){.token = token,
+                                        .stall_ms = is_long ? question->silence_ms : 0,
+                                        .progress_ms = bucket->time.now_ms});
 }
 
 static int finish_asking(struct gossip_bucket *bucket, struct asking *finished, struct bucket_answer answer)
@@ -252,6 +258,18 @@ static bool may_answer(const struct gossip_bucket *bucket, const struct asking *
                : gossip_control_from_seat(bucket->control, &asking->call.volume, from);
 }
 
+/* A voter that works on a request sends a counter of its progress, unless it is older. */
+static bool is_stalled(struct gossip_bucket *bucket, struct asking *asking, const struct envelope *again)
+{
+    const uint64_t progress = again->n == 8 ? replica_u64_decode(again->payload) : asking->progress + 1;
+    if (progress != asking->progress) {
+        asking->progress = progress;
+        asking->progress_ms = bucket->time.now_ms;
+        bucket->advances += !replica_id_equal(&asking->call.targets[0].store, &bucket->self);
+    }
+    return asking->stall_ms != 0 && bucket->time.now_ms >= asking->progress_ms + asking->stall_ms;
+}
+
 static int receive_answer(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     struct gossip_bucket *bucket = context;
@@ -267,8 +285,15 @@ static int receive_answer(void *context, const struct gossip_message *message, s
     if (!may_answer(bucket, asking, message->from))
         return REPLICA_E_DENIED;
     gossip_rpc_progress(call, &message->from->store);
+    if (answer.number == REPLICA_E_AGAIN && is_stalled(bucket, asking, &answer))
+        return finish_asking(
+            bucket, asking,
+            (struct bucket_answer){
+                .code = REPLICA_E_UNAVAILABLE,
+                .reason = "the volume's voter has made no progress, so the bucket or another voter may be "
+                          "unreachable; run `remora doctor` on that voter, or raise the timeout"});
     if (answer.number == REPLICA_E_AGAIN) {
-        gossip_update_progress(update, asking->token, NULL); /* The caller's own timeout is about silence. */
+        gossip_update_progress(update, asking->token, NULL);
         return 0;
     }
     if (answer.number == 0)
@@ -302,6 +327,14 @@ static void send_answer(struct gossip_bucket *bucket, const struct bucket_caller
     if (bucket->update != NULL)
         GOSSIP_RPC_SEND(bucket->update, &caller->store, GOSSIP_MODULE_BUCKET, MESSAGE_ANSWER, code_envelope,
                         &answer, false);
+}
+
+static void send_again(struct gossip_bucket *bucket, const struct bucket_caller *caller)
+{
+    uint8_t progress[8];
+    const bool is_known = bucket->options.count_traffic != NULL;
+    replica_u64_encode(bucket->advances + (is_known ? bucket->options.count_traffic() : 0), progress);
+    send_answer(bucket, caller, REPLICA_E_AGAIN, progress, is_known ? sizeof progress : 0);
 }
 
 static uint64_t hash_caller(const struct bucket_caller *caller)
@@ -382,7 +415,7 @@ static int run_method(struct gossip_bucket *bucket, const struct gossip_principa
         (volume == NULL || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self)))
         return 0;
     if (remote->working.n == WORKING_MAX || find_working(remote, caller) != NULL) {
-        send_answer(bucket, caller, REPLICA_E_AGAIN, NULL, 0);
+        send_again(bucket, caller);
         return 0;
     }
     refusal = admit_ask(bucket, volume, from, method->permission);

@@ -257,6 +257,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
             peer->edits[i].token = 0;
     bucket_remote_cancel(peer->bucket, event->request->token);
     bucket_recover_cancel(peer->bucket, event->request->token);
+    retention_release_cancel(&peer->retention, event->request->token);
     retention_pins_cancel(&peer->retention, event->request->token);
     subscription_cancel(&peer->replication, event->request->token);
     rv = gossip_swarm_step(peer->swarm, &swarm, update);
@@ -321,6 +322,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return retention_release_begin(&peer->retention, event->request, update);
     case GOSSIP_PEER_HORIZON:
     case GOSSIP_PEER_FREE_HISTORY:
+    case GOSSIP_PEER_BREAK_LEASES:
         return retention_history_request(&peer->retention, event->request, update);
     case GOSSIP_PEER_PIN:
         return retention_pins_add(&peer->retention, event->request, update);

@@ -127,6 +127,8 @@ static int attach_if_seated(struct gossip_peer *peer, const struct replica_id *v
     if (!gossip_control_has_seat(peer->control, volume, &peer->self))
         return 0;
     rv = attached_volume_open(&peer->table, volume, &update->log, &attached);
+    if (rv == 0)
+        rv = retention_handover_notify(&peer->retention, volume);
     return rv == REPLICA_E_NOSPACE ? 0 : rv; /* it takes no part in what it cannot hold */
 }
 
@@ -287,6 +289,8 @@ static int timer_of_failed(struct gossip_peer *peer, const struct gossip_peer_ev
                            struct gossip_update *update)
 {
     int rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
+    if (rv == 0)
+        rv = retention_opened_continue(&peer->retention, event->time.now_ms, update);
     return rv != 0 ? rv : to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
 }
 
@@ -381,6 +385,14 @@ static int damaged(struct gossip_peer *peer, const struct gossip_peer_event *eve
     return rv != 0 ? rv : retention_heal(&peer->retention, &event->content, update);
 }
 
+static int leave(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                 struct gossip_update *update)
+{
+    const int rv = retention_opened_leave(&peer->retention);
+    retention_usage_save(&peer->retention, update);
+    return rv != 0 ? rv : to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
+}
+
 static int route(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -412,8 +424,7 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);
     case GOSSIP_PEER_EVENT_LEAVE:
-        retention_usage_save(&peer->retention, update);
-        return to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
+        return leave(peer, event, update);
     case GOSSIP_PEER_EVENT_FAILED:
         return fail(peer, event, update);
     case GOSSIP_PEER_EVENT_BUCKET:

@@ -8,7 +8,9 @@
 #include "gossip/access.h"
 #include "replica/error.h"
 #include "volume/quorum/quorum_cut.h"
+#include "volume/quorum/quorum_voter.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define REQUESTS_MAX 256 /* under way on one node; more are refused as BUSY */
@@ -24,6 +26,8 @@ struct history_question {
     uint64_t round;
     bool frees;
     struct replica_vector applied;
+    char holder[GOSSIP_NAME_MAX +
+                1]; /* Not empty: the voter breaks that node's leases, and reports their number as `freed`. */
 };
 
 struct history_answer {
@@ -33,6 +37,7 @@ struct history_answer {
     struct replica_horizon horizon;
     uint64_t freed;
     struct gossip_space_holders holders;
+    uint64_t progress; /* as in gossip_space_voter */
 };
 
 struct history_request {
@@ -40,8 +45,10 @@ struct history_request {
     struct replica_link link;
     uint64_t token;
     bool frees;
+    char holder[GOSSIP_NAME_MAX + 1];
     bool is_for_cut; /* The token is that of a VIEW_OPEN, which waits for the horizon. */
     struct gossip_seats seats;
+    uint64_t progress[GOSSIP_SEATS_MAX]; /* what each has last reported */
 };
 
 static void code_question(struct replica_codec *c, struct history_question *question)
@@ -51,6 +58,8 @@ static void code_question(struct replica_codec *c, struct history_question *ques
     replica_codec_uint(c, &question->round, UINT64_MAX);
     replica_codec_bool(c, &question->frees);
     replica_codec_vector(c, &question->applied);
+    if (replica_codec_has_more(c, question->holder[0] != '\0'))
+        replica_codec_text(c, question->holder, sizeof question->holder);
     replica_codec_end(c);
 }
 
@@ -65,10 +74,27 @@ static void code_answer(struct replica_codec *c, struct history_answer *answer)
     replica_codec_uint(c, &answer->horizon.history_bytes, UINT64_MAX);
     replica_codec_uint(c, &answer->freed, UINT64_MAX / GOSSIP_SEATS_MAX);
     gossip_space_code_holders(c, &answer->holders);
+    if (replica_codec_has_more(c, answer->progress != 0))
+        replica_codec_uint(c, &answer->progress, UINT64_MAX);
     replica_codec_end(c);
 }
 
 /* The voter */
+
+/* A job that waits for another run moves with that run. Without a job, the copying of a new voter counts. */
+static uint64_t progress_of(const struct gossip_retention *retention, const struct attached_volume *attached,
+                            const struct history_job *job)
+{
+    struct gossip_swarm_status swarm;
+    if (job->state != JOB_DONE)
+        return 1 + retention->reclaim.run.steps + replica_volume_state(attached->volume)->applied_seq;
+    if (attached->voting == NULL)
+        return 0;
+    gossip_swarm_status(retention->swarm, &swarm);
+    return 1 + swarm.received_bytes + attached->partial_steps +
+           replica_volume_state(attached->volume)->applied_seq +
+           gossip_mix(quorum_learn_progress(attached, retention->running->time.now_ms));
+}
 
 static void send_answer(const struct gossip_retention *retention, const struct history_job *job,
                         struct gossip_update *update)
@@ -81,7 +107,8 @@ static void send_answer(const struct gossip_retention *retention, const struct h
                                           .is_final = job->state == JOB_DONE,
                                           .horizon = replica_volume_horizon_own(attached->volume),
                                           .freed = job->freed,
-                                          .holders = job->holders};
+                                          .holders = job->holders,
+                                          .progress = progress_of(retention, attached, job)};
     GOSSIP_RPC_SEND(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, code_answer, &answer,
                     job->freed > 0);
 }
@@ -107,25 +134,28 @@ static int receive_question(void *context, const struct gossip_message *message,
 {
     struct gossip_retention *retention = context;
     const struct history_job *job = NULL;
-    struct history_question question;
+    struct history_question question = {.round = 0};
     if (REPLICA_DECODE(message->payload, message->size, code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
-    const bool frees = question.frees;
-    const struct history_job asked = {.state = frees ? JOB_WAITING : JOB_DONE,
-                                      .asker = message->from->store,
-                                      .volume = question.volume,
-                                      .round = question.round,
-                                      .applied = question.applied,
-                                      .began_ms = retention->running->time.now_ms};
+    const bool breaks = question.holder[0] != '\0', frees = question.frees && !breaks;
+    struct history_job asked = {.state = frees ? JOB_WAITING : JOB_DONE,
+                                .asker = message->from->store,
+                                .volume = question.volume,
+                                .round = question.round,
+                                .applied = question.applied,
+                                .began_ms = retention->running->time.now_ms};
     const struct gossip_volume *volume = gossip_control_volume(retention->control, &asked.volume);
     if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return 0;
     if (!gossip_rpc_permits(retention->rpc, message->from, &volume->id,
-                            frees ? GOSSIP_RPC_MAY_WRITE : GOSSIP_RPC_MAY_READ))
+                            frees || breaks ? GOSSIP_RPC_MAY_WRITE : GOSSIP_RPC_MAY_READ))
         return REPLICA_E_DENIED;
-    if (frees && gossip_access_check_request(retention->control, &volume->id, &message->from->store,
-                                             "free_history", true) != 0)
+    if ((frees || breaks) &&
+        gossip_access_check_request(retention->control, &volume->id, &message->from->store,
+                                    breaks ? "break_lease" : "free_history", true) != 0)
         return 0;
+    if (breaks)
+        asked.freed = retention_leased_break(retention, &volume->id, question.holder, update);
     if (frees && retention->history.jobs == NULL)
         retention->history.jobs = calloc(HISTORY_JOBS_MAX, sizeof *retention->history.jobs);
     if (frees && retention->history.jobs == NULL)
@@ -183,6 +213,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
                                         .round = gossip_rpc_number(call),
                                         .frees = ((const struct history_request *)call)->frees};
     (void)to;
+    memcpy(question.holder, ((const struct history_request *)call)->holder, sizeof question.holder);
     if (attached != NULL)
         question.applied = replica_volume_state(attached->volume)->applied;
     REPLICA_ENCODE(out, code_question, &question);
@@ -236,7 +267,7 @@ static void answer_caller(const struct history_request *request, struct gossip_u
     for (size_t i = 0; i < request->seats.n; i++) {
         const struct history_answer *answer = answer_of(request, i);
         const struct gossip_space_voter voter = {request->seats.stores[i], answer->is_final, answer->freed,
-                                                 answer->holders};
+                                                 answer->holders, answer->progress};
         replica_buffer_append(&payload, &voter, sizeof voter);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);
@@ -277,7 +308,8 @@ int retention_history_request(struct gossip_retention *retention, const struct g
     const bool is_for_cut = asked->kind == GOSSIP_PEER_VIEW_OPEN;
     const struct gossip_volume *volume =
         gossip_control_volume(retention->control, is_for_cut ? &asked->view_options.volume : &asked->volume);
-    const bool frees = asked->kind == GOSSIP_PEER_FREE_HISTORY;
+    const bool frees = asked->kind == GOSSIP_PEER_FREE_HISTORY,
+               breaks = asked->kind == GOSSIP_PEER_BREAK_LEASES;
     struct retention_history *history = &retention->history;
     struct history_request *request;
     const uint64_t token = asked->token;
@@ -285,7 +317,7 @@ int retention_history_request(struct gossip_retention *retention, const struct g
         quorum_answer_code(update, token, REPLICA_E_NOTFOUND, "no such volume", false);
         return 0;
     }
-    if (!quorum_may(retention->quorum, &volume->id, frees, token, update))
+    if (!quorum_may(retention->quorum, &volume->id, frees || breaks, token, update))
         return 0;
     if (history->requests.n == REQUESTS_MAX) {
         quorum_answer_code(update, token, REPLICA_E_BUSY,
@@ -296,22 +328,35 @@ int retention_history_request(struct gossip_retention *retention, const struct g
     if (request == NULL)
         return REPLICA_E_NOMEM;
     *request = (struct history_request){.token = token, .frees = frees, .is_for_cut = is_for_cut};
-    request->call = (struct gossip_rpc_call){.kind = &QUESTION,
-                                             .context = retention,
-                                             .id = gossip_rpc_id(gossip_random_next(retention->random)),
-                                             .volume = volume->id,
-                                             .silence_ms = frees ? FREE_SILENT_MS : HORIZON_SILENT_MS};
+    if (breaks)
+        snprintf(request->holder, sizeof request->holder, "%.*s", (int)asked->path.size, asked->path.text);
+    request->call =
+        (struct gossip_rpc_call){.kind = &QUESTION,
+                                 .context = retention,
+                                 .id = gossip_rpc_id(gossip_random_next(retention->random)),
+                                 .volume = volume->id,
+                                 .silence_ms = frees || breaks ? FREE_SILENT_MS : HORIZON_SILENT_MS};
     gossip_configuration_seats(&volume->configuration, &request->seats);
     replica_list_append(&history->requests, &request->link);
     return gossip_rpc_start(retention->rpc, &request->call);
+}
+
+/* Of an older voter, every sign of life counts. */
+static void note_progress(struct history_request *request, const struct replica_id *from, uint64_t progress,
+                          struct gossip_update *update)
+{
+    const int seat = gossip_seats_index(&request->seats, from);
+    if (seat < 0 || !request->frees || (progress != 0 && progress == request->progress[seat]))
+        return;
+    request->progress[seat] = progress;
+    gossip_update_progress(update, request->token, NULL);
 }
 
 static int receive_answer(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     struct gossip_retention *retention = context;
     const struct replica_id *from = &message->from->store;
-    struct history_answer answer;
-    (void)update;
+    struct history_answer answer = {.progress = 0};
     if (REPLICA_DECODE(message->payload, message->size, code_answer, &answer) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_rpc_permits(retention->rpc, message->from, &answer.volume, GOSSIP_RPC_HAS_SEAT))
@@ -321,6 +366,8 @@ static int receive_answer(void *context, const struct gossip_message *message, s
     if (call == NULL || !replica_id_equal(&call->volume, &answer.volume))
         return 0;
     gossip_rpc_progress(call, from);
+    if (!answer.is_final)
+        note_progress((struct history_request *)call, from, answer.progress, update);
     return answer.is_final ? gossip_rpc_accept_copy(call, from, &answer, sizeof answer) : 0;
 }
 

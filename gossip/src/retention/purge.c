@@ -175,6 +175,12 @@ static int await_proposals(const struct purge_step *step)
     return rv != 0 ? rv : REPLICA_E_BUSY;
 }
 
+static int purge_leases(const struct purge_step *step)
+{
+    struct purge_job *job = step->job;
+    return retention_leased_purge(step->retention, &job->volume, job->pass, &job->lease, step->update);
+}
+
 static int finish_pass(const struct purge_step *step)
 {
     replica_purge_pass_finish(step->job->pass, &step->update->log);
@@ -195,6 +201,7 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
     [PURGE_VIEWS] = erase_in_views,
     [PURGE_PROPOSALS] = await_proposals,
     [PURGE_OFFERS] = retention_purge_contents_forget_offers,
+    [PURGE_LEASES] = purge_leases,
     [PURGE_LIST_FETCHES] = retention_purge_contents_list_fetches,
     [PURGE_FETCHES] = retention_purge_contents_await_fetches,
     [PURGE_CONTENTS] = retention_purge_contents,

@@ -23,6 +23,7 @@ enum purge_stage {
     PURGE_VIEWS,
     PURGE_PROPOSALS,
     PURGE_OFFERS,
+    PURGE_LEASES,
     PURGE_LIST_FETCHES,
     PURGE_FETCHES,
     PURGE_CONTENTS,
@@ -44,6 +45,7 @@ struct purge_job {
     struct replica_id view;             /* Views up to this one are done. */
     struct replica_id proposal, writer; /* Not zero: the job waits until this proposal has gone. */
     struct replica_spare_writer spare;
+    struct lease_key lease;             /* Leases before this one are done. */
     struct replica_content_id *fetches; /* at most GOSSIP_SWARM_FETCHES_MAX */
     size_t fetches_n, fetches_capacity;
     struct retention_pass contents;

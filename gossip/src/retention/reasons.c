@@ -2,6 +2,7 @@
 
 #include "replica/contents_wipe.h"
 #include "replica/layer.h"
+#include "replica/mutant.h"
 #include "volume/replication/rescue.h"
 
 #include <assert.h>
@@ -58,10 +59,20 @@ static int find_in_flight(struct search *search, bool *ret_holds)
     return 0;
 }
 
+static int find_open(struct search *search, bool *ret_holds)
+{
+    *ret_holds = retention_leased_files_find(search->retention, search->volume, search->content) != NULL &&
+                 !REPLICA_MUTANT(DELETE_OPEN_FILES);
+    return 0;
+}
+
+/* An open file whose version has expired is still a copy of what the voters keep, and may be larger than the cache. */
 static int find_unversioned(struct search *search, bool *ret_holds)
 {
     const int rv = find_version(search, ret_holds);
-    *ret_holds = !*ret_holds;
+    *ret_holds =
+        !*ret_holds && (!retention_opened_is_copy(search->retention, search->content) ||
+                        retention_leased_files_find(search->retention, NULL, search->content) != NULL);
     return rv;
 }
 
@@ -131,7 +142,8 @@ static int find_wanted(struct search *search, bool *ret_holds)
 /* These yield to every version, and so need not ask why a version's data is kept on this node. */
 #define OF_UNVERSIONED (OF_GARBAGE | RETENTION_BY_HISTORY)
 
-#define REFERENCES (RETENTION_VERSION | RETENTION_OVERLAY | RETENTION_COMMIT | RETENTION_NEED)
+#define REFERENCES                                                                                           \
+    (RETENTION_VERSION | RETENTION_OVERLAY | RETENTION_COMMIT | RETENTION_NEED | RETENTION_OPEN)
 
 static const struct {
     enum retention_reason reason;
@@ -154,6 +166,8 @@ static const struct {
     {RETENTION_PIN, find_pin, OF_UNVERSIONED},
     /* The size limit holds even while the voters are offline. */
     {RETENTION_ALONE, find_in_volumes, OF_UNVERSIONED | RETENTION_BY_EVICTION},
+    /* For copies, SEAT and UNVERSIONED decide. */
+    {RETENTION_OPEN, find_open, OF_COPIES | RETENTION_BY_PURGE},
     /* This part of FETCH stays last, because eviction takes it for a short delay. */
     {RETENTION_WANTED, find_wanted, OF_UNVERSIONED | RETENTION_BY_RELEASE},
 };

@@ -24,7 +24,8 @@ enum retention_reason {
     RETENTION_RESCUE = 1 << 10,     /* The cluster has lost its volume, or some of that volume's commits. */
     RETENTION_PIN = 1 << 11,        /* A pinned path leads to it. */
     RETENTION_ALONE = 1 << 12,  /* So many voters are offline that this may be the only copy within reach. */
-    RETENTION_WANTED = 1 << 13, /* A fetch needs all of its chunks at once. */
+    RETENTION_OPEN = 1 << 13,   /* A node has the file open, and holds a lease on it here (leased.h). */
+    RETENTION_WANTED = 1 << 14, /* A fetch needs all of its chunks at once. */
 };
 
 enum retention_caller {
@@ -47,7 +48,7 @@ struct retention_verdict {
 
 /* Sets verdict->reasons from its other fields. Errors: CORRUPT, IO, NOMEM; all bits are then set. */
 int retention_reasons_find(const struct gossip_retention *retention, struct retention_verdict *verdict);
-/* Whether a version, a view, a need record or a commit of that volume (NULL: of any) references the content. It costs four
+/* Whether a version, a view, a need record, a lease or a commit of that volume (NULL: of any) references the content. It costs four
  * seeks. This is no permission to delete. Errors: as above. */
 int retention_reasons_refer(const struct gossip_retention *retention, const struct replica_id *volume,
                             const struct replica_content_id *content, bool *ret_refers);

@@ -16,6 +16,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/tag.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -79,18 +80,38 @@ static void add_leftover(struct retention_reclaim *reclaim, const struct reclaim
         reclaim->leftovers_first = (reclaim->leftovers_first + 1) % LEFTOVERS_MAX;
 }
 
-static void note_unreferenced(void *context, const struct replica_id *volume,
-                              const struct replica_content_id *content)
+void retention_reclaim_note_leftover(struct gossip_retention *retention, const struct replica_id *volume,
+                                     const struct replica_content_id *content)
 {
-    struct gossip_retention *retention = context;
     if (gossip_control_has_seat(retention->control, volume, &retention->self) &&
         replica_contents_state(retention->contents, content) != REPLICA_CONTENTS_ABSENT)
         add_leftover(&retention->reclaim, &(struct reclaim_leftover){*content, *volume, false});
 }
 
-void retention_reclaim_note_expired(struct gossip_retention *retention, const struct gossip_update *update)
+struct expiry {
+    struct gossip_retention *retention;
+    struct gossip_update *update;
+};
+
+static void note_unreferenced(void *context, const struct replica_id *volume,
+                              const struct replica_content_id *content, struct replica_path path)
 {
-    replica_reclaim_each_unreferenced(&update->map, note_unreferenced, retention);
+    const struct expiry *expiry = context;
+    struct leased_file *file = retention_leased_files_find(expiry->retention, volume, content);
+    struct replica_path below;
+    struct replica_id tree;
+    if (replica_tag_of_tree(path, &tree, &below))
+        path = below;
+    if (file == NULL)
+        retention_reclaim_note_leftover(expiry->retention, volume, content);
+    else
+        retention_leased_files_note_path(expiry->retention, file,
+                                         (struct lease_path){path.text, path.size, false}, expiry->update);
+}
+
+void retention_reclaim_note_expired(struct gossip_retention *retention, struct gossip_update *update)
+{
+    replica_reclaim_each_unreferenced(&update->map, note_unreferenced, &(struct expiry){retention, update});
 }
 
 static void count_freed(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
@@ -230,6 +251,10 @@ static void end_run(struct gossip_retention *retention, uint64_t now_ms, struct 
     run->holders.shown_bytes = run->found.shown_bytes + (is_requested(run) ? run->found.own_bytes : 0);
     run->holders.lost_bytes = run->found.lost_bytes;
     run->holders.viewer = run->found.viewer;
+    run->holders.leased.bytes = run->found.leased_bytes;
+    if (is_requested(run) || run->freed < run->needed)
+        retention_leased_blame(retention, is_requested(run) ? &run->volume : NULL, &run->found.leased,
+                               &run->holders);
     reclaim->refusal.until_ms = 0;
     retention->quorum->space_holders = (struct gossip_space_holders){0};
     if (is_requested(run)) {
@@ -269,6 +294,7 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
         return rv;
     if (run->phase == RECLAIM_IDLE && retention->reclaim.leftovers_n == 0 && !has_eligible(retention)) {
         retention->quorum->space_holders = (struct gossip_space_holders){0};
+        retention_leased_blame(retention, NULL, NULL, &retention->quorum->space_holders);
         return rv;
     }
     if (run->phase == RECLAIM_IDLE)
@@ -509,6 +535,8 @@ int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_
         retention->reclaim.started_ms = now_ms;
     if (run->phase == RECLAIM_IDLE)
         return 0;
+    /* Waiting for a silent node is no progress. The pause after a restart is, because it ends by itself. */
+    run->steps += run->phase != RECLAIM_POLLING;
     if (!retention_kept_is_known_of_seats(retention)) { /* The map is being rebuilt from the log. */
         gossip_update_wake(update, now_ms + RETRY_MS);
         return 0;

@@ -2,7 +2,7 @@
  *
  *   reclaim.c   the voter's run: scan, release, delete
  *   shown.c     the poll by which the voter learns what the open views of all live nodes show
- *   history.c   requests to all voters of a volume: for their horizon, or to free its history
+ *   history.c   requests to all voters of a volume: for their horizon, to free its history, or to break leases
  *
  * The messages belong to the module replication: docs/internals/protocol-volumes.md, "Freeing history". */
 #ifndef GOSSIP_SRC_RECLAIM_H
@@ -87,6 +87,7 @@ struct reclaim_run {
     bool is_scanned, has_released;
     size_t next; /* candidate */
     unsigned retries;
+    uint64_t steps; /* of work so far, for those who wait */
     struct gossip_space_holders holders;
 };
 
@@ -112,7 +113,10 @@ bool retention_reclaim_volume(struct gossip_retention *retention, const struct r
 int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_ms,
                                struct gossip_update *update);
 /* Remembers the contents whose references the step's sweeps have removed. */
-void retention_reclaim_note_expired(struct gossip_retention *retention, const struct gossip_update *update);
+void retention_reclaim_note_expired(struct gossip_retention *retention, struct gossip_update *update);
+/* The same for a content that has lost its last lease. */
+void retention_reclaim_note_leftover(struct gossip_retention *retention, const struct replica_id *volume,
+                                     const struct replica_content_id *content);
 void retention_reclaim_close(struct retention_reclaim *reclaim);
 /* As gossip_space_status. */
 struct gossip_space_status retention_reclaim_status(const struct gossip_retention *retention);
@@ -139,7 +143,7 @@ struct retention_history {
     struct history_job *jobs; /* HISTORY_JOBS_MAX; NULL until the first one */
 };
 
-/* GOSSIP_PEER_HORIZON, GOSSIP_PEER_FREE_HISTORY, and the horizon for the GOSSIP_PEER_VIEW_OPEN of a cut. Errors: NOMEM. */
+/* GOSSIP_PEER_HORIZON, GOSSIP_PEER_FREE_HISTORY, GOSSIP_PEER_BREAK_LEASES, and the horizon for the GOSSIP_PEER_VIEW_OPEN of a cut. Errors: NOMEM. */
 int retention_history_request(struct gossip_retention *retention, const struct gossip_peer_request *asked,
                               struct gossip_update *update);
 int retention_history_continue(struct gossip_retention *retention, uint64_t now_ms,

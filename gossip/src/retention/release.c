@@ -13,6 +13,7 @@
 #include <assert.h>
 
 #define RELEASE_PER_STEP 50 /* contents in one look; each costs a few reads, and a removal a write */
+#define AWAIT_MS         50
 
 static void answer_release(uint64_t token, const struct gossip_released *released,
                            struct gossip_update *update)
@@ -84,7 +85,7 @@ int retention_release_begin(struct gossip_retention *retention, const struct gos
                             struct gossip_update *update)
 {
     bool busy = retention->release.token != 0 && request->offered_n == 0;
-    if (busy || !retention_kept_is_known(retention)) {
+    if (busy || (request->offered_n > 0 && !retention_kept_is_known(retention))) {
         quorum_answer_code(update, request->token, REPLICA_E_BUSY,
                            busy ? "another garbage collection or eviction is in progress; try again later"
                                 : "the node is still catching up with its log; try again later",
@@ -109,11 +110,35 @@ static int look_at_next(struct gossip_retention *retention, const struct replica
     return rv != 0 || !refers ? rv : release_one(retention, content, release->dry_run, &release->released);
 }
 
+/* After a start, the map may not show all references yet. */
+static void await_map(struct gossip_retention *retention, struct gossip_update *update)
+{
+    struct retention_release *release = &retention->release;
+    uint64_t applied = 0;
+    for (size_t i = 0; i < retention->table->n; i++)
+        applied += replica_volume_state(retention->table->items[i]->volume)->applied_seq +
+                   retention->table->items[i]->partial_steps;
+    if (applied != release->applied)
+        gossip_update_progress(update, release->token, NULL);
+    release->applied = applied;
+    gossip_update_wake(update, retention->running->time.now_ms + AWAIT_MS);
+}
+
+void retention_release_cancel(struct gossip_retention *retention, uint64_t token)
+{
+    if (retention->release.token == token)
+        retention->release.token = 0;
+}
+
 int retention_release_some(struct gossip_retention *retention, struct gossip_update *update)
 {
     struct retention_release *release = &retention->release;
     if (release->token == 0 || update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
+    if (!retention_kept_is_known(retention)) {
+        await_map(retention, update);
+        return 0;
+    }
     for (size_t i = 0; i < RELEASE_PER_STEP; i++) {
         struct replica_content_id content;
         int rv = retention_kept_next(retention, &release->pass, &content);
@@ -128,6 +153,7 @@ int retention_release_some(struct gossip_retention *retention, struct gossip_upd
             return rv;
         update->reads += 8;
     }
+    gossip_update_progress(update, release->token, NULL);
     update->again = true;
     return 0;
 }

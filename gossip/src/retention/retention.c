@@ -5,11 +5,25 @@
 #include <assert.h>
 #include <stdlib.h>
 
+static const struct gossip_rpc_handler LEASE_HANDLERS[] = {
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE, .receive = retention_leased_receive},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_LEASED, .receive = retention_opened_receive, .needs_voter = true,
+     .survives_failure = true},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER_ASK, .receive = retention_handover_receive_question,
+     .needs_voter = true},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER, .receive = retention_handover_receive_answer,
+     .needs_voter = true},
+    {0},
+};
+
 int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed)
 {
     gossip_rpc_serve(retention->rpc, retention_shown_handlers, retention);
     gossip_rpc_serve(retention->rpc, retention_history_handlers, retention);
-    const int rv = retention_pins_load(retention);
+    gossip_rpc_serve(retention->rpc, LEASE_HANDLERS, retention);
+    int rv = retention_pins_load(retention);
+    if (rv == 0)
+        rv = retention_leased_load(retention, seed);
     retention->evict.limit = limit;
     return rv != 0 ? rv : retention_usage_init(retention, limit, seed);
 }
@@ -24,12 +38,20 @@ void retention_close(struct gossip_retention *retention)
     retention_shown_close(&retention->shown);
     retention_purge_close(retention);
     retention_history_close(&retention->history);
+    retention_opened_close(&retention->opened);
+    retention_leased_close(&retention->leased);
     replica_buffer_close(&retention->forget.position);
 }
 
 int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
 {
     int rv = retention_history_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_opened_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_leased_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_handover_continue(retention, time.now_ms, update);
     if (rv == 0)
         rv = retention_reclaim_continue(retention, time.now_ms, update);
     if (rv == 0)

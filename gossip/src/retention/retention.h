@@ -7,6 +7,7 @@
 #include "gossip/swarm.h"
 #include "replica/list.h"
 #include "retention/cache/cache.h"
+#include "retention/leased.h"
 #include "retention/reasons.h"
 #include "retention/reclaim.h"
 #include "runtime/running.h"
@@ -81,6 +82,7 @@ struct retention_release {
     struct replica_id volume; /* only what it names; zero: all */
     struct retention_pass pass;
     struct gossip_released released;
+    uint64_t applied; /* commits and parts of images, while it waits for them */
 };
 
 /* What an operator wants kept, though it is only cached. */
@@ -136,6 +138,8 @@ struct gossip_retention {
     struct retention_reclaim reclaim;
     struct retention_shown shown;
     struct retention_history history;
+    struct gossip_open_files opened;
+    struct retention_leased leased;
     struct retention_evict evict;
     struct retention_usage usage;
     struct retention_pins pins;
@@ -245,6 +249,7 @@ void retention_usage_read(struct gossip_retention *retention, const struct gossi
 int retention_release_begin(struct gossip_retention *retention, const struct gossip_peer_request *request,
                             struct gossip_update *update);
 int retention_release_some(struct gossip_retention *retention, struct gossip_update *update);
+void retention_release_cancel(struct gossip_retention *retention, uint64_t token);
 
 /* heal.c: a content was found damaged and removed. It is fetched again at once if a volume that this store
  * votes for names it. */

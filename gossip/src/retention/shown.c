@@ -5,6 +5,9 @@
  * frees only versions that had been replaced by then. A node with views or with a reload under way may still move to any
  * state from the one that it has applied, and reports that state too.
  *
+ * A file that stays open across a reload is not part of any snapshot, and has a lease instead (leased.h). A node sends its
+ * newest leases just before its answer, and the answer counts only if they have arrived.
+ *
  * A node that is alive but does not answer is represented by its previous answer. The voter then frees only versions that
  * had been replaced before the last poll that all nodes answered. */
 #include "retention/retention.h"
@@ -40,7 +43,8 @@ struct views_question {
 
 struct views_answer {
     uint64_t round;
-    struct record_items entries; /* ENTRY_ITEMS for each */
+    struct record_items entries;  /* ENTRY_ITEMS for each */
+    struct record_items mentions; /* of leases */
 };
 
 struct views_entry {
@@ -61,6 +65,8 @@ static void code_answer(struct replica_codec *c, struct views_answer *answer)
     replica_codec_begin(c);
     replica_codec_uint(c, &answer->round, UINT64_MAX);
     record_code_items(c, &answer->entries, ENTRIES_SIZE_MAX);
+    if (replica_codec_has_more(c, answer->mentions.n > 0))
+        record_code_items(c, &answer->mentions, OPENED_LEASES_MAX);
     replica_codec_end(c);
     replica_codec_require(c, answer->entries.reader.size <= ENTRIES_SIZE_MAX);
 }
@@ -257,18 +263,22 @@ static int receive_question(void *context, const struct gossip_message *message,
 {
     struct gossip_retention *retention = context;
     const struct replica_id *voter = &message->from->store;
-    struct entries entries = {.n = 0};
+    struct entries entries = {.n = 0}, mentions = {.n = 0};
     struct views_question question;
     if (REPLICA_DECODE(message->payload, message->size, code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
-    const int rv = list_entries(retention, voter, &entries);
+    int rv = list_entries(retention, voter, &entries);
+    if (rv == 0)
+        rv = retention_opened_flush(retention, voter, &mentions.bytes, &mentions.n);
     const struct views_answer answer = {question.round,
-                                        record_items_of(&entries.bytes, entries.n * ENTRY_ITEMS)};
+                                        record_items_of(&entries.bytes, entries.n * ENTRY_ITEMS),
+                                        record_items_of(&mentions.bytes, mentions.n)};
     /* It is durable, because a crash could otherwise take a view back to an earlier snapshot. */
     if (rv == 0)
         GOSSIP_RPC_SEND(update, voter, GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, code_answer, &answer,
                         retention->running->failed == 0);
     replica_buffer_close(&entries.bytes);
+    replica_buffer_close(&mentions.bytes);
     if (question.hurries && retention->running->failed == 0)
         digest_send_to(retention->replication, voter, update);
     return rv;
@@ -337,7 +347,11 @@ static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICAT
 int retention_shown_poll(struct gossip_retention *retention, bool hurries)
 {
     struct retention_shown *shown = &retention->shown;
-    const int rv = list_nodes(retention);
+    struct entries mentions = {.n = 0};
+    int rv = retention_opened_flush(retention, &retention->self, &mentions.bytes, &mentions.n);
+    replica_buffer_close(&mentions.bytes);
+    if (rv == 0)
+        rv = list_nodes(retention);
     if (rv != 0)
         return rv;
     shown->poll = (struct gossip_rpc_call){.kind = &QUESTION,
@@ -390,15 +404,23 @@ static int receive_answer(void *context, const struct gossip_message *message, s
     struct gossip_retention *retention = context;
     struct retention_shown *shown = &retention->shown;
     struct shown_report *report = find_report(shown, &message->from->store);
-    struct views_answer answer;
+    struct views_answer answer = {.round = 0};
     struct views_entry entry;
+    struct lease_mention mention;
+    bool has_leases = true;
     (void)update;
     if (REPLICA_DECODE(message->payload, message->size, code_answer, &answer) != 0)
         return REPLICA_E_MALFORMED;
     for (struct replica_pack_reader reader = answer.entries.reader; reader.offset < reader.size;)
         if (REPLICA_READ(&reader, code_entry, &entry) != 0)
             return REPLICA_E_MALFORMED;
-    if (report == NULL || answer.round != gossip_rpc_number(&shown->poll) ||
+    for (struct replica_pack_reader reader = answer.mentions.reader; reader.offset < reader.size;) {
+        if (REPLICA_READ(&reader, leased_wire_mention, &mention) != 0)
+            return REPLICA_E_MALFORMED;
+        has_leases = has_leases && (retention_leased_has_list(retention, message->from, &mention) ||
+                                    REPLICA_MUTANT(FREE_BEFORE_LEASES_ARRIVE));
+    }
+    if (report == NULL || !has_leases || answer.round != gossip_rpc_number(&shown->poll) ||
         !gossip_rpc_accept(&shown->poll, &report->store))
         return 0;
     store_entries(retention, message->from, answer.entries.reader, answer.entries.n, report);
@@ -549,6 +571,12 @@ static int add_local(struct gossip_retention *retention, const struct attached_v
     return rv;
 }
 
+static bool is_leased(const void *retention, const struct replica_content_id *content)
+{
+    return retention_leased_files_find(retention, NULL, content) != NULL &&
+           !REPLICA_MUTANT(DELETE_OPEN_FILES);
+}
+
 int retention_shown_scope(struct gossip_retention *retention, const struct attached_volume *attached,
                           uint64_t now_ms, struct replica_reclaim_scope *ret_scope)
 {
@@ -567,7 +595,9 @@ int retention_shown_scope(struct gossip_retention *retention, const struct attac
         *ret_scope = (struct replica_reclaim_scope){.shown = shown->shown,
                                                     .shown_n = shown->shown_n,
                                                     .seq = attached->trim.answered_seq,
-                                                    .held = &attached->durable};
+                                                    .held = &attached->durable,
+                                                    .is_leased = is_leased,
+                                                    .context = retention};
     return rv;
 }
 

@@ -143,6 +143,18 @@
     X(CURSOR_IGNORES_BATCH, "a step's cursors see what the step has written")                                \
     X(FREE_WHAT_OTHERS_SHOW, "a full voter keeps the history that views on other nodes show")                \
     X(FREE_WHAT_CHANGES_NEED, "a full voter keeps the history that uncommitted changes reference")           \
+    X(DELETE_OPEN_FILES, "a voter keeps the data of files that a node has open")                             \
+    X(FREE_BEFORE_LEASES_FLUSHED, "a node leases all its open files before it lets a voter free history")    \
+    X(FREE_BEFORE_LEASES_ARRIVE, "a voter frees no history until the leases that a node has sent are there") \
+    X(LEASE_WITHOUT_PATIENCE, "a lease on open files outlasts the timeouts of its mounts")                   \
+    X(LEASE_WITHOUT_RENEWAL, "a node renews its leases on open files")                                       \
+    X(LEASE_WITHOUT_END, "a dead node's leases on open files end")                                           \
+    X(LEASE_IN_MEMORY_ONLY, "leases on open files survive a restart of the voter")                           \
+    X(LEASE_ENDS_IN_A_PAUSE, "leases on open files do not run out while their voter is paused")              \
+    X(LEASE_OF_FOREIGN_DATA, "a scoped node cannot lease data that its volume does not reference")           \
+    X(LEASE_WITHOUT_DATA, "a voter fetches the leased data that it lacks")                                   \
+    X(LEASES_NOT_HANDED_OVER, "a new voter copies the leases on open files")                                 \
+    X(PURGE_SPARES_LEASES, "a purge ends the leases on its files")                                           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \

@@ -4,8 +4,8 @@
  * reference to the data and raises the volume's horizon (replica/horizon.h). The version's record stays until it expires.
  * The caller deletes the data if nothing else references it.
  *
- * These are never candidates: lost versions, versions whose data a current file or a tag has too, and versions that one of
- * the given snapshots shows. Pure. */
+ * These are never candidates: lost versions, versions whose data a current file or a tag has too, versions that one of
+ * the given snapshots shows, and leased versions. Pure. */
 #ifndef REPLICA_RECLAIM_H
 #define REPLICA_RECLAIM_H
 
@@ -45,6 +45,9 @@ struct replica_reclaim_scope {
     uint64_t seq; /* Versions that were replaced at a later place stay. */
     /* Versions of commits that this does not cover are released last: the voter is still checking their data. */
     const struct replica_vector *held;
+    /* Whether an open file keeps the data anyway, so that releasing its versions would free nothing. It may be NULL. */
+    bool (*is_leased)(const void *context, const struct replica_content_id *content);
+    const void *context;
 };
 
 struct replica_reclaim_candidate {
@@ -66,8 +69,9 @@ struct replica_reclaim {
     uint64_t free_bytes;  /* of all candidates, including those */
     uint64_t own_bytes;   /* the part of free_bytes that views show as their own commits */
     uint64_t later_bytes; /* of versions that only REPLICA_SHOWN_SOON or the scope's seq protects */
-    uint64_t lost_bytes, shown_bytes;
-    struct replica_id viewer; /* a node that shows some of shown_bytes */
+    uint64_t lost_bytes, shown_bytes, leased_bytes;
+    struct replica_content_id leased; /* the largest content of leased_bytes; length 0: none */
+    struct replica_id viewer;         /* a node that shows some of shown_bytes */
     /* The record that the scan has read last. */
     struct replica_buffer key, value;
 };
@@ -88,10 +92,12 @@ int replica_reclaim_release(struct replica_volume *volume, const struct replica_
                             const struct replica_reclaim_scope *scope, size_t *reads,
                             struct replica_kv_batch *log, struct replica_kv_batch *map);
 
-/* Visits the content of each reference that a batch of the map removes, by a release or by a sweep. */
+/* Visits the content of each reference that a batch of the map removes, by a release or by a sweep. The path is
+ * borrowed, and empty for a file with hard links. */
 void replica_reclaim_each_unreferenced(const struct replica_kv_batch *map,
                                        void (*visit)(void *context, const struct replica_id *volume,
-                                                     const struct replica_content_id *content),
+                                                     const struct replica_content_id *content,
+                                                     struct replica_path path),
                                        void *context);
 
 #endif

@@ -38,6 +38,9 @@ enum replica_view_flags {
     REPLICA_VIEW_FRAGMENT =
         1u << 15, /* Its changes belong to an unpublished group commit: replica/view_group.h. */
 };
+/* The upper half of the flags is the read timeout of the view's mount, in seconds; 0: the default. */
+#define REPLICA_VIEW_TIMEOUT_SHIFT 16
+#define REPLICA_VIEW_TIMEOUT       (UINT32_MAX << REPLICA_VIEW_TIMEOUT_SHIFT)
 
 enum replica_commit_state {
     REPLICA_COMMIT_NONE,

@@ -21,7 +21,7 @@
 /* Snapshots */
 
 /* In the order of precedence. */
-enum protection { UNPROTECTED, LAST_RESORT, LATER, SHOWN };
+enum protection { UNPROTECTED, LAST_RESORT, LATER, LEASED, SHOWN };
 
 /* A commit whose id has been forgotten has no dots. */
 static int read_dots(const struct replica_volume *volume, const struct replica_id *commit,
@@ -93,6 +93,11 @@ static const struct replica_stamp *written_stamp(const struct replica_version *v
     return version->tombstone ? &version->base : &version->stamp;
 }
 
+static bool is_leased(const struct replica_reclaim_scope *scope, const struct replica_content_id *content)
+{
+    return scope->is_leased != NULL && scope->is_leased(scope->context, content);
+}
+
 static int find_protection(const struct replica_volume *volume, const struct replica_reclaim_scope *scope,
                            const struct replica_reclaim_candidate *candidate,
                            const struct replica_version *version, size_t *reads, struct verdict *ret_verdict)
@@ -110,6 +115,8 @@ static int find_protection(const struct replica_volume *volume, const struct rep
     if (verdict.protection == UNPROTECTED && lifetime.written.n > 0 &&
         !covers(scope->held, &lifetime.written))
         verdict.protection = LAST_RESORT;
+    if (is_leased(scope, &candidate->content))
+        verdict.protection = LEASED;
     for (size_t i = 0; i < scope->shown_n && verdict.protection < SHOWN; i++) {
         const enum protection protection = protection_by(&scope->shown[i], &lifetime);
         if (protection > verdict.protection)
@@ -263,17 +270,20 @@ static int classify(struct scan *scan)
         reclaim->lost_bytes += bytes;
         return rv;
     }
-    rv = find_protection(scan->volume, scan->scope, &candidate, version,
-
-                         &scan->reads, &verdict);
+    rv = find_protection(scan->volume, scan->scope, &candidate, version, &scan->reads, &verdict);
     if (rv != 0)
         return rv;
+    if (is_leased(scan->scope, &candidate.content)) {
+        reclaim->leased_bytes += is_in_tag(scan) ? 0 : bytes;
+        if (candidate.content.length > reclaim->leased.length)
+            reclaim->leased = candidate.content;
+    }
     if (verdict.protection == SHOWN) {
         reclaim->shown_bytes += bytes;
         reclaim->viewer = verdict.viewer;
     } else if (verdict.protection == LATER) {
         reclaim->later_bytes += bytes;
-    } else {
+    } else if (verdict.protection != LEASED) {
         const bool is_viewed = !replica_id_is_zero(&verdict.viewer);
         if (is_viewed && reclaim->shown_bytes == 0)
             reclaim->viewer = verdict.viewer;
@@ -421,7 +431,8 @@ int replica_reclaim_release(struct replica_volume *volume, const struct replica_
 }
 
 struct unreferenced {
-    void (*visit)(void *context, const struct replica_id *volume, const struct replica_content_id *content);
+    void (*visit)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                  struct replica_path path);
     void *context;
 };
 
@@ -430,18 +441,26 @@ static int visit_change(void *context, const uint8_t *key, size_t key_n, const u
     const struct unreferenced *unreferenced = context;
     struct replica_content_id content;
     struct replica_id volume;
+    struct replica_target_name name;
+    char text[REPLICA_PATH_MAX + 1];
     (void)n;
     if (value != NULL || key_n <= KEY_HEAD + REPLICA_CONTENT_ID_SIZE || key[0] != 'r')
         return 0;
     replica_content_id_decode(key + 1, &content);
     memcpy(volume.bytes, key + 1 + REPLICA_CONTENT_ID_SIZE, REPLICA_ID_SIZE);
-    unreferenced->visit(unreferenced->context, &volume, &content);
+    const uint8_t *target = key + KEY_HEAD + REPLICA_CONTENT_ID_SIZE;
+    const size_t rest = key_n - KEY_HEAD - REPLICA_CONTENT_ID_SIZE;
+    if (target[0] == 0 || rest <= 1 + REPLICA_STAMP_SIZE ||
+        map_key_parse_target(target, rest - 1 - REPLICA_STAMP_SIZE, text, &name) != 0)
+        name.path = (struct replica_path){"", 0};
+    unreferenced->visit(unreferenced->context, &volume, &content, name.path);
     return 0;
 }
 
 void replica_reclaim_each_unreferenced(const struct replica_kv_batch *map,
                                        void (*visit)(void *context, const struct replica_id *volume,
-                                                     const struct replica_content_id *content),
+                                                     const struct replica_content_id *content,
+                                                     struct replica_path path),
                                        void *context)
 {
     struct unreferenced unreferenced = {visit, context};

@@ -313,7 +313,8 @@ void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_b
 
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log)
 {
-    const uint32_t mask = REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES;
+    const uint32_t mask =
+        REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT;
     view->info.options.flags = (view->info.options.flags & ~mask) | (flags & mask);
     view_save(view, log);
 }

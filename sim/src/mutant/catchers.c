@@ -146,6 +146,27 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_CLAIM_WITHOUT_LIST] = "test_bucket_owner/of_two_claims_at_once_at_most_one_wins",
     [REPLICA_MUTANT_ANNOUNCE_WITHOUT_CHECK] =
         "test_bucket_owner/the_old_owner_deletes_nothing_after_a_recovery",
+    [REPLICA_MUTANT_DELETE_OPEN_FILES] =
+        "test_world_open/an_open_file_outlives_its_version_until_it_is_closed",
+    [REPLICA_MUTANT_FREE_BEFORE_LEASES_FLUSHED] =
+        "test_world_open/freeing_history_spares_a_file_that_has_just_been_opened",
+    [REPLICA_MUTANT_FREE_BEFORE_LEASES_ARRIVE] =
+        "test_world_open/freeing_history_spares_a_file_that_has_just_been_opened",
+    [REPLICA_MUTANT_LEASE_WITHOUT_PATIENCE] =
+        "test_world_open/a_lease_outlasts_the_patience_of_a_dead_node_and_then_ends",
+    [REPLICA_MUTANT_LEASE_WITHOUT_RENEWAL] =
+        "test_world_open/an_open_file_outlives_its_version_until_it_is_closed",
+    [REPLICA_MUTANT_LEASE_WITHOUT_END] =
+        "test_world_open/a_lease_outlasts_the_patience_of_a_dead_node_and_then_ends",
+    [REPLICA_MUTANT_LEASE_IN_MEMORY_ONLY] = "test_world_open/a_lease_survives_the_restart_of_all_nodes",
+    [REPLICA_MUTANT_LEASE_ENDS_IN_A_PAUSE] =
+        "test_world_open/a_lease_does_not_run_out_while_the_voters_are_paused",
+    [REPLICA_MUTANT_LEASE_OF_FOREIGN_DATA] =
+        "test_world_open/a_scoped_node_leases_only_what_it_may_read_and_not_without_bounds",
+    [REPLICA_MUTANT_LEASE_WITHOUT_DATA] = "test_world_open/a_lease_survives_the_replacement_of_all_voters",
+    [REPLICA_MUTANT_LEASES_NOT_HANDED_OVER] =
+        "test_world_open/a_lease_survives_the_replacement_of_all_voters",
+    [REPLICA_MUTANT_PURGE_SPARES_LEASES] = "test_world_open/a_purge_takes_its_own_open_file_and_no_other",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

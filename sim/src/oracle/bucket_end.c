@@ -80,7 +80,7 @@ static bool is_referenced(struct place place, const struct replica_content_id *c
         if (!refers)
             (void)replica_view_table_refers(gossip_peer_views(node->peer), id, content, &refers);
     }
-    return refers;
+    return refers || open_has_file(place.world, id, content);
 }
 
 static bool is_needed(struct place place, const struct replica_content_id *content)

@@ -62,7 +62,8 @@ enum stream {
     STREAM_STORE,
     STREAM_GROUPS,
     STREAM_BUCKET,
-    STREAM_PURGES
+    STREAM_PURGES,
+    STREAM_KEPT
 };
 
 struct drawing {
@@ -717,6 +718,30 @@ static void draw_purges(struct drawing *drawing)
     }
 }
 
+/* A node opens a file that another has just committed, and which is then replaced. */
+static void draw_kept(struct drawing *drawing)
+{
+    const int64_t last = drawing->plan->settings[SETTING_NODES] - 1;
+    for (int64_t n = draw(drawing, -2, 2); n > 0; n--) {
+        static const struct {
+            enum plan_kind kind;
+            bool is_reader;
+        } STEPS[] = {{STEP_PUT, false}, {STEP_COMMIT, false}, {STEP_RELOAD, true}, {STEP_KEEP, true},
+                     {STEP_PUT, false}, {STEP_COMMIT, false}, {STEP_RELOAD, true}};
+        const int64_t writer = draw(drawing, 0, last), reader = draw(drawing, 0, last);
+        struct plan_step step = {.at_ms = draw_moment(drawing)};
+        step.values[FIELD_PATH] = draw(drawing, 0, 3);
+        step.values[FIELD_BYTES] = LARGE_BYTES;
+        for (size_t i = 0; i < sizeof STEPS / sizeof STEPS[0]; i++) {
+            step.kind = STEPS[i].kind;
+            step.values[FIELD_NODE] = STEPS[i].is_reader ? reader : writer;
+            step.values[FIELD_FILL] = draw(drawing, 2, 1000000);
+            plan_add(drawing->plan, &step);
+            step.at_ms += step.kind == STEP_PUT ? AFTER_MS : GAP_MS;
+        }
+    }
+}
+
 /* A drawn bound gives way to a fixed one. */
 static void put_in_order(const struct plan_size *size, int64_t *settings, enum plan_setting min,
                          enum plan_setting max)
@@ -782,5 +807,8 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_PURGES);
     if (chance(&drawing, PURGES_PERCENT))
         draw_purges(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_KEPT);
+    if (ret_plan->settings[SETTING_HISTORY] != 0 || ret_plan->settings[SETTING_FREES] != 0)
+        draw_kept(&drawing);
     apply_fixed(size, ret_plan);
 }

@@ -21,6 +21,14 @@ struct voters_asked {
     size_t n;
 };
 
+#define PLAN_KEPT_MAX 32 /* Further steps that keep a file do nothing. */
+struct kept_file {
+    size_t node;
+    struct replica_id volume;
+    struct replica_content_id content;
+    bool is_leased; /* All voters have had its lease at once. */
+};
+
 struct run {
     const struct plan *plan;
     const struct plan_watch *watch;
@@ -43,8 +51,10 @@ struct run {
     bool alone[PLAN_NODES_MAX];                 /* it was so when its disk was kept, to go back to */
     bool damaged[PLAN_NODES_MAX];               /* some contents there are not what they were */
     struct voters_asked *asked;                 /* of each step that is one */
-    struct bulk *bulks;                         /* likewise */
-    bool *active; /* of each step that is a fault: it has begun and is not over */
+    struct kept_file kept[PLAN_KEPT_MAX];
+    size_t kept_n;
+    struct bulk *bulks; /* likewise */
+    bool *active;       /* of each step that is a fault: it has begun and is not over */
     struct view {
         struct replica_id id;      /* zero: not open */
         struct world_call *opened; /* the answer may still come; NULL: was not asked for */
@@ -62,6 +72,12 @@ void work_begin(struct run *run, size_t step);
 bool work_once_more(struct run *run);
 /* Reads all files of each volume, where they are not kept if there is such a place. */
 void read_back(struct run *run);
+
+void plan_kept_open(struct run *run, size_t node, const struct replica_id *view, const char *path);
+/* Notes which of these files are leased now. */
+void plan_kept_watch(struct run *run);
+/* Reads the leased ones, once all faults are over. */
+void plan_kept_read(struct run *run);
 
 /* They overlap as they like: what is wrong follows from all that go on. False: the atlas leaves it out. */
 bool fault_begin(struct run *run, size_t step);

@@ -112,6 +112,7 @@ enum plan_field {
     X(READ, "read", "a file's bytes are wanted", FIELD_NODE, FIELD_VOLUME, FIELD_PATH)                       \
     X(RANGE, "range", "some chunks of a file are read; the first wraps around its end", FIELD_NODE,          \
       FIELD_VOLUME, FIELD_PATH, FIELD_CHUNK, FIELD_CHUNKS)                                                   \
+    X(KEEP, "keep", "a program opens a file, and never closes it", FIELD_NODE, FIELD_VOLUME, FIELD_PATH)     \
     X(OPEN, "open", "the node opens its view of the volume", FIELD_NODE, FIELD_VOLUME)                       \
     X(CREATE, "create", "a volume is created, if it is missing", FIELD_NODE, FIELD_VOLUME)                   \
     X(RETITLE, "retitle", "a volume takes another's name, if it is free", FIELD_NODE, FIELD_VOLUME,          \

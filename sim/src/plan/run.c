@@ -224,6 +224,7 @@ static void run_phases(struct run *run)
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
     if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
         read_back(run);
+    plan_kept_read(run);
     world_range_await_reads(run->world, CONVERGE_MS);
 }
 

@@ -309,6 +309,9 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         if (*joined != NULL)
             world_call_cancel(run->world, *joined);
         break;
+    case STEP_KEEP:
+        plan_kept_open(run, node, view, path);
+        break;
     case STEP_WITHDRAW:
         (void)world_call_request(run->world, node, &withdraw);
         break;
@@ -340,6 +343,7 @@ void work_begin(struct run *run, size_t at)
     size_t node = (size_t)step->values[FIELD_NODE], volume = (size_t)step->values[FIELD_VOLUME];
     const struct replica_id *view = find_view(run, node, volume);
     assert(!plan_is_fault(step->kind));
+    plan_kept_watch(run);
     if (!world_node_is_up(run->world, node))
         return;
     switch (step->kind) {

@@ -6,6 +6,7 @@
  *   disk.c     what disks do to stores
  *   storage.c  the store of contents of a running node
  *   range.c    reads of ranges of contents
+ *   open.c     files that stay open
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
@@ -20,6 +21,7 @@
 #define SIM_SRC_WORLD_INSIDE_H
 
 #include "bucket/inside.h"
+#include "gossip/open_files.h"
 #include "gossip/outbox.h"
 #include "oracle/oracle.h"
 #include "sim/world.h"
@@ -184,6 +186,8 @@ struct node {
     uint64_t last_step_ms, steps_at_once;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */
     struct world_traffic traffic;
+    struct gossip_open_file *open; /* sim/open.h */
+    size_t open_n, open_capacity;
     struct bucket_client bucket;
 };
 
@@ -300,6 +304,11 @@ struct gossip_random draw_begin(const struct world *world, enum draw_kind kind, 
 uint64_t draw_between(struct gossip_random *random, uint64_t min, uint64_t max);
 bool draw_chance(struct gossip_random *random, uint32_t percent);
 uint64_t draw_delay(struct gossip_random *random, const struct world_delay *delay);
+
+void open_attach(struct node *node); /* to a new peer */
+/* Whether a program on any node has the content open. */
+bool open_has_file(const struct world *world, const struct replica_id *volume,
+                   const struct replica_content_id *content);
 
 void clock_init(struct clock *clock, uint64_t start_ms);
 uint64_t clock_local(const struct clock *clock, uint64_t now_ms);

@@ -4,6 +4,7 @@
 #include "replica/error.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 bool life_may_vote(const struct world *world, size_t at)
@@ -96,6 +97,7 @@ void life_start(struct world *world, size_t at)
         return;
     }
     world_trace(world, "node %zu starts, life %llu", at, (unsigned long long)node->life);
+    open_attach(node);
     oracle_node_loaded(world, at);
     storage_tell_damage(node);
     shell_step(world, at, &event);
@@ -157,6 +159,7 @@ bool life_ends_damaged(struct world *world, size_t at, int code)
 
 void life_close(struct node *node)
 {
+    free(node->open);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
     storage_close(node);

@@ -72,6 +72,12 @@ uint64_t quorum_learn_lacking(const struct attached_volume *attached)
     return learning->done < learning->bytes ? learning->bytes - learning->done + 1 : 1;
 }
 
+uint64_t quorum_learn_progress(const struct attached_volume *attached, uint64_t now_ms)
+{
+    const struct learning *learning = attached->voting->learning;
+    return learning == NULL ? 0 : learning->done + (learning->next_ms > now_ms ? now_ms : learning->next_ms);
+}
+
 bool quorum_learn_is_needed(const struct attached_volume *attached)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);

@@ -49,6 +49,7 @@ static void send_prepared(const struct attached_volume *attached,
                                        .holders = verdict.space.holders};
     assert(verdict.verdict == QUORUM_VERDICT_REFUSED || !attached->voting->is_checking);
     assert(verdict.lacking_n <= QUORUM_LACKING_MAX);
+    gossip_space_hide_others(&prepared.holders, &attached->id);
     for (size_t i = 0; i < verdict.lacking_n; i++)
         prepared.lacking[prepared.lacking_n++] = verdict.lacking[i];
     QUORUM_SEND(update, writer, QUORUM_PREPARED, &attached->id, quorum_wire_prepared, &prepared,

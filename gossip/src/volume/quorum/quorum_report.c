@@ -31,6 +31,11 @@ void quorum_report(struct gossip_quorum *quorum, struct attached_volume *attache
     assert(!voting->is_checking); /* reports make the cut of the next voters: it must not hold too little */
     if (report.phase == GOSSIP_PHASE_FINAL)
         return;
+    if (report.phase == GOSSIP_PHASE_LEARNING && attached->trim.handover_epoch != report.epoch &&
+        !gossip_configuration_is_voter(&volume->configuration, &quorum->table->self)) {
+        report.current = false;
+        report.lacking += attached->trim.handover_lacking;
+    }
     if (time.now_ms >= voting->report_at_ms || is_news(voting, &report)) {
         gossip_control_report(quorum->control, &report, update);
         voting->reported = report;

@@ -25,6 +25,16 @@ struct gossip_space_status quorum_space_status(const struct gossip_quorum *quoru
     return status;
 }
 
+static void code_leased(struct replica_codec *c, struct gossip_space_leased *leased)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &leased->bytes, UINT64_MAX / 2);
+    replica_codec_text(c, leased->node, sizeof leased->node);
+    replica_codec_text(c, leased->volume_name, sizeof leased->volume_name);
+    replica_codec_text(c, leased->path, sizeof leased->path);
+    replica_codec_end(c);
+}
+
 /* An obstacle that only a newer version knows counts as none. */
 void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders)
 {
@@ -39,7 +49,17 @@ void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_hold
         holders->obstacle = obstacle < GOSSIP_SPACE_OBSTACLES ? (enum gossip_space_obstacle)obstacle
                                                               : GOSSIP_SPACE_NO_OBSTACLE;
     replica_codec_id(c, &holders->obstacle_node);
+    if (replica_codec_is_decoding(c))
+        holders->leased = (struct gossip_space_leased){.bytes = 0};
+    if (replica_codec_has_more(c, holders->leased.bytes > 0))
+        code_leased(c, &holders->leased);
     replica_codec_end(c);
+}
+
+void gossip_space_hide_others(struct gossip_space_holders *holders, const struct replica_id *volume)
+{
+    if (!replica_id_equal(&holders->leased.volume, volume))
+        holders->leased.volume_name[0] = holders->leased.path[0] = '\0';
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -57,6 +77,16 @@ __attribute__((format(printf, 2, 3))) static void append(char text[GOSSIP_SPACE_
     va_end(arguments);
 }
 
+static void advise_on_leases(const struct gossip_space_leased *leased, char text[GOSSIP_SPACE_ADVICE_SIZE])
+{
+    const bool has_volume = leased->volume_name[0] != '\0';
+    append(text, "; open files keep %llu MiB of old versions, such as %s in %s%s on node %s",
+           mib(leased->bytes), leased->path[0] != '\0' ? leased->path : "a file",
+           has_volume ? "volume " : "another volume", leased->volume_name, leased->node);
+    append(text, ": close them, or run `remora volume break-lease %s %s`",
+           has_volume ? leased->volume_name : "NAME", leased->node);
+}
+
 void gossip_space_advise(const struct gossip_member *member, uint64_t history_bytes,
                          const struct gossip_space_holders *holders, const char *where,
                          char ret_text[GOSSIP_SPACE_ADVICE_SIZE])
@@ -68,6 +98,8 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
     if (history_bytes > 0)
         append(ret_text, "; history (overwritten and deleted versions) takes up to %llu MiB on %s",
                mib(history_bytes), where);
+    if (holders->leased.bytes > 0)
+        advise_on_leases(&holders->leased, ret_text);
     if (holders->obstacle == GOSSIP_SPACE_OLDER_NODE)
         append(ret_text, "; node %s runs an older version and may be reading the history: upgrade or stop it",
                obstacle);

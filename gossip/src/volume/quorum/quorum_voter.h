@@ -232,6 +232,8 @@ void quorum_learn_piece_arrived(struct attached_voting *voting, const struct rep
 /* About how many bytes this seat still lacks, for the control log's leader: it gives a change of voters up if
  * that number stops falling. */
 uint64_t quorum_learn_lacking(const struct attached_volume *attached);
+/* A number that changes while the voter learns, or pauses for its rate limit. */
+uint64_t quorum_learn_progress(const struct attached_volume *attached, uint64_t now_ms);
 /* quorum_amnesia.c: begins the check; the voter is silent until quorum_amnesia_continue ends it. */
 void quorum_amnesia_check(struct attached_voting *voting);
 void quorum_amnesia_continue(struct gossip_quorum *quorum, struct attached_volume *attached,

@@ -159,7 +159,8 @@ static void describe_full_voters(const struct gossip_quorum *quorum, const struc
     char advice[GOSSIP_SPACE_ADVICE_SIZE];
     const struct commit_answer *most = &commit->answers[0];
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
-        if (commit->answers[i].history_bytes > most->history_bytes)
+        if (commit->answers[i].history_bytes > most->history_bytes ||
+            (most->holders.leased.bytes == 0 && commit->answers[i].holders.leased.bytes > 0))
             most = &commit->answers[i];
     gossip_space_advise(quorum->member, most->history_bytes, &most->holders, "a voter", advice);
     snprintf(ret_text, REASON_MAX,

@@ -64,6 +64,8 @@ struct attached_trim {
         older_reader;         /* the last node that asked about the volume and cannot report its views */
     uint64_t older_reader_ms; /* when it did, or when this node became a voter; 0: it is no voter */
     uint64_t freed_bytes[2];  /* not logged yet: for lack of space, and on request */
+    /* retention/handover.c: the change of voters for which this node has the leases on open files; the bytes that it still lacks */
+    uint64_t handover_epoch, handover_lacking;
 };
 
 struct attached_voting; /* quorum's part: closures, waiters, subscriptions */

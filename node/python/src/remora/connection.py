@@ -94,7 +94,7 @@ class Connection:
         self._unpacker = msgpack.Unpacker(
             raw=False, strict_map_key=False, unicode_errors="surrogateescape", max_buffer_size=2 * MESSAGE_MAX
         )
-        self._unused_views: deque[bytes] = deque()
+        self._unused: deque[tuple[str, dict[str, Any]]] = deque()
         self._sending = threading.Lock()
         self._changed = threading.Condition()  # guards all that follows
         self._calls: dict[int, Call] = {}
@@ -122,16 +122,32 @@ class Connection:
 
     def forget_view(self, view: bytes) -> None:
         """Closes a view with the next request. The garbage collector can call this at any time, so it takes no lock."""
-        self._unused_views.append(view)
+        self._unused.append(("view.close", {"view": view}))
+
+    def forget_file(self, handle: int) -> None:
+        """The same for a handle of fs.hold."""
+        self._unused.append(("fs.release", {"handle": handle}))
+
+    def send_forgotten(self) -> None:
+        """Sends those requests now, unless a request is being sent: the garbage collector may have interrupted it."""
+        if not self.lost and not self._sending.locked():
+            self._send_unused()
+
+    def _send_unused(self) -> None:
+        with self._changed:
+            closing = []
+            while self._unused:
+                closing.append((self._unused.popleft(), self._next_number()))
+        for (method, params), number in closing:  # nobody waits for the answers
+            self._send([0, number, method, [params]], ())
 
     def begin(self, method: str, params: dict[str, Any], descriptors: Sequence[int] = ()) -> Call:
         """Sends a request. The caller must call `end` for it, and may close the descriptors at once."""
+        if self._unused:
+            self._send_unused()
         with self._changed:
-            closing = [(self._next_number(), self._unused_views.popleft()) for _ in range(len(self._unused_views))]
             call = Call(self._next_number())
             self._calls[call.number] = call
-        for number, view in closing:  # nobody waits for the answers
-            self._send([0, number, "view.close", [{"view": view}]], ())
         self._send([0, call.number, method, [params]], descriptors)
         return call
 

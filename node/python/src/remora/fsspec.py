@@ -26,7 +26,7 @@ from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
-from .streams import InPlace, Reader, open_local
+from .streams import Held, Reader, open_local
 from .view import View, call, list_volumes
 from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
@@ -61,7 +61,7 @@ class _PicklableReader(Reader):
         if version not in (None, current):  # The workers of one job must not read different versions.
             raise Error(errno.ESTALE, f"{path} was changed after it was opened; open it again")
         # A program that reads a few columns of a large table does not need the rest of it on this node.
-        super().__init__(open_local(view, found) if entry["complete"] else InPlace(view, found, False))
+        super().__init__(open_local(view, found) if entry["complete"] else Held(view, found))
         self._origin = (fs, path, current)
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:

@@ -12,9 +12,11 @@ import io
 import os
 import shutil
 import tempfile
+import weakref
 from collections.abc import Iterator
 from typing import IO, Any
 
+from .connection import Connection
 from .errors import Error, Invalid
 from .view import View
 
@@ -93,8 +95,11 @@ class InPlace(io.RawIOBase):
         return self._at
 
     def readinto(self, buffer: Any) -> int:
+        return self._read_into(buffer, path=self.name)
+
+    def _read_into(self, buffer: Any, **file: Any) -> int:
         memory = memoryview(buffer).cast("B")
-        result, _ = self._view.call("fs.read", path=self.name, offset=self._at, length=min(len(memory), CHUNK))
+        result, _ = self._view.call("fs.read", **file, offset=self._at, length=min(len(memory), CHUNK))
         data = result["data"]
         memory[: len(data)] = data
         self._at += len(data)
@@ -116,6 +121,59 @@ class InPlace(io.RawIOBase):
         size = self._at if size is None else size
         self._view.call("fs.set", writes=True, path=self.name, size=size)
         return size
+
+
+class Held(InPlace):
+    """A file that is only read, in parts. The node keeps it open, so it keeps its version and its data through reloads and
+    the expiry of history. A node of an earlier release reads by path instead."""
+
+    def __init__(self, view: View, path: str) -> None:
+        super().__init__(view, path, False)
+        self._connection: Connection | None = None
+        self._view_id = b""
+        self._entry: dict[str, Any] = {}  # It is empty if the file has no handle.
+        self._forgetter: Any = None
+        self._hold()
+
+    def _hold(self) -> None:
+        """Opens the file again after a fork or a restart of the node."""
+        connection, view_id = self._view.attach()
+        if view_id == self._view_id:
+            return
+        try:
+            entry = self._view.call("fs.hold", path=self.name)[0]
+        except Invalid as problem:
+            if "no such method" not in str(problem):
+                raise
+            entry = {}
+        if self._entry and entry.get("content") != self._entry["content"]:
+            if "handle" in entry:
+                connection.forget_file(entry["handle"])
+            raise Error(errno.ESTALE, f"{self.name} was changed while the node restarted; open it again")
+        self._view_id = view_id
+        if "handle" in entry:
+            if self._forgetter is not None:
+                self._forgetter.detach()
+            self._connection, self._entry = connection, entry
+            self._forgetter = weakref.finalize(self, connection.forget_file, entry["handle"])
+            self._forgetter.atexit = False
+
+    @property
+    def size(self) -> int:
+        return int(self._entry["size"]) if self._entry else super().size
+
+    def readinto(self, buffer: Any) -> int:
+        self._hold()
+        if not self._entry:
+            return super().readinto(buffer)
+        return self._read_into(buffer, path=self._entry["path"], handle=self._entry["handle"])
+
+    def close(self) -> None:
+        """The garbage collector may call this within another request, so the release is not awaited."""
+        if self._connection is not None and self._forgetter.alive:
+            self._forgetter()
+            self._connection.send_forgotten()
+        super().close()
 
 
 class Modified(InPlace):
@@ -217,5 +275,5 @@ class Reader(io.BufferedReader):
 
 
 def open_reader(view: View, path: str, whole: bool) -> Reader:
-    """With `whole` the file is fetched first. Otherwise it is fetched on demand, and the view must not be reloaded."""
-    return Reader(open_local(view, path) if whole else InPlace(view, path, False))
+    """With `whole` the file is fetched first. Otherwise it is fetched on demand."""
+    return Reader(open_local(view, path) if whole else Held(view, path))

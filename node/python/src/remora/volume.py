@@ -48,6 +48,14 @@ def _delete(name: str, *, allow_missing: bool = False, socket: str | None = None
             raise
 
 
+def _read_timeout_ms(socket_path: str, timeout: float) -> int:
+    if not 0 < timeout <= 12 * 3600:
+        raise Invalid(f"`timeout` must be more than 0 seconds and at most 12 hours, not {timeout}")
+    if not call(socket_path, "mount.list").get("can_wait"):
+        raise Conflict("the node is too old for mounts with a timeout; upgrade it")
+    return max(1, round(timeout * 1000))
+
+
 class Volume:
     """A handle to a volume, which is accessed through the node on this machine.
 
@@ -542,11 +550,14 @@ class Volume:
         return Volume(self.name, self._socket, options)
 
     @contextlib.contextmanager
-    def mount(self, path: Path, *, follow: bool | str = False, verify: bool = False) -> Iterator[str]:
+    def mount(
+        self, path: Path, *, follow: bool | str = False, verify: bool = False, timeout: float | None = None
+    ) -> Iterator[str]:
         """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
         node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
         permissions. With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
-        are local. With `verify=True` every read is checked against the file's hash.
+        are local. With `verify=True` every read is checked against the file's hash. A read whose data is unreachable
+        waits for `timeout` seconds (default 30).
 
             with volume.mount("/data") as data:
                 table = pandas.read_csv(f"{data}/table.csv")
@@ -554,9 +565,10 @@ class Volume:
         mode = changes.follow_mode(functools.partial(call, self._socket), follow)
         if verify and not call(self._socket, "mount.list").get("can_verify"):
             raise Conflict("the node is too old for mounts that verify; upgrade it")
+        waiting = {} if timeout is None else {"read_timeout_ms": _read_timeout_ms(self._socket, timeout)}
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
-        call(self._socket, "mount.create", volume=self.name, path=place, verify=verify, **self._mount_options, **mode)
+        call(self._socket, "mount.create", volume=self.name, path=place, verify=verify, **self._mount_options, **mode, **waiting)
         try:
             yield place
         finally:

@@ -5,6 +5,7 @@
 #include "backends/store/identity.h"
 #include "daemon/shell/node_orders.h"
 #include "daemon/shell/node_wipe.h"
+#include "platform/http/client.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
@@ -111,6 +112,7 @@ static int make_peer(struct node *node, char **ret_message)
     if (options.replication.log_bytes > node_store_log_size(node->store))
         options.replication.log_bytes = node_store_log_size(node->store);
     options.bucket = node->config->bucket;
+    options.bucket.count_traffic = http_transfer_count_traffic;
     options.principal = node->principal;
     options.secret = node_identity_secret(node->store->curve_secret);
     randombytes_buf(&options.seed, sizeof options.seed);

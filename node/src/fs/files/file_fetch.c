@@ -30,7 +30,8 @@
 
 #define REFUSED_AGAIN_MS 60000  /* between log lines about reads that found no space … */
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
-#define FAILED_AGAIN_MS  10000  /* between log lines about reads that a bucket has failed */
+#define FAILED_AGAIN_MS  10000  /* between log lines about failed reads of one file … */
+#define FAILED_OTHER_MS  100    /* … and of different files */
 #define REASON_TEXT      1280
 #define LOOK_MS          250 /* between looks at deadlines, and before holders are tried again */
 
@@ -103,7 +104,35 @@ static void log_no_space(const struct node_file_fetch *fetch)
              record == NULL ? "" : record->name, path, files->refused);
 }
 
-/* A program that reads through a mount gets only EIO, so the log has the cause. */
+static const char *explain_absence(const struct node_file_fetch *fetch)
+{
+    const struct gossip_peer *peer = node_get_peer(fetch->file->files->node);
+    switch (gossip_open_files_state(peer, &fetch->file->origin.volume, &fetch->content)) {
+    case GOSSIP_OPEN_BROKEN:
+        return "an operator has broken this node's lease on the file, and the voters have deleted its data; "
+               "open the file again";
+    case GOSSIP_OPEN_REFUSED:
+        return "the voters have deleted this version: it was purged, or it expired while this node held no "
+               "lease on it; reload, and open the file again";
+    default:
+        return "no peer has the file's data: this version was purged, has expired, or is damaged everywhere";
+    }
+}
+
+static void explain_failure(const struct node_file_fetch *fetch, int code, char ret_text[REASON_TEXT])
+{
+    if (fetch->reason.size > 0 || (code != REPLICA_E_ABSENT && code != REPLICA_E_UNAVAILABLE))
+        node_request_reason(code, fetch->reason.data, fetch->reason.size, ret_text, REASON_TEXT);
+    else if (code == REPLICA_E_ABSENT)
+        snprintf(ret_text, REASON_TEXT, "%s", explain_absence(fetch));
+    else
+        snprintf(ret_text, REASON_TEXT,
+                 "no peer with the file's data has answered for %u s; check `remora cluster status`, or "
+                 "raise the timeout",
+                 (unsigned)((node_now_ms() - fetch->progress_ms) / 1000));
+}
+
+/* A program that reads through a mount gets only an errno or SIGBUS, so the log has the cause. */
 static void log_failure(const struct node_file_fetch *fetch, int code)
 {
     struct node_files *files = fetch->file->files;
@@ -112,11 +141,14 @@ static void log_failure(const struct node_file_fetch *fetch, int code)
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
     char path[NODE_FILE_NAME_TEXT], text[REASON_TEXT];
     const uint64_t now_ms = node_now_ms();
-    if (fetch->fetching->ahead || (files->failed_ms != 0 && now_ms < files->failed_ms + FAILED_AGAIN_MS))
+    const uint64_t again_ms =
+        replica_content_id_equal(&files->failed, &fetch->content) ? FAILED_AGAIN_MS : FAILED_OTHER_MS;
+    if (fetch->fetching->ahead || (files->failed_ms != 0 && now_ms < files->failed_ms + again_ms))
         return;
     files->failed_ms = now_ms;
+    files->failed = fetch->content;
     node_file_name_of_content(peer, id, &fetch->content, path);
-    node_request_reason(code, fetch->reason.data, fetch->reason.size, text, sizeof text);
+    explain_failure(fetch, code, text);
     node_log(NODE_LOG_WARNING, "read_failed", "volume=%s path=\"%s\" text=\"%s\"",
              record == NULL ? "" : record->name, path, text);
 }
@@ -159,7 +191,8 @@ static void finish(struct node_file_fetch *fetch, int code)
     struct replica_buffer reason = fetch->reason;
     const bool has_reason = reason.size > 0 && (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE);
     assert(fetching != NULL && fetching->fetch == fetch);
-    if (has_reason)
+    if (fetch->has_content &&
+        (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_IO))
         log_failure(fetch, code);
     replica_buffer_init(&fetch->reason);
     if (code != 0 || !fetching->keeps)

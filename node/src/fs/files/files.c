@@ -111,6 +111,7 @@ static struct node_file *new_file(struct node_files *files, const struct node_fi
     file->version = version;
     atomic_init(&file->references, 1);
     pthread_mutex_init(&file->lock, NULL);
+    file_lease_add(file);
     return file;
 }
 
@@ -174,6 +175,7 @@ void node_files_release(struct node_file **file)
     if (before > 1)
         return;
     assert(gone->begins.n == 0); /* each of these keeps the file */
+    file_lease_remove(gone);
     file_unjoin(gone);
     files_version_release(gone->version);
     pthread_mutex_destroy(&gone->lock);
@@ -258,6 +260,8 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         files->look_at_ms = UINT64_MAX;
         pthread_mutex_init(&files->lock, NULL);
         pthread_mutex_init(&files->uses.lock, NULL);
+        pthread_mutex_init(&files->open_lock, NULL);
+        gossip_open_files_set_lister(gossip_open_files_of(node_get_peer(node)), file_lease_list, files);
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
     if (rv == 0 && !node_get_config(node)->no_prefetch)
@@ -276,12 +280,14 @@ void node_files_destroy(struct node_files **files)
     struct node_files *gone = *files;
     if (gone == NULL)
         return;
+    gossip_open_files_set_lister(gossip_open_files_of(node_get_peer(gone->node)), NULL, NULL);
     file_backlog_stop(gone);
     prefetch_destroy(&gone->prefetch);
     file_begin_close(gone);
     file_fetch_close(gone);
     file_groups_close(gone);
     node_loop_timer_destroy(&gone->timer);
+    pthread_mutex_destroy(&gone->open_lock);
     pthread_mutex_destroy(&gone->uses.lock);
     pthread_mutex_destroy(&gone->lock);
     free(gone);

@@ -8,7 +8,7 @@
  *   READING ──node_file_begin──▸ WRITING ──a commit freezes the view──▸ FROZEN ──node_file_begin──▸ WRITING …
  *
  * A file keeps its version through any number of reloads, deletes and renames, and while it is open the
- * contents that it needs are neither evicted nor collected.
+ * voters keep its data (gossip/open_files.h).
  *
  * Threads: everything here may be called from any thread and never waits for the loop or the network, unless
  * its comment says otherwise. What cannot be done at once returns AGAIN, and has a second function, which
@@ -38,6 +38,7 @@ void node_files_destroy(struct node_files **files);
 /* Which view a file is opened in, and the volume of that view. */
 struct node_file_origin {
     struct replica_id view, volume;
+    uint32_t timeout_ms; /* of its reads, which the file's lease outlasts; 0: the default */
 };
 
 /* Opens what `entry`, of kind FILE, names now (copied). Nothing is fetched yet. Who opens the same draft

@@ -3,6 +3,7 @@
  *   files.c       what is open; entries
  *   file_read.c   reading what is here
  *   file_use.c    counting reads, and reporting them to the eviction policy
+ *   file_lease.c  the list of open files, whose data the voters keep
  *   file_copy.c   private copies, as descriptors
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
@@ -20,6 +21,7 @@
 #include "daemon/shell/node.h"
 #include "fs/files/files.h"
 #include "gossip/cache.h"
+#include "gossip/open_files.h"
 #include "platform/process/workers.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_reader.h"
@@ -50,7 +52,10 @@ struct node_files {
     pthread_mutex_t lock;       /* the next one, and what hangs from it */
     struct replica_list groups; /* files that are being written, by their view */
     struct file_uses uses;
+    pthread_mutex_t open_lock; /* the next one; taken before the lock of a draft */
+    struct replica_list open;
     /* Loop only */
+    uint64_t excess_ms; /* when files without a lease were last logged */
     pthread_t backlog_threads[FILE_HASHERS_MAX + 1];
     unsigned backlog_threads_n;
     struct replica_list begins;
@@ -60,7 +65,8 @@ struct node_files {
     uint64_t look_at_ms;       /* when it is set to */
     unsigned round;
     uint64_t refused_ms;              /* when the log last had that a read found no space; 0: never … */
-    uint64_t failed_ms;               /* when a failure of a bucket was last logged */
+    uint64_t failed_ms;               /* when a failed read was last logged … */
+    struct replica_content_id failed; /* … and its content */
     char refused[FILES_REFUSED_TEXT]; /* … and what it said */
 };
 
@@ -100,7 +106,7 @@ struct node_file {
     atomic_bool writing;
     struct file_group
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
-    struct replica_link link;
+    struct replica_link link, among_open;
     struct replica_list begins; /* loop only; the first is under way */
     _Atomic uint64_t read_to;   /* where the last read ended: who goes on there reads in order */
     _Atomic uint64_t missed;    /* a bit for the offset of each read that waits for data */
@@ -124,6 +130,12 @@ struct file_version *files_version_of_draft(struct node_files *files, struct rep
 void file_use_miss(struct node_file *file, uint64_t offset);
 void file_use_read(struct node_file *file, const struct replica_content_id *content, uint64_t offset,
                    uint64_t n);
+
+/* file_lease.c */
+void file_lease_add(struct node_file *file);    /* any thread */
+void file_lease_remove(struct node_file *file); /* any thread */
+gossip_open_files_fn file_lease_list;
+void file_lease_log(struct node_files *files); /* loop only */
 
 /* file_ahead.c */
 /* Any thread. Tells the swarm that chunks of a partial content were read to their ends. A fast sequential reader is

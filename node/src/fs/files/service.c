@@ -1,5 +1,5 @@
 /* The hooks through which the shell reaches the open files. */
-#include "fs/files/files.h"
+#include "fs/files/files_internal.h"
 
 #include "daemon/shell/node_service.h"
 
@@ -15,6 +15,11 @@ static void on_write_metrics(void *files, struct replica_buffer *page)
                          reads.misses);
     node_metrics_counter(page, "remora_cache_miss_bytes_total",
                          "Bytes of the reads that waited for data from a peer.", reads.miss_bytes);
+}
+
+static void on_tick(void *files)
+{
+    file_lease_log(files);
 }
 
 static void on_report_reads(void *files, struct gossip_peer *peer)
@@ -64,6 +69,7 @@ static bool on_fetch_draft(void *files, const struct node_draft_fetch *order)
 }
 
 const struct node_service NODE_FILES_SERVICE = {
+    .tick = on_tick,
     .write_metrics = on_write_metrics,
     .report_reads = on_report_reads,
     .stepped = on_stepped,

@@ -238,9 +238,12 @@ static void on_view(void *context, int code, const uint8_t *result, size_t n, bo
     fail(mount, code);
 }
 
+_Static_assert(MOUNT_WORDS_TIMEOUT_MS_MAX / 1000 <= UINT16_MAX, "the timeout fits into a view's flags");
+
 static uint32_t flags_of(const struct node_mount_options *options)
 {
-    return (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
+    const uint32_t timeout_s = (options->read_timeout_ms + 999) / 1000;
+    return timeout_s << REPLICA_VIEW_TIMEOUT_SHIFT | (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
            (!options->read_only && !options->manual ? REPLICA_VIEW_AUTO : 0u) |
            (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) |
            (options->verifies ? REPLICA_VIEW_VERIFIES : 0u) | mount_follow_flags(options->follow);
@@ -306,8 +309,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 /* Whether the changes in that view can be shown by the mount. */
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
-    const uint32_t changeable =
-        REPLICA_VIEW_HELD | REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES;
+    const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS |
+                                REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT;
     return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);
@@ -498,6 +501,8 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,
                                          .verifies = info->options.flags & REPLICA_VIEW_VERIFIES,
                                          .user = info->options.uid,
+                                         .read_timeout_ms =
+                                             1000 * (info->options.flags >> REPLICA_VIEW_TIMEOUT_SHIFT),
                                          .fd = -1};
     struct node_mount *mount;
     (void)mount_begin_read_label(info->options.label, &options.uid, &options.gid);

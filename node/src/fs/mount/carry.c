@@ -290,10 +290,3 @@ void mount_carry_resume(struct node_mounts *mounts)
         mount_remembered_note_served(mounts);
     }
 }
-
-uint32_t mount_carry_fetch_timeout_ms(const struct node_mount *mount)
-{
-    return mount->resumed_ms != 0 && node_now_ms() < mount->resumed_ms + NODE_FILES_TIMEOUT_MS
-               ? NODE_FILES_TIMEOUT_MS
-               : 0;
-}

@@ -148,7 +148,7 @@ static void ask(struct mount_change *change)
                                               .keep = change->keep,
                                               .offset = change->offset,
                                               .n = change->n,
-                                              .timeout_ms = mount_carry_fetch_timeout_ms(change->mount),
+                                              .timeout_ms = mounts_read_timeout_ms(change->mount),
                                               .done = on_begun,
                                               .is_abandoned = is_interrupted,
                                               .context = change};

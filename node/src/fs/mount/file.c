@@ -4,7 +4,6 @@
 #include "fs/mount/grow.h"
 #include "fs/mount/handles.h"
 #include "fs/mount/interrupt.h"
-#include "fs/mount/life.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/passthrough.h"
@@ -287,7 +286,7 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
                                                   .data = reading->data,
                                                   .n = size,
                                                   .offset = offset,
-                                                  .timeout_ms = mount_carry_fetch_timeout_ms(reading->mount),
+                                                  .timeout_ms = mounts_read_timeout_ms(reading->mount),
                                                   .verifies = reading->mount->options.verifies,
                                                   .done = on_read,
                                                   .is_abandoned = is_interrupted};

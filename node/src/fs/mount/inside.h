@@ -221,6 +221,12 @@ static inline bool mounts_is_on_loop(const struct node_mount *mount)
     return node_loop_is_here(node_get_loop(mount->node));
 }
 
+/* Any thread. For a node_file_fetching, which then also waits for peers that are unreachable. */
+static inline uint32_t mounts_read_timeout_ms(const struct node_mount *mount)
+{
+    return mount->options.read_timeout_ms != 0 ? mount->options.read_timeout_ms : NODE_FILES_TIMEOUT_MS;
+}
+
 /* Whose job it is: mount->job. */
 static inline struct node_mount *mounts_of_job(struct node_job *job)
 {

@@ -7,7 +7,7 @@
  *   one that ends the process             EINTR       EINTR
  *   SIGINT with a handler (Python)        continues   EINTR
  *   any other                             continues   continues
- *   unknown: the thread is not in /proc   continues   EINTR after UNKNOWN_SIGNAL_MS
+ *   unknown: the thread is not in /proc   EINTR after UNKNOWN_READ_MS and UNKNOWN_SIGNAL_MS, respectively
  *
  * Read-ahead, which serves most reads and page faults, is never interrupted: the program waits for the page and not
  * for the request, and a fatal signal ends that wait without the node. */
@@ -23,6 +23,9 @@
 #define POLL_MS 100
 /* Long enough for a request that makes progress to finish, so that timers and SIGCHLD rarely cause EINTR. */
 #define UNKNOWN_SIGNAL_MS 1000
+/* Only an outage makes a read last so long. The signal may be SIGKILL, which must not wait for the mount's timeout. After a
+ * harmless signal, the kernel repeats a page fault (filemap_fault in mm/filemap.c). */
+#define UNKNOWN_READ_MS 10000
 
 #define SIGNAL_BIT(number) ((uint64_t)1 << ((number)-1))
 /* Signals whose default action does not end the process: signal(7). */
@@ -80,7 +83,8 @@ bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req)
     if (interrupt->since_ms == 0)
         interrupt->since_ms = node_now_ms();
     if (!read_signals(fuse_req_ctx(req)->pid, &signals))
-        interrupt->is_due = !interrupt->is_read && node_now_ms() >= interrupt->since_ms + UNKNOWN_SIGNAL_MS;
+        interrupt->is_due =
+            node_now_ms() >= interrupt->since_ms + (interrupt->is_read ? UNKNOWN_READ_MS : UNKNOWN_SIGNAL_MS);
     else if (signals.pending & ~signals.caught & ~HARMLESS_BY_DEFAULT)
         interrupt->is_due = true;
     else

@@ -34,8 +34,6 @@ void mount_carry_guard_end(void);
 void mount_carry_restore(struct node_mounts *mounts);
 /* Every second: starts to serve those whose views can be read. */
 void mount_carry_resume(struct node_mounts *mounts);
-/* Any thread. For a node_file_fetching. A node that has just started waits for peers that it has not reached yet. */
-uint32_t mount_carry_fetch_timeout_ms(const struct node_mount *mount);
 
 /* remembered.c */
 /* As the node begins to end: what is mounted, and what it was still to mount again. A failure is logged. */

@@ -81,6 +81,7 @@ struct node_mount_options {
     int fd;            /* of a mount that somebody else made; taken. -1: it is made here */
     uint32_t
         timeout_ms; /* how long a majority of the volume's voters is waited for; 0: as long as for any reload */
+    uint32_t read_timeout_ms;        /* how long a read waits without progress; 0: NODE_FILES_TIMEOUT_MS */
     node_mount_progress_fn progress; /* may be NULL */
 };
 
@@ -123,6 +124,7 @@ struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
     bool read_only, manual, verifies;
+    uint32_t read_timeout_ms;
     enum node_mount_follow follow;
     const char *follow_state;   /* as docs/reference/api.md lists them; "" unless it follows */
     const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */

@@ -21,6 +21,7 @@
     X(uid, options->uid)                                                                                     \
     X(gid, options->gid)                                                                                     \
     X(user, options->user)                                                                                   \
+    X(read_timeout_ms, options->read_timeout_ms)                                                             \
     X(follow, options->follow)                                                                               \
     X(is_read_only, options->read_only)                                                                      \
     X(is_manual, options->manual)                                                                            \
@@ -216,6 +217,7 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
         !take_text(from, mount->path, sizeof mount->path))
         return REPLICA_E_CORRUPT;
     MOUNT_FIELDS(RECORD_RESTORE)
+    mount->origin.timeout_ms = options->read_timeout_ms;
     mount->saved.is_foreign = record.is_foreign;
     return 0;
 }

@@ -1,13 +1,14 @@
 #include "platform/config/mount_words.h"
 
 #include "platform/process/home.h"
+#include "platform/process/quantity.h"
 #include "replica/error.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]][:verify]"
+#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]][:verify][:timeout=S]"
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -56,6 +57,19 @@ static int read_follow(const char *rest, size_t n, struct mount_words *words, ch
     return mount_words_check_follow(&words->version, message);
 }
 
+static int read_timeout(const char *value, size_t n, struct mount_words *words, char *message)
+{
+    char text[32];
+    uint64_t ms = 0;
+    snprintf(text, sizeof text, "%.*s", (int)n, value);
+    if (n >= sizeof text || node_quantity_parse_duration(text, NODE_SECOND_MS, &ms) != 0 || ms == 0 ||
+        ms > MOUNT_WORDS_TIMEOUT_MS_MAX)
+        return refuse(message, "\"timeout=%.*s\": expected a duration of at most 12h, such as 600 or 10m",
+                      (int)n, value);
+    words->timeout_ms = (uint32_t)ms;
+    return 0;
+}
+
 static int read_option(const char *word, size_t n, struct mount_words *words, char *message)
 {
     size_t value_n, sub_n;
@@ -77,6 +91,9 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     value = value_of(word, n, "follow", &value_n);
     if (value != NULL)
         return read_follow(value, value_n, words, message);
+    value = value_of(word, n, "timeout=", &value_n);
+    if (value != NULL)
+        return read_timeout(value, value_n, words, message);
     value = value_of(word, n, "sub=", &value_n);
     if (value != NULL) {
         if (replica_path_canonicalize(value, value_n, words->sub, &sub_n) != 0)
@@ -89,9 +106,10 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         return refuse(message, "\"%.*s\": expected " FORM ", where sub= names the directory in the volume",
                       (int)n, word);
     if (value == NULL)
-        return refuse(message,
-                      "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual, follow[=warm] and verify",
-                      (int)n, word);
+        return refuse(
+            message,
+            "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual, follow[=warm], verify and timeout=S",
+            (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
     if (!words->automatic && (value_n != 6 || memcmp(value, "manual", value_n) != 0))

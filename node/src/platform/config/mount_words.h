@@ -1,5 +1,5 @@
 /* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]
- * [:follow[=warm]][:verify].
+ * [:follow[=warm]][:verify][:timeout=S].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
 #ifndef NODE_MOUNT_WORDS_H
@@ -10,8 +10,9 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#define MOUNT_WORDS_SCHEME      "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
-#define MOUNT_WORDS_MESSAGE_MAX 512
+#define MOUNT_WORDS_SCHEME         "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
+#define MOUNT_WORDS_MESSAGE_MAX    512
+#define MOUNT_WORDS_TIMEOUT_MS_MAX (12u * 3600 * 1000) /* of a mount's reads */
 
 /* Whether a mount reloads by itself: never, after each commit, or once the new files are local. */
 enum node_mount_follow { NODE_MOUNT_FOLLOW_OFF, NODE_MOUNT_FOLLOW_ON, NODE_MOUNT_FOLLOW_WARM };
@@ -26,6 +27,7 @@ struct mount_words {
     bool says_commit; /* commit= was given, and … */
     bool automatic;   /* … is auto */
     enum node_mount_follow follow;
+    uint32_t timeout_ms; /* of reads; 0: it was not given */
 };
 
 /* Reads text. Returns 0, or REPLICA_E_INVALID with a sentence that names the word and what it should be. */

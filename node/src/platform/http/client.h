@@ -138,6 +138,8 @@ void http_client_submit(struct http_client *client, struct http_request *request
 void http_client_cancel(struct http_request *request);
 
 const struct http_counters *http_client_counters(const struct http_client *client);
+/* A counter that grows while any client of this process sends a body, or receives one that is not an error's. Any thread. */
+uint64_t http_transfer_count_traffic(void);
 /* Whether a status asks for a retry: 408, 429, 500, 502, 503 or 504. Any thread. */
 bool http_client_is_transient(unsigned status);
 

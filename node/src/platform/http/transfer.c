@@ -78,6 +78,13 @@ static void check_range(struct http_transfer *transfer)
     }
 }
 
+static _Atomic uint64_t traffic;
+
+uint64_t http_transfer_count_traffic(void)
+{
+    return atomic_load_explicit(&traffic, memory_order_relaxed);
+}
+
 static size_t on_header(char *line, size_t one, size_t n, void *context)
 {
     struct http_transfer *transfer = context;
@@ -105,6 +112,7 @@ static size_t on_body(char *bytes, size_t one, size_t n, void *context)
     (void)one;
     transfer->progress_ms = node_now_ms();
     request->internal.outcome.bytes_received += n;
+    atomic_fetch_add_explicit(&traffic, is_success, memory_order_relaxed);
     if (n > limit - response->size) {
         if (is_success)
             fail_attempt(request, HTTP_PROTOCOL, "%s sent more than the expected %" PRIu64 " B",
@@ -346,6 +354,8 @@ static void note_upload_progress(struct http_transfer *transfer, uint64_t now_ms
     http_libcurl.easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &uploaded);
     if (uploaded != transfer->uploaded && transfer->progress_ms < now_ms)
         transfer->progress_ms = now_ms;
+    if (uploaded != transfer->uploaded)
+        atomic_fetch_add_explicit(&traffic, 1, memory_order_relaxed);
     transfer->uploaded = uploaded;
 }
 

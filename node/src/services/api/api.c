@@ -139,6 +139,8 @@ static void on_message(void *context, struct api_connection *connection, const u
 static void free_session(struct api_session *session)
 {
     replica_list_remove(&session->api->sessions, &session->link);
+    api_fs_hold_drop(session, NULL);
+    free(session->held);
     free(session->views);
     free(session);
 }

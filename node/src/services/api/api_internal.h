@@ -15,6 +15,9 @@ struct api_session {
     struct node_caller caller;
     struct replica_id *views; /* private ones */
     size_t views_n, views_capacity;
+    struct api_held *held; /* fs_hold.c: open files, sorted by handle */
+    size_t held_n, held_capacity;
+    uint64_t handles;                            /* given out so far */
     struct replica_id locked_volume, locked_key; /* lease.c: the lease that this connection has locked */
     struct replica_link link;
 };

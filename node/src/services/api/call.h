@@ -108,8 +108,9 @@ struct api_call {
     bool looked_up;    /* the volume that it names was asked for through the control log */
     uint64_t
         join_until_ms; /* params.c: the end of the wait for the node to join its cluster; 0: none has begun */
-    uint64_t steps, steps_told_ms;          /* api_call_step */
-    struct replica_id changed_view;         /* that the call has edited or reloaded; zero: none */
+    uint64_t behind, behind_ms;     /* params.c: the commits that the map lacks, and when that last changed */
+    uint64_t steps, steps_told_ms;  /* api_call_step */
+    struct replica_id changed_view; /* that the call has edited or reloaded; zero: none */
     struct node_mounts_waiter mount_waiter; /* While it waits, … */
     struct replica_buffer held_reply;       /* … this is not sent. */
     bool later, job_running;
@@ -278,6 +279,9 @@ int api_need(struct api_call *call, const char *volume, enum node_right right);
 /* 0 if this node's map of the volume shows all that it showed before the node started. Else the call is
  * answered UNAVAILABLE: a view would miss files that it had. */
 int api_need_map(struct api_call *call, const struct replica_id *volume);
+/* For the beginning of a method. Returns 0 unless the map is being rebuilt from the log, and the call has a timeout: the call
+ * then waits while that makes progress, and the method runs again. */
+int api_params_await_map(struct api_call *call, const struct replica_id *volume);
 
 /* entry.c */
 /* The keys of an entry of docs/reference/api.md under the key "path" or "name". */

@@ -345,6 +345,16 @@ static int open_file(struct api_call *call, struct replica_view *view, const str
     return 0;
 }
 
+static void begin_reading_held(struct api_call *call, struct replica_view *view)
+{
+    struct reading *reading = call->state;
+    if (api_fs_hold_find(call, &reading->path, &reading->file, &reading->blob) != 0)
+        return;
+    node_files_keep(reading->file);
+    reading->size = reading->blob.content.length;
+    (void)api_audit_call_open(call, view, reading->path.path, reading->offset);
+}
+
 static void begin_reading(struct api_call *call)
 {
     struct reading *reading = call->state;
@@ -364,6 +374,10 @@ static void begin_reading(struct api_call *call)
         (reading->whole && !reading->verify &&
          API_PARAMS(call, API_BOOL("linkable", &reading->is_linkable)) != 0))
         return;
+    if (!reading->whole && api_params_has(call, "handle")) {
+        begin_reading_held(call, view);
+        return;
+    }
     replica_version_init(&version);
     if (api_fs_follow(call, view, &reading->path, &reading->at, &version) == 0 &&
         (reading->verify || api_audit_call_open(call, view, reading->path.path, reading->offset) == 0)) {

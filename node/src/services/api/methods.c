@@ -33,10 +33,13 @@ static const struct api_method METHODS[] = {
     {"volume.check", api_volume_check, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.check_bucket", api_volume_check_bucket, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.voters", api_volume_voters, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
+    {"volume.voters_progress", api_volume_voters_progress, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.set", api_volume_set, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.bucket", api_volume_bucket, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.gc", api_volume_collect, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.free_history", api_volume_free_history, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_CHANGES},
+    {"volume.break_lease", api_volume_free_history_break_lease, API_ON_VOLUME, NODE_RIGHT_ALL, false,
+     API_READS}, /* It must work on a full disk. */
     {"volume.purge", api_volume_purge, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_CHANGES},
     {"volume.purge_status", api_volume_purge_status, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.rename", api_volume_rename, API_ON_NODE, NODE_RIGHT_ALL, false, API_CHANGES},
@@ -88,6 +91,8 @@ static const struct api_method METHODS[] = {
     {"fs.read", api_fs_read, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
     {"fs.write", api_fs_write, API_ON_WRITABLE, NODE_RIGHT_WRITE, false, API_GROWS},
     {"fs.open", api_fs_read, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
+    {"fs.hold", api_fs_hold, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
+    {"fs.release", api_fs_hold_release, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS},
     {"fs.verify", api_fs_read, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
     {"fs.fetch", api_fs_fetch, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS},
 };

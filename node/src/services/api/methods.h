@@ -19,6 +19,7 @@ void api_cluster_transfers(struct api_call *call);
 void api_cluster_recover(struct api_call *call);
 void api_cluster_leave(struct api_call *call);
 void api_volume_voters(struct api_call *call);
+void api_volume_voters_progress(struct api_call *call);
 
 /* key_list.c, key_revoke.c */
 void api_key_list(struct api_call *call);
@@ -169,6 +170,17 @@ void api_fs_put(struct api_call *call);
 /* volume_free_history.c */
 void api_volume_collect(struct api_call *call);
 void api_volume_free_history(struct api_call *call);
+void api_volume_free_history_break_lease(struct api_call *call);
+
+/* fs_hold.c */
+
+void api_fs_hold(struct api_call *call);
+void api_fs_hold_release(struct api_call *call);
+/* The file behind the parameter `handle`, borrowed until the next await. Returns 0, or the call is answered. */
+int api_fs_hold_find(struct api_call *call, const struct api_path *path, struct node_file **ret_file,
+                     struct replica_blob *ret_blob);
+/* Closes the session's files in that view (NULL: in all). */
+void api_fs_hold_drop(struct api_session *session, const struct replica_id *view);
 
 /* volume_purge.c, volume_purge_status.c */
 void api_volume_purge(struct api_call *call);

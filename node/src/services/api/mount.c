@@ -119,6 +119,15 @@ static int get_owners(struct api_call *call, struct node_mount_options *options)
                       API_UINT("gid", &options->gid, NODE_MOUNT_OWNER_ANY - 1));
 }
 
+/* A longer timeout is shortened, because --timeout accepts more than a mount does. */
+static int get_read_timeout(struct api_call *call, struct node_mount_options *options)
+{
+    const int code = API_PARAMS(call, API_UINT("read_timeout_ms", &options->read_timeout_ms, UINT32_MAX));
+    if (options->read_timeout_ms > MOUNT_WORDS_TIMEOUT_MS_MAX)
+        options->read_timeout_ms = MOUNT_WORDS_TIMEOUT_MS_MAX;
+    return code;
+}
+
 static int get_commit(struct api_call *call, bool *ret_manual)
 {
     char commit[8] = "auto";
@@ -184,7 +193,7 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     if (api_params_get_view(call, &view) != 0 || get_path(call, mounting->path) != 0 ||
         API_PARAMS(call, API_BOOL("read_only", &options.read_only), API_BOOL("verify", &options.verifies)) !=
             0 ||
-        get_owners(call, &options) != 0)
+        get_owners(call, &options) != 0 || get_read_timeout(call, &options) != 0)
         return;
     of = &replica_view_info(view)->options;
     volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &of->volume);
@@ -215,7 +224,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
         API_PARAMS(call, API_PATH("sub", &mounting->sub), API_BOOL("read_only", &options.read_only),
                    API_BOOL("verify", &options.verifies)) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owners(call, &options) != 0 ||
-        get_follow(call, &options) != 0)
+        get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0)
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
@@ -304,6 +313,7 @@ static void pack_mount(struct api_pack *out, const struct node_mount_info *mount
     api_pack_bool(out, "verify", mount->verifies);
     api_pack_cstr(out, "commit",
                   view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");
+    api_pack_uint(out, "read_timeout_ms", mount->read_timeout_ms);
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);
@@ -329,6 +339,7 @@ void api_mount_list(struct api_call *call)
         pack_mount(&call->page, &info, volume, view, replica);
     }
     api_pack_bool(&call->result, "can_follow", true);
+    api_pack_bool(&call->result, "can_wait", true);
     api_pack_bool(&call->result, "can_verify", true);
     api_pack_page(&call->result, "mounts", &call->page);
     api_call_reply(call);

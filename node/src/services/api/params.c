@@ -74,6 +74,24 @@ int api_need_map(struct api_call *call, const struct replica_id *volume)
     return REPLICA_E_UNAVAILABLE;
 }
 
+int api_params_await_map(struct api_call *call, const struct replica_id *volume)
+{
+    enum { MAP_POLL_MS = 50 };
+    const uint64_t behind = gossip_peer_behind(api_peer(call), volume);
+    if (behind == 0 || call->timeout_ms == 0 || api_is_stopping(call->api) ||
+        replica_volume_state(gossip_peer_volume(api_peer(call), volume))->map_lost)
+        return 0;
+    if (behind != call->behind) {
+        call->behind = behind;
+        call->behind_ms = node_now_ms();
+        api_call_step(call);
+    }
+    if (node_now_ms() >= call->behind_ms + call->timeout_ms)
+        return api_need_map(call, volume);
+    api_call_later(call, MAP_POLL_MS, api_call_run);
+    return REPLICA_E_UNAVAILABLE;
+}
+
 /* A commit is allowed, because it finds nothing to publish, as in any read-only view. */
 static int refuse_write_to_version(struct api_call *call, const char *volume,
                                    const struct replica_view_version *version)

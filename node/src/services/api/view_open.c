@@ -169,7 +169,8 @@ void api_view_open(struct api_call *call)
             API_AWAIT(call, api_task_call(call, api_rescue_open));
             return;
         }
-        if (api_params_get_version(call, "volume", &volume, &call->version) != 0)
+        if (api_params_get_version(call, "volume", &volume, &call->version) != 0 ||
+            api_params_await_map(call, &volume->id) != 0)
             return;
         API_AWAIT(call, request_view(call));
         if (call->code != 0) {

@@ -48,6 +48,8 @@ void api_view_owner_drop(struct api_call *call, const struct replica_id *view)
 {
     struct api_session *session = call->session;
     size_t at = session == NULL ? 0 : place_of(session, view);
+    if (session != NULL)
+        api_fs_hold_drop(session, view);
     if (session != NULL && at < session->views_n)
         session->views[at] = session->views[--session->views_n];
 }

@@ -1,9 +1,11 @@
-/* volume.free_history: all voters of a volume free its history now. */
+/* volume.free_history: all voters of a volume free its history now. volume.break_lease: they stop keeping the part of it that
+ * one node has open. */
 #include "services/api/methods.h"
 
 #include "gossip/space.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 static void pack_node(struct api_call *call, struct api_pack *out, const char *key, bool is_known,
                       const struct replica_id *store)
@@ -21,6 +23,9 @@ static void pack_voter(struct api_call *call, struct api_pack *out, const struct
     api_pack_uint(out, "shown", voter->holders.shown_bytes);
     pack_node(call, out, "viewer", voter->holders.shown_bytes > 0, &voter->holders.viewer);
     api_pack_uint(out, "lost", voter->holders.lost_bytes);
+    api_pack_uint(out, "leased", voter->holders.leased.bytes);
+    api_pack_cstr(out, "reader", voter->holders.leased.node);
+    api_pack_cstr(out, "leased_path", voter->holders.leased.path);
     api_pack_end(out);
 }
 
@@ -106,5 +111,53 @@ void api_volume_free_history(struct api_call *call)
             return;
         API_AWAIT(call, api_request_need(call, &request, NULL));
         reply_freed(call);
+    }
+}
+
+static void reply_broken(struct api_call *call, const char *holder)
+{
+    struct gossip_space_voter voters[GOSSIP_SEATS_MAX];
+    const size_t n = call->answer_n / sizeof *voters;
+    uint64_t most = 0;
+    assert(call->answer_n <= sizeof voters);
+    memcpy(voters, call->answer, call->answer_n);
+    for (size_t i = 0; i < n; i++)
+        most = voters[i].bytes > most ? voters[i].bytes : most;
+    if (!is_success(call, voters, n))
+        return;
+    if (most == 0) {
+        api_call_fail(call, REPLICA_E_NOTFOUND, "node %s holds no lease on open files in the volume %s",
+                      holder, call->volume_name);
+        return;
+    }
+    api_pack_uint(&call->result, "leases", most);
+    api_pack_list(&call->result, "voters");
+    for (size_t i = 0; i < n; i++) {
+        api_pack_map(&call->result, NULL);
+        pack_node(call, &call->result, "node", true, &voters[i].store);
+        api_pack_bool(&call->result, "answered", voters[i].has_answered);
+        api_pack_end(&call->result);
+    }
+    api_pack_end(&call->result);
+    api_call_reply(call);
+}
+
+void api_volume_free_history_break_lease(struct api_call *call)
+{
+    char *holder = api_call_state(call, GOSSIP_NAME_MAX + 1, free);
+    API_TASK (call) {
+        if (API_PARAMS(call, API_NAME("node", holder, GOSSIP_NAME_MAX + 1, API_REQUIRED)) != 0)
+            return;
+        if (holder[0] == '\0') {
+            api_call_fail(call, REPLICA_E_INVALID,
+                          "volume.break_lease: `node` must be the name or the id of a node");
+            return;
+        }
+        API_AWAIT(call, api_request_need(call,
+                                         &(struct gossip_peer_request){.kind = GOSSIP_PEER_BREAK_LEASES,
+                                                                       .volume = call->volume_id,
+                                                                       .path = {holder, strlen(holder)}},
+                                         NULL));
+        reply_broken(call, holder);
     }
 }

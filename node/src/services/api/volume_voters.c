@@ -1,6 +1,7 @@
 /* Voters by hand, and a node that leaves for good. */
 #include "services/api/methods.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -44,6 +45,32 @@ static void reply_begun(struct api_call *call)
     else
         api_volume_reply(
             call, gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), call->volume_name));
+}
+
+/* The nodes that are becoming voters each report a number that changes while they copy the volume. */
+void api_volume_voters_progress(struct api_call *call)
+{
+    const struct gossip_volume *volume = api_call_volume(call);
+    struct gossip_space_voter seats[GOSSIP_SEATS_MAX];
+    uint64_t progress = 0;
+    bool is_known = false;
+    API_TASK (call) {
+        API_AWAIT(call, api_request_need(call,
+                                         &(struct gossip_peer_request){.kind = GOSSIP_PEER_HORIZON,
+                                                                       .volume = call->volume_id},
+                                         NULL));
+        assert(call->answer_n <= sizeof seats);
+        memcpy(seats, call->answer, call->answer_n);
+        is_known = volume != NULL && volume->configuration.phase == GOSSIP_PHASE_LEARNING;
+        for (size_t i = 0; is_known && i < call->answer_n / sizeof *seats; i++)
+            if (!gossip_configuration_is_voter(&volume->configuration, &seats[i].store)) {
+                is_known = seats[i].progress != 0 || !seats[i].has_answered;
+                progress += seats[i].progress;
+            }
+        if (is_known)
+            api_pack_uint(&call->result, "progress", progress >> 1);
+        api_call_reply(call);
+    }
 }
 
 void api_volume_voters(struct api_call *call)

@@ -440,10 +440,16 @@ const struct cli_verb CLI_VERBS[] = {
     {"volume gc", "[NAME]", "delete unreferenced data on this node, or in a volume's bucket",
      "Deletes file data that no volume references, and evicts the data of volumes that this node does not\n"
      "vote for. Evicted data is fetched again when it is next read. With --history, the voters of a\n"
-     "volume free its overwritten and deleted versions now, except for tagged data, lost versions and what\n"
-     "open views show. Freed versions cannot be restored. With NAME, the command instead collects the\n"
-     "garbage in that volume's bucket now, as the voters do periodically.",
+     "volume free its overwritten and deleted versions now, except for tagged data, lost versions, open\n"
+     "files and what open views show. Freed versions cannot be restored. With NAME, the command instead\n"
+     "collects the garbage in that volume's bucket now, as the voters do periodically.",
      GC, 0, 1, cli_verb_volume_gc},
+    {"volume break-lease", "NAME NODE", "stop keeping old versions for the files that a node has open",
+     "The voters keep the data of every file that a node has open, even after the file was replaced. If\n"
+     "that blocks a commit, the error names the node. This command ends that node's leases in the volume.\n"
+     "Its programs may then fail to read the files that they have open now, which for a mapped file is a\n"
+     "SIGBUS. Files that they open later get new leases. NODE is a name or a store ID.",
+     NULL, 2, 2, cli_verb_volume_break_lease},
     {"volume clone", "VOL[@X] NEW", "create a volume as a copy of a volume or version, without copying data",
      "The clone has the files of VOL, but neither its history nor its tags, and is independent of it\n"
      "afterwards. It gets the voters of VOL if they are online, so that no file data is transferred.\n"
@@ -541,7 +547,8 @@ const struct cli_verb CLI_VERBS[] = {
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
      "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
-     ":follow=warm, and :verify.\n\n"
+     ":follow=warm, :verify, and :timeout=S. A read whose data is unreachable waits for that timeout, or\n"
+     "else for --timeout.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
@@ -559,7 +566,9 @@ const struct cli_verb CLI_VERBS[] = {
     {"mount", "VOL[:SUB] DIR", "mount a volume, or one of its subdirectories",
      "Any program can use the mount. DIR is created if it does not exist. Other nodes see local changes\n"
      "after a commit (`remora commit DIR`), and the mount shows their commits after a reload\n"
-     "(`remora reload DIR`), or at once with --follow.",
+     "(`remora reload DIR`), or at once with --follow.\n\n"
+     "--timeout also applies to the programs that use the mount: a read whose data is unreachable waits\n"
+     "that long, and then fails. For a mapped file, a failed read is a SIGBUS.",
      MOUNT, 2, 2, cli_verb_mount},
     {"mounts", "", "list the mounts that the node serves", NULL, NULL, 0, 0, cli_verb_mounts},
     {"umount", "DIR", "unmount a volume",

@@ -221,6 +221,14 @@ static bool may_pass(int error)
 }
 
 /* A node that starts, or starts again, while it is waited for. An error of remora.h. */
+/* Progress restarts the library's timeout, but must not extend the wait. */
+static int is_over(void *context, uint64_t bytes, uint64_t total)
+{
+    const struct wait *wait = context;
+    (void)bytes, (void)total;
+    return cli_interrupted() || now_ms() >= wait->until_ms;
+}
+
 static int connect_once(struct wait *wait)
 {
     char *message = NULL;
@@ -232,7 +240,7 @@ static int connect_once(struct wait *wait)
         snprintf(wait->lacks, sizeof wait->lacks, "%s",
                  message != NULL ? message : replica_error_text(error));
     else
-        cli_connect_prepare(wait->cli);
+        remora_on_progress(wait->cli->remora, is_over, wait);
     free(message);
     return error;
 }
@@ -271,9 +279,11 @@ static int wait_for(struct wait *wait, int (*step)(struct wait *wait))
             memcpy(wait->lacks, before, sizeof before);
         if (error == 0)
             return 0;
-        if (cli_interrupted() || error == REPLICA_E_CANCELLED)
+        if (cli_interrupted())
             return cli_fail(CLI_INTERRUPTED, "interrupted");
-        if (!may_pass(error))
+        if (error == REPLICA_E_CANCELLED && before[0] == '\0')
+            snprintf(wait->lacks, sizeof wait->lacks, "the node is still catching up");
+        if (!may_pass(error) && error != REPLICA_E_CANCELLED)
             return cli_fail(cli_exit_of(error), "%s", wait->lacks);
         if (left_ms <= 0)
             return cli_fail(CLI_UNAVAILABLE, "not ready after %.3g s: %s",

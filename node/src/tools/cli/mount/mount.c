@@ -186,9 +186,10 @@ static int create(struct cli *cli, const struct target *target, int fd)
     const char *commit = cli_text(cli, "commit");
     struct cli_value *result = NULL;
     const struct field *params =
-        FIELDS(field_uint("timeout_ms", cli->timeout_ms), field_text("volume", target->volume),
-               field_text("path", target->path), field_text("sub", target->sub),
-               field_text("follow", mount_words_follow_name(target->follow)),
+        FIELDS(field_uint("timeout_ms", cli->timeout_ms),
+               field_if(cli_flag(cli, "timeout"), field_uint("read_timeout_ms", cli->timeout_ms)),
+               field_text("volume", target->volume), field_text("path", target->path),
+               field_text("sub", target->sub), field_text("follow", mount_words_follow_name(target->follow)),
                field_text("commit", commit != NULL ? commit : "auto"),
                field_bool("read_only", is_read_only(cli)), field_bool("verify", cli_flag(cli, "verify")),
                owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));

@@ -148,8 +148,11 @@ static int serve(void *context, size_t at, int fd, bool is_alone)
      * could not write them */
     const struct field *owner =
         is_alone ? FIELDS(field_uint("uid", geteuid()), field_uint("gid", getegid())) : NULL;
+    const uint32_t timeout_ms = place->words.timeout_ms != 0    ? place->words.timeout_ms
+                                : cli_flag(run->cli, "timeout") ? run->cli->timeout_ms
+                                                                : 0;
     const struct field *params = FIELDS(
-        field_bool("verify", place->words.verifies),
+        field_uint("read_timeout_ms", timeout_ms), field_bool("verify", place->words.verifies),
         field_text("follow", mount_words_follow_name(place->words.follow)), field_id("view", place->view.id),
         field_text("path", place->place.path), field_uint("fd", 0), field_group(owner));
     const int error = cli_call_bare(run->cli->remora, "mount.create", params, fd, &result);

@@ -18,11 +18,14 @@ static void print_voter(const struct cli *cli, const struct cli_value *voter)
 static void print_voters(const struct cli *cli, const struct cli_value *map)
 {
     const char *viewer = "";
+    const struct cli_value *leased = NULL;
     uint64_t shown = 0, lost = 0;
     CLI_EACH (voter, map, "voters") {
         print_voter(cli, voter);
         if (cli_value_number(voter, "lost") > lost)
             lost = cli_value_number(voter, "lost");
+        if (cli_value_number(voter, "leased") > (leased == NULL ? 0 : cli_value_number(leased, "leased")))
+            leased = voter;
         if (cli_value_number(voter, "shown") > shown) {
             shown = cli_value_number(voter, "shown");
             viewer = cli_value_label(voter, "viewer");
@@ -33,6 +36,15 @@ static void print_voters(const struct cli *cli, const struct cli_value *map)
                 "kept %s that open views show, such as one on %s; reload or unmount them to free it. "
                 "Failed runs also leave views: `remora discard` on that node lists them",
                 CLI_SIZE(shown), viewer);
+    if (leased != NULL)
+        cli_say(cli,
+                "kept %s of files that are still open, such as %s on %s; close them, or run `remora volume "
+                "break-lease %s %s`",
+                CLI_SIZE(cli_value_number(leased, "leased")),
+                cli_value_label(leased, "leased_path")[0] != '\0' ? cli_value_label(leased, "leased_path")
+                                                                  : "one",
+                cli_value_label(leased, "reader"), cli_text(cli, "history"),
+                cli_value_label(leased, "reader"));
     if (lost > 0)
         cli_say(cli, "kept %s of lost versions until they expire; `remora log --lost` lists them",
                 CLI_SIZE(lost));

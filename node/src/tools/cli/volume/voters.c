@@ -1,4 +1,5 @@
 /* remora volume voters, remora cluster leave: both wait until the cluster has done it. */
+#include "platform/process/loop.h"
 #include "tools/cli/cli.h"
 
 #include <poll.h>
@@ -123,9 +124,20 @@ static bool is_online(const struct cli_value *members, const struct cli_value *n
     return false;
 }
 
-/* This node cannot see how much the new voters have copied. It can see that one of them is offline, or that the control log has no
- * leader, and then the change makes no progress. */
-static bool is_stalled(struct cli *cli, const struct cli_value *change)
+/* Whether the new voters report the same progress as before. Older nodes report none. */
+static bool have_copied_nothing(struct cli *cli, uint64_t *progress)
+{
+    struct cli_value *answer = NULL;
+    const uint64_t before = *progress;
+    const bool is_known = cli_call_try(cli, "volume.voters_progress",
+                                       FIELDS(field_text("name", cli->args.words[0])), &answer) == 0 &&
+                          cli_value_has(answer, "progress");
+    *progress = is_known ? cli_value_number(answer, "progress") : UINT64_MAX;
+    cli_value_destroy(&answer);
+    return is_known && *progress == before;
+}
+
+static bool is_stalled(struct cli *cli, const struct cli_value *change, uint64_t *progress)
 {
     struct cli_value *answer = NULL;
     bool stalled =
@@ -134,7 +146,7 @@ static bool is_stalled(struct cli *cli, const struct cli_value *change)
         CLI_EACH (name, change, "next_voters")
             stalled = stalled || (!is_voter(change, name) && !is_online(answer, name));
     cli_value_destroy(&answer);
-    return stalled;
+    return stalled || have_copied_nothing(cli, progress);
 }
 
 /* Waits until the change that has begun ends; *result is the last state. If this is interrupted, the cluster goes on with the
@@ -142,7 +154,7 @@ static bool is_stalled(struct cli *cli, const struct cli_value *change)
 static int follow(struct cli *cli, struct cli_value **result)
 {
     char told[TEXT] = "", change[TEXT], voters[TEXT], before[TEXT], wanted[TEXT];
-    uint64_t epoch = 0, stalled_ms = 0;
+    uint64_t epoch = 0, moved_ms = node_now_ms(), progress = UINT64_MAX;
     for (int code = 0;; code = ask_voters(cli, NULL, result)) {
         const struct cli_value *map = *result;
         if (code != 0)
@@ -157,12 +169,12 @@ static int follow(struct cli *cli, struct cli_value **result)
         memcpy(before, voters, sizeof before);
         join_names(map, "next_voters", wanted);
         tell(cli, told, change);
-        stalled_ms = is_stalled(cli, map) ? stalled_ms + POLL_MS : 0;
-        if (stalled_ms > cli->timeout_ms)
-            return cli_fail(
-                CLI_UNAVAILABLE,
-                "the change is stalled, because a new voter is offline or the control log has no leader; "
-                "the cluster finishes or aborts it in the background");
+        if (!is_stalled(cli, map, &progress))
+            moved_ms = node_now_ms();
+        if (node_now_ms() > moved_ms + cli->timeout_ms)
+            return cli_fail(CLI_UNAVAILABLE, "the change is stalled, because a new voter is offline or "
+                                             "copies nothing, or the control log has no leader; "
+                                             "the cluster finishes or aborts it in the background");
         if (!pause_a_little())
             return cli_fail(CLI_INTERRUPTED, "interrupted; the change continues in the background");
     }

@@ -1,0 +1,36 @@
+/* The types of gossip/open_files.h, which the layers below the peer use too. */
+#ifndef GOSSIP_OPEN_FILE_H
+#define GOSSIP_OPEN_FILE_H
+
+#include "replica/ids.h"
+
+#include <stdbool.h>
+
+struct gossip_open_file {
+    struct replica_id volume;
+    struct replica_content_id content;
+    uint32_t patience_s; /* The lease outlasts a silence of this node that is so long. */
+};
+
+typedef void gossip_open_file_fn(void *peer_context, const struct gossip_open_file *file);
+/* Calls `visit` for each open file, in any order and with any duplicates. It runs within a step. */
+typedef void gossip_open_files_fn(void *context, gossip_open_file_fn *visit, void *peer_context);
+
+enum gossip_open_state {
+    GOSSIP_OPEN_UNLEASED, /* No voter has confirmed a lease yet. */
+    GOSSIP_OPEN_LEASED,
+    GOSSIP_OPEN_REFUSED, /* The voters no longer have the data: it expired before the open, or was purged. */
+    GOSSIP_OPEN_BROKEN,  /* An operator has broken the lease. */
+};
+
+/* The leases that one node holds at this voter in one volume. The pointers are borrowed for the visit. */
+struct gossip_open_holder {
+    struct replica_id volume, store;
+    const char *name;
+    uint64_t files, bytes;
+    uint64_t expired_bytes; /* the part that no version references any more */
+    const char *path;       /* of the largest such file; empty if there is none, or its path is unknown */
+    uint64_t left_ms;       /* until the last of the leases ends, unless it is renewed */
+};
+
+#endif

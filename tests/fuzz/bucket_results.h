@@ -79,14 +79,12 @@ static inline void bucket_results_list(const struct bucket_results *results,
     for (end = first; end < results->objects_n &&
                       strncmp(results->objects[end]->key, order->key, strlen(order->key)) == 0;)
         end++;
-    replica_pack_array(out, 2);
-    replica_pack_bool(out, false);
-    replica_pack_array(out, end - first);
+    replica_buffer_append(out, &(bool){false}, sizeof(bool));
     for (size_t i = first; i < end; i++) {
-        replica_pack_array(out, 3);
-        replica_pack_cstr(out, results->objects[i]->key);
-        replica_pack_uint(out, results->objects[i]->size);
-        replica_pack_uint(out, results->objects[i]->offset);
+        struct gossip_bucket_listed listed = {.size = results->objects[i]->size,
+                                              .modified_ms = results->objects[i]->offset};
+        memcpy(listed.key, results->objects[i]->key, sizeof listed.key);
+        replica_buffer_append(out, &listed, sizeof listed);
     }
 }
 
@@ -97,7 +95,7 @@ static inline int bucket_results_read(const struct bucket_results *results,
     if (at == results->objects_n || strcmp(results->objects[at]->key, order->key) != 0)
         return REPLICA_E_NOTFOUND;
     if (order->operation == GOSSIP_BUCKET_HEAD)
-        replica_pack_uint(out, results->objects[at]->size);
+        replica_buffer_append(out, &results->objects[at]->size, sizeof(uint64_t));
     else
         replica_buffer_append(out, results->objects[at]->bytes.data, results->objects[at]->bytes.size);
     return 0;
@@ -115,9 +113,9 @@ static inline bool bucket_results_next(struct bucket_results *results, uint64_t 
     memmove(results->orders, results->orders + 1, --results->orders_n * sizeof(struct gossip_bucket_order *));
     result->token = order->token;
     if (operation == GOSSIP_BUCKET_PRESIGN_GET || operation == GOSSIP_BUCKET_PRESIGN_PUT) {
-        replica_pack_array(out, 2);
-        replica_pack_cstr(out, "https://fuzz.invalid/object");
-        replica_pack_uint(out, order->valid_ms);
+        static const char URL[] = "https://fuzz.invalid/object";
+        replica_buffer_append(out, &order->valid_ms, sizeof order->valid_ms);
+        replica_buffer_append(out, URL, strlen(URL));
     } else if (operation == GOSSIP_BUCKET_DIGEST) {
         replica_buffer_append(out, digest, sizeof digest);
     } else if (operation == GOSSIP_BUCKET_LIST) {

@@ -3,6 +3,7 @@ import base64
 import hashlib
 import json
 import os
+import struct
 import subprocess
 import sys
 import unittest
@@ -99,7 +100,7 @@ class AnyServer(WithShells):
         """Sends the uploads whose checksums a stand-in refuses. In a node, the core repeats them."""
         for _ in range({"r2": 1, "gcs": 2}.get(self.server.profile, 0)):
             digest = writer(DIGEST)
-            url = msgpack.unpackb(self.voter(PRESIGN_PUT, "refused", digest=digest, valid_ms=600_000))[0]
+            url = presigned(self.voter(PRESIGN_PUT, "refused", digest=digest, valid_ms=600_000))[0]
             writer(PUT, "refused", "MISMATCH", url=url, digest=digest)
             self.assertEqual(writer.counters["errors"], 0)
         self.proxy.requests.clear()
@@ -119,13 +120,13 @@ class AnyServer(WithShells):
         datas = [os.urandom(2 * MIB + 5), *(os.urandom(n) for n in range(1, 300)), os.urandom(MIB)]
         extents, size = writer.pack(datas)
         digest = writer(DIGEST, bytes=INDEX, extents=extents)
-        url, valid_ms = msgpack.unpackb(signer(PRESIGN_PUT, "data/1", size=size, digest=digest, valid_ms=600_000))
+        url, valid_ms = presigned(signer(PRESIGN_PUT, "data/1", size=size, digest=digest, valid_ms=600_000))
         self.assertIn(valid_ms, range(1, 600_001))
         writer(PUT, "data/1", url=url, bytes=INDEX, extents=extents, digest=digest)
         body = self.stored("data/1")
         self.assertEqual(digest, self.digest_of(body))
-        self.assertEqual(msgpack.unpackb(signer(HEAD, "data/1")), size)
-        url = msgpack.unpackb(signer(PRESIGN_GET, "data/1", valid_ms=600_000))[0]
+        self.assertEqual(struct.unpack("=Q", signer(HEAD, "data/1")), (size,))
+        url = presigned(signer(PRESIGN_GET, "data/1", valid_ms=600_000))[0]
         reader(FETCH, "data/1", url=url, extents=extents)
         self.assertEqual(sum(following + 1 for *_, following in reader.pieces), sum(extent[2] for extent in extents))
         self.assertTrue([reader.read(extent[0]) for extent in extents] == datas)
@@ -139,7 +140,7 @@ class AnyServer(WithShells):
             body = os.urandom(10_000)
             digest = self.voter(DIGEST, bytes=body)
             self.assertEqual(digest, self.digest_of(body, has_md5))
-            url = msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=len(body), digest=digest, valid_ms=600_000))[0]
+            url = presigned(self.voter(PRESIGN_PUT, key, size=len(body), digest=digest, valid_ms=600_000))[0]
             self.proxy.inject("PUT", "wrong_request")
             self.voter(PUT, key, url=url, bytes=body, digest=digest)
             self.assertTrue(self.stored(key) == body)
@@ -160,12 +161,12 @@ class AnyServer(WithShells):
         self.store("q", b"0123456789")
         self.assertEqual([self.voter(GET, "q"), self.voter(GET, "q", offset=8, size=9), self.voter(GET, "q", offset=20, size=1), self.voter(GET, "p/0")], [b"0123456789", b"89", b"", b""])
         self.voter(COPY, "p/4", other_bucket=self.voter.bucket + "/p", other_key="3")
-        more, entries = msgpack.unpackb(self.voter(LIST, "p/", other_key="p/1"))
+        more, entries = page(self.voter(LIST, "p/", other_key="p/1"))
         self.assertEqual((more, [entry[:2] for entry in entries]), (False, [["p/2", 2], ["p/3", 3], ["p/4", 3], [truncated, 18]]))
-        self.assertEqual(msgpack.unpackb(self.voter(LIST, "p/", other_key=truncated)), [False, []])
+        self.assertEqual(page(self.voter(LIST, "p/", other_key=truncated)), [False, []])
         for keys in ([], ["p/0"], ["p/1", "p/2", "absent"]):
             self.voter(DELETE, bytes=msgpack.packb(keys))
-        self.assertEqual([entry[0] for entry in msgpack.unpackb(self.voter(LIST))[1]], ["p/3", "p/4", truncated, "q"])
+        self.assertEqual([entry[0] for entry in page(self.voter(LIST))[1]], ["p/3", "p/4", truncated, "q"])
         for operation in (GET, HEAD):
             self.voter(operation, "p/0", "NOTFOUND")
         self.assertEqual(self.voter.counters["errors"], 0)
@@ -182,7 +183,7 @@ class AnyServer(WithShells):
         extents, size = self.voter.pack([data])
         digest = self.voter(DIGEST, bytes=INDEX, extents=extents)
         for key in ("signed", "presigned"):
-            url = {"url": msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=size, digest=digest, valid_ms=600_000))[0]} if key == "presigned" else {}
+            url = {"url": presigned(self.voter(PRESIGN_PUT, key, size=size, digest=digest, valid_ms=600_000))[0]} if key == "presigned" else {}
             self.proxy.inject("PUT", "wrong_request", "cut_request")
             self.voter(PUT, key, bytes=INDEX, extents=extents, digest=digest, **url)
             self.assertTrue(self.stored(key) == INDEX + data)
@@ -265,7 +266,7 @@ class Mocks(WithShells, unittest.TestCase):
         first = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"
         last = f"<IsTruncated>false</IsTruncated><Contents><Key>{self.prefix}/k</Key><Size>1</Size><LastModified>1970-01-01T00:00:01Z</LastModified></Contents>"
         shell = self.against(lambda request: (200, {}, f"<ListBucketResult>{last if 'token=t' in request.target else first}</ListBucketResult>".encode()))
-        self.assertEqual(msgpack.unpackb(shell(LIST)), [False, [["k", 1, 1000]]])
+        self.assertEqual(page(shell(LIST)), [False, [["k", 1, 1000]]])
 
     def test_a_server_without_batches_deletes_one_object_at_a_time(self):
         shell = self.against(lambda request: (501, {}, b"<Error><Code>NotImplemented</Code></Error>") if request.method == "POST" else (204, {}, b""))
@@ -317,3 +318,14 @@ if __name__ == "__main__":
         print(f"skipped: {reason}")
         sys.exit(77)
     unittest.main(verbosity=2)
+def presigned(data):
+    """The URL in the result of a PRESIGN order, and the milliseconds for which it is valid."""
+    return data[4:].decode(), struct.unpack("=I", data[:4])[0]
+
+
+def page(data):
+    """Whether more keys follow the result of a LIST order, and its entries."""
+    entries = struct.iter_unpack("=128sQQ", data[1:])
+    return [data[0] != 0, [[key.rstrip(b"\0").decode(), size, modified_ms] for key, size, modified_ms in entries]]
+
+

@@ -5,19 +5,26 @@
 
 #include "gossip/bucket_encryption.h"
 #include "gossip/bucket_order.h"
+#include "replica/codec.h"
 
-/* What a round of garbage collection has done: as an array in this order. */
+/* What a round of garbage collection has done. */
 struct gossip_bucket_collected {
     uint64_t retired_objects, deleted_objects, deleted_bytes, repacked_bytes;
     uint64_t waiting_bytes; /* in retired objects that are not deleted yet */
 };
-#define GOSSIP_BUCKET_COLLECTED_ITEMS 5
+/* The archiver's answer is passed on as it is. */
+void gossip_bucket_collect_code(struct replica_codec *c, struct gossip_bucket_collected *collected);
+
+struct gossip_bucket_probed {
+    uint64_t epoch;           /* 0: the first */
+    struct replica_id key_id; /* of the voters' bucket key; zero without `encrypts` */
+};
 
 enum gossip_bucket_request_kind {
     /* volume: collects its garbage now → struct gossip_bucket_collected */
     GOSSIP_BUCKET_COLLECT,
-    /* address, and the volume unless it is new → its epoch (0: the first), if its voters can use it. With `encrypts`,
-     * the id of their bucket key follows. REFUSED: it is in use. */
+    /* address, and the volume unless it is new → struct gossip_bucket_probed, if its voters can use it.
+     * REFUSED: it is in use. */
     GOSSIP_BUCKET_PROBE,
     /* volume → gossip/bucket_status.h */
     GOSSIP_BUCKET_STATUS,

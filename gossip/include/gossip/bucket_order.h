@@ -45,15 +45,16 @@ enum gossip_bucket_operation {
      * verified, stored and reported by a PIECE event as it arrives. The shell begins contents that are absent, and skips
      * pieces that are present, that have no space, or whose ids are unknown. MISMATCH: a piece was wrong or missing. */
     GOSSIP_BUCKET_FETCH,
-    /* key → the object's size, as an item of MessagePack */
+    /* key → the object's size, as a uint64_t */
     GOSSIP_BUCKET_HEAD,
-    /* key: a prefix; [other_key: the key after which to start] → [whether more follow, [[key, size, modified_ms], …]] */
+    /* key: a prefix; [other_key: the key after which to start] → a bool that says whether more keys follow,
+     * and a struct gossip_bucket_listed for each key of this page */
     GOSSIP_BUCKET_LIST,
     /* bytes: an array of keys. A missing object is no error. */
     GOSSIP_BUCKET_DELETE,
     /* key, other_bucket and other_key: the source. The server copies it. Neither volume may be encrypted. */
     GOSSIP_BUCKET_COPY,
-    /* key, valid_ms; for a PUT also size and digest → [URL, the ms for which it is valid] */
+    /* key, valid_ms; for a PUT also size and digest → the ms for which the URL is valid as a uint32_t, and the URL */
     GOSSIP_BUCKET_PRESIGN_GET,
     GOSSIP_BUCKET_PRESIGN_PUT,
     /* Gives up the order with that token. Only that order has a result. */
@@ -89,6 +90,28 @@ struct gossip_bucket_order {
 };
 /* *order may be NULL, and becomes NULL. */
 void gossip_bucket_order_destroy(struct gossip_bucket_order **order);
+
+struct gossip_bucket_listed {
+    char key[GOSSIP_BUCKET_KEY_MAX + 1];
+    uint64_t size, modified_ms;
+};
+
+struct gossip_bucket_url {
+    const char *text; /* without a NUL */
+    size_t size;
+    uint32_t valid_ms;
+};
+/* Borrows from the n bytes of a PRESIGN's result. The URL is empty if they have none. */
+static inline struct gossip_bucket_url gossip_bucket_url_of(const uint8_t *data, size_t n)
+{
+    struct gossip_bucket_url url = {.text = ""};
+    if (n > sizeof url.valid_ms && n - sizeof url.valid_ms <= GOSSIP_BUCKET_URL_MAX) {
+        memcpy(&url.valid_ms, data, sizeof url.valid_ms);
+        url.text = (const char *)data + sizeof url.valid_ms;
+        url.size = n - sizeof url.valid_ms;
+    }
+    return url;
+}
 
 /* Pointers are borrowed for the step. A PUT, COPY or DELETE that failed may still have taken effect, or do so later. */
 struct gossip_bucket_result {

@@ -206,6 +206,10 @@ struct bucket_question {
 int bucket_remote_ask(struct gossip_bucket *bucket, const struct bucket_question *question,
                       bucket_done_fn *done, void *context);
 
+/* Asks each voter of the question's volume, whatever its `to` is. `done` is invoked for each of them. */
+int bucket_remote_ask_voters(struct gossip_bucket *bucket, const struct bucket_question *question,
+                             bucket_done_fn *done, void *context);
+
 /* A request that this voter works on. It is a value, which a method copies if it answers later. */
 struct bucket_caller {
     struct replica_id store, volume, call;
@@ -222,13 +226,15 @@ void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller
                         const char *reason);
 
 /* The same calls with a payload that `code` encodes from `value` (replica/codec.h). The question is a struct. */
-#define BUCKET_ASK(bucket, question, code, value, done, context)                                             \
+#define BUCKET_ASK(...)        BUCKET_ASK_WITH(bucket_remote_ask, __VA_ARGS__)
+#define BUCKET_ASK_VOTERS(...) BUCKET_ASK_WITH(bucket_remote_ask_voters, __VA_ARGS__)
+#define BUCKET_ASK_WITH(ask, bucket, question, code, value, done, context)                                   \
     __extension__({                                                                                          \
         struct replica_buffer payload_ = {.size = 0};                                                        \
         struct bucket_question question_ = (question);                                                       \
         question_.payload = &payload_;                                                                       \
         REPLICA_ENCODE(&payload_, code, value);                                                              \
-        const int rv_ = bucket_remote_ask(bucket, &question_, done, context);                                \
+        const int rv_ = ask(bucket, &question_, done, context);                                              \
         replica_buffer_close(&payload_);                                                                     \
         rv_;                                                                                                 \
     })

@@ -36,25 +36,16 @@ int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *vo
 
 /* Nodes of earlier releases */
 
-static bool is_encrypted(const struct gossip_bucket *bucket, const struct replica_id *volume)
+bool bucket_data_key_is_needed(const struct gossip_bucket *bucket, const struct replica_id *volume)
 {
     const struct gossip_volume *entry = gossip_control_volume(bucket->control, volume);
     return entry != NULL && gossip_bucket_encryption_is_on(&entry->bucket.encryption);
 }
 
-void bucket_data_key_pack_support(const struct gossip_bucket *bucket, const struct replica_id *volume,
-                                  struct replica_buffer *payload)
-{
-    if (is_encrypted(bucket, volume))
-        replica_pack_bool(payload, true);
-}
-
 bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
-                                   struct replica_pack_reader *payload)
+                                   bool has_support)
 {
-    bool has_support = false;
-    if (!is_encrypted(bucket, &caller->volume) ||
-        (replica_pack_read_bool(payload, &has_support) == 0 && has_support))
+    if (has_support || !bucket_data_key_is_needed(bucket, &caller->volume))
         return true;
     bucket_remote_fail(
         bucket, caller, REPLICA_E_VERSION,

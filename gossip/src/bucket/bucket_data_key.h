@@ -19,9 +19,8 @@ bucket_method_fn bucket_data_key_serve;
 
 /* A request for a presigned URL of an encrypted volume ends with `true`. A node of an earlier release omits that, and must
  * get no URL, because it would upload plaintext. The second function returns false after it has answered such a caller. */
-void bucket_data_key_pack_support(const struct gossip_bucket *bucket, const struct replica_id *volume,
-                                  struct replica_buffer *payload);
+bool bucket_data_key_is_needed(const struct gossip_bucket *bucket, const struct replica_id *volume);
 bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
-                                   struct replica_pack_reader *payload);
+                                   bool has_support);
 
 #endif

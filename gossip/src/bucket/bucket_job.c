@@ -212,7 +212,7 @@ struct visiting {
     struct bucket_job *job;
 };
 
-static int visit_entry(void *context, const struct bucket_page_entry *entry)
+static int visit_entry(void *context, const struct gossip_bucket_listed *entry)
 {
     const struct visiting *visiting = context;
     struct bucket_job *job = visiting->job;

@@ -211,6 +211,20 @@ int bucket_remote_ask(struct gossip_bucket *bucket, const struct bucket_question
     return start_asking(bucket, question, (struct asking){.done = done, .context = context});
 }
 
+int bucket_remote_ask_voters(struct gossip_bucket *bucket, const struct bucket_question *question,
+                             bucket_done_fn *done, void *context)
+{
+    const struct gossip_configuration *configuration =
+        &gossip_control_volume(bucket->control, &question->volume)->configuration;
+    struct bucket_question each = *question;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
+        each.to = configuration->voters[i];
+        rv = bucket_remote_ask(bucket, &each, done, context);
+    }
+    return rv;
+}
+
 int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_question *question,
                           uint64_t token)
 {

@@ -52,15 +52,12 @@ static int list(const struct world_bucket *bucket, const struct request *request
     size_t n = 0;
     while (n < bucket->options.page_keys && objects_has_prefix(bucket, first + n, request->path))
         n++;
-    replica_pack_array(out, 2);
-    replica_pack_bool(out, objects_has_prefix(bucket, first + n, request->path));
-    replica_pack_array(out, n);
+    replica_buffer_append(out, &(bool){objects_has_prefix(bucket, first + n, request->path)}, sizeof(bool));
     for (size_t i = first; i < first + n; i++) {
         const struct world_object *object = &bucket->objects[i].public;
-        replica_pack_array(out, 3);
-        replica_pack_cstr(out, object->path + request->address_size);
-        replica_pack_uint(out, object->size);
-        replica_pack_uint(out, object->modified_ms);
+        struct gossip_bucket_listed listed = {.size = object->size, .modified_ms = object->modified_ms};
+        snprintf(listed.key, sizeof listed.key, "%s", object->path + request->address_size);
+        replica_buffer_append(out, &listed, sizeof listed);
     }
     return 0;
 }
@@ -101,7 +98,7 @@ int server_execute(struct world_bucket *bucket, const struct request *request, s
         return put(bucket, request, object->body);
     if (operation != GOSSIP_BUCKET_HEAD)
         return get(bucket, request, object->body, out);
-    replica_pack_uint(out, object->body->size);
+    replica_buffer_append(out, &(uint64_t){object->body->size}, sizeof(uint64_t));
     return 0;
 }
 

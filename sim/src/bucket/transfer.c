@@ -228,9 +228,8 @@ static bool answer_locally(struct transfer *transfer)
         return replica_buffer_append(&transfer->data, &order->encryption, sizeof order->encryption) == 0;
     if (order->operation != GOSSIP_BUCKET_PRESIGN_GET && order->operation != GOSSIP_BUCKET_PRESIGN_PUT)
         return false;
-    replica_pack_array(&transfer->data, 2);
+    replica_buffer_append(&transfer->data, &order->valid_ms, sizeof order->valid_ms);
     url_sign(order, transfer->request.path, transfer->world->now_ms + order->valid_ms, &transfer->data);
-    replica_pack_uint(&transfer->data, order->valid_ms);
     return true;
 }
 

@@ -37,7 +37,7 @@ void url_sign(const struct gossip_bucket_order *order, const char *path, uint64_
 {
     char url[URL_SIZE];
     const uint8_t *digest = order->operation == GOSSIP_BUCKET_PRESIGN_PUT ? order->digest : NULL;
-    replica_pack_str(out, url, format(path, expires_ms, order->size, digest, url));
+    replica_buffer_append(out, url, format(path, expires_ms, order->size, digest, url));
 }
 
 bool url_check(const struct replica_buffer *url, struct request *request)

@@ -63,7 +63,7 @@ static int compare_page(struct gossip_bucket *bucket, void *job, const struct bu
     return 0;
 }
 
-static int add_listed(void *context, const struct bucket_page_entry *entry)
+static int add_listed(void *context, const struct gossip_bucket_listed *entry)
 {
     struct inventory *inventory = context;
     struct replica_object *object = &inventory->listed[inventory->n];

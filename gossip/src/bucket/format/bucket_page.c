@@ -1,42 +1,30 @@
 #include "bucket/format/bucket_page.h"
 
-#include <stdio.h>
-
-#define PAGE_ITEMS      2
-#define ENTRY_ITEMS     3
 #define OBJECT_SIZE_MAX (UINT64_MAX >> 8) /* so that percentages of it do not overflow */
 
 int bucket_page_read(const struct bucket_answer *page, char last_key[GOSSIP_BUCKET_KEY_MAX + 1],
                      bucket_page_fn *visit, void *context, bool *ret_has_more)
 {
-    struct replica_pack_reader reader;
-    bool has_more = false, has_advanced = false;
-    size_t items, n = 0;
-    replica_pack_reader_init(&reader, page->data, page->size);
-    replica_pack_read_array(&reader, PAGE_ITEMS, &items);
-    replica_pack_read_bool(&reader, &has_more);
-    replica_pack_read_array(&reader, GOSSIP_BUCKET_BATCH_MAX, &n);
-    for (; n > 0; n--) {
-        struct bucket_page_entry entry = {.key = last_key};
-        const char *key;
-        size_t size;
-        int order, rv;
-        replica_pack_read_array(&reader, ENTRY_ITEMS, &items);
-        replica_pack_read_str(&reader, GOSSIP_BUCKET_KEY_MAX, &key, &size);
-        replica_pack_read_uint(&reader, OBJECT_SIZE_MAX, &entry.size);
-        replica_pack_read_uint(&reader, UINT64_MAX, &entry.modified_ms);
-        order = reader.failed ? -1 : replica_bytes_compare(key, size, last_key, strlen(last_key));
-        if (order < 0)
+    struct gossip_bucket_listed entry;
+    bool has_advanced = false;
+    if (page->size % sizeof entry != sizeof(bool) || page->size / sizeof entry > GOSSIP_BUCKET_BATCH_MAX)
+        return REPLICA_E_MALFORMED;
+    for (size_t at = sizeof(bool); at < page->size; at += sizeof entry) {
+        memcpy(&entry, page->data + at, sizeof entry);
+        entry.key[GOSSIP_BUCKET_KEY_MAX] = '\0';
+        const int order = strcmp(entry.key, last_key);
+        if (order < 0 || entry.size > OBJECT_SIZE_MAX)
             return REPLICA_E_MALFORMED;
         if (order == 0) /* The shell truncates long foreign keys, which can make them equal. */
             continue;
         has_advanced = true;
-        snprintf(last_key, GOSSIP_BUCKET_KEY_MAX + 1, "%.*s", (int)size, key);
-        rv = visit(context, &entry);
+        memcpy(last_key, entry.key, sizeof entry.key);
+        const int rv = visit(context, &entry);
         if (rv != 0)
             return rv;
     }
-    if (reader.failed || (has_more && !has_advanced))
+    const bool has_more = page->data[0] != 0;
+    if (has_more && !has_advanced)
         return REPLICA_E_MALFORMED;
     *ret_has_more = has_more;
     return 0;

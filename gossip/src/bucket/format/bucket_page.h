@@ -7,12 +7,8 @@
 #define BUCKET_PAGE_MALFORMED                                                                                \
     "the bucket's listing is malformed, unsorted or does not advance; check the server"
 
-struct bucket_page_entry {
-    const char *key;
-    uint64_t size, modified_ms;
-};
 /* The entry is borrowed. A non-zero result ends the call and is returned. */
-typedef int bucket_page_fn(void *context, const struct bucket_page_entry *entry);
+typedef int bucket_page_fn(void *context, const struct gossip_bucket_listed *entry);
 /* Visits the entries of an untrusted page. last_key is the key after which the page begins, and becomes that of the last
  * entry visited. Errors: MALFORMED. */
 int bucket_page_read(const struct bucket_answer *page, char last_key[GOSSIP_BUCKET_KEY_MAX + 1],

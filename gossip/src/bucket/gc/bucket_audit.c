@@ -21,6 +21,25 @@ static bool is_in_force(const struct gossip_volume *entry, uint64_t epoch)
            entry->configuration.phase == GOSSIP_PHASE_FINAL;
 }
 
+struct request {
+    uint64_t epoch;
+    struct replica_vector retirements;
+    struct bucket_sorted_ids objects;
+};
+
+static void code_request(struct replica_codec *c, struct request *request)
+{
+    replica_codec_uint(c, &request->epoch, UINT64_MAX);
+    replica_codec_vector(c, &request->retirements);
+    bucket_wire_sorted_ids(c, &request->objects);
+}
+
+static void code_need(struct replica_codec *c, struct bucket_need *need)
+{
+    replica_codec_bool(c, &need->is_needed);
+    replica_codec_uint(c, &need->bytes, UINT32_MAX);
+}
+
 /* Asking */
 
 static int fail_poll(struct gossip_bucket *bucket, struct bucket_poll *poll, int code, const char *reason)
@@ -41,14 +60,12 @@ static bool add_needs(struct bucket_poll *poll, const struct bucket_answer *answ
     struct replica_pack_reader reader;
     replica_pack_reader_init(&reader, answer->data, answer->size);
     for (struct bucket_need *need = poll->needs; need < poll->needs + poll->n; need++) {
-        bool is_needed;
-        uint64_t bytes;
-        if (replica_pack_read_bool(&reader, &is_needed) != 0 ||
-            replica_pack_read_uint(&reader, UINT32_MAX, &bytes) != 0)
+        struct bucket_need voter;
+        if (REPLICA_READ(&reader, code_need, &voter) != 0)
             return false;
-        need->is_needed |= is_needed;
-        need->is_needed_here |= is_needed && is_own;
-        need->bytes = bytes > need->bytes ? (uint32_t)bytes : need->bytes;
+        need->is_needed |= voter.is_needed;
+        need->is_needed_here |= voter.is_needed && is_own;
+        need->bytes = voter.bytes > need->bytes ? voter.bytes : need->bytes;
     }
     return true;
 }
@@ -70,27 +87,20 @@ int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *
                       struct bucket_poll *poll)
 {
     const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
-    struct replica_buffer payload;
-    struct bucket_question question = {
-        .volume = volume->id, .method = BUCKET_METHOD_AUDIT, .payload = &payload};
-    int rv = 0;
+    const struct request request = {configuration->epoch,
+                                    replica_volume_state(bucket_replica(bucket, volume))->applied,
+                                    {poll->objects, poll->n}};
+    const struct bucket_question question = {
+        .volume = volume->id, .to = bucket->self, .method = BUCKET_METHOD_AUDIT};
+    const bool is_alone = REPLICA_MUTANT(BUCKET_AUDIT_ALONE);
     assert(poll->n > 0);
     assert(poll->n <= BUCKET_AUDIT_OBJECTS_MAX);
     poll->volume = volume->id;
     poll->epoch = configuration->epoch;
-    replica_buffer_init(&payload);
-    replica_pack_uint(&payload, poll->epoch);
-    replica_vector_pack(&payload, &replica_volume_state(bucket_replica(bucket, volume))->applied);
-    replica_pack_bin(&payload, poll->objects, poll->n * REPLICA_ID_SIZE);
-    for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
-        question.to = configuration->voters[i];
-        if (REPLICA_MUTANT(BUCKET_AUDIT_ALONE) && !replica_id_equal(&question.to, &bucket->self))
-            continue;
-        poll->waiting++;
-        rv = bucket_remote_ask(bucket, &question, hear_voter, poll);
-    }
-    replica_buffer_close(&payload);
-    return rv;
+    poll->waiting = is_alone ? 1 : configuration->voters_n;
+    if (is_alone)
+        return BUCKET_ASK(bucket, question, code_request, &request, hear_voter, poll);
+    return BUCKET_ASK_VOTERS(bucket, question, code_request, &request, hear_voter, poll);
 }
 
 /* Answering */
@@ -111,10 +121,8 @@ struct bucket_audit {
 static void answer_needs(const struct bucket_audit *audit)
 {
     struct replica_buffer payload = {.size = 0};
-    for (size_t i = 0; i < audit->n; i++) {
-        replica_pack_bool(&payload, audit->needs[i].is_needed);
-        replica_pack_uint(&payload, audit->needs[i].bytes);
-    }
+    for (size_t i = 0; i < audit->n; i++)
+        REPLICA_ENCODE(&payload, code_need, &audit->needs[i]);
     bucket_remote_answer(audit->bucket, &audit->caller, &payload);
     replica_buffer_close(&payload);
 }
@@ -139,33 +147,19 @@ static void close_audit(struct gossip_bucket *bucket, struct bucket_volume *volu
         end_audit(volume, REPLICA_E_BUSY, "its audit was interrupted");
 }
 
-int bucket_audit_read_objects(struct replica_pack_reader *payload, const struct replica_id **ret_objects,
-                              size_t *ret_n)
-{
-    const uint8_t *ids;
-    size_t size;
-    replica_pack_read_bin(payload, (size_t)BUCKET_AUDIT_OBJECTS_MAX * REPLICA_ID_SIZE, &ids, &size);
-    if (payload->failed || size == 0 || size % REPLICA_ID_SIZE != 0)
-        return REPLICA_E_MALFORMED;
-    for (size_t at = REPLICA_ID_SIZE; at < size; at += REPLICA_ID_SIZE)
-        if (memcmp(ids + at - REPLICA_ID_SIZE, ids + at, REPLICA_ID_SIZE) >= 0)
-            return REPLICA_E_MALFORMED;
-    *ret_objects = (const struct replica_id *)ids;
-    *ret_n = size / REPLICA_ID_SIZE;
-    return 0;
-}
-
 int bucket_audit_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
                         const struct bucket_caller *caller, const struct gossip_principal *from,
                         struct replica_pack_reader *payload)
 {
     struct bucket_audit head = {.bucket = bucket, .volume = volume, .caller = *caller};
-    const struct replica_id *objects;
+    struct request request = {.epoch = 0};
     (void)from;
-    replica_pack_read_uint(payload, UINT64_MAX, &head.epoch);
-    replica_vector_read(payload, &head.retirements);
-    if (bucket_audit_read_objects(payload, &objects, &head.n) != 0)
+    if (REPLICA_READ(payload, code_request, &request) != 0)
         return REPLICA_E_MALFORMED;
+    const struct replica_id *objects = request.objects.ids;
+    head.epoch = request.epoch;
+    head.retirements = request.retirements;
+    head.n = request.objects.n;
     close_audit(bucket, volume);
     head.needs = calloc(head.n, sizeof *head.needs);
     volume->audit = head.needs == NULL ? NULL : malloc(sizeof head + head.n * sizeof *objects);

@@ -6,9 +6,7 @@
 #ifndef GOSSIP_SRC_BUCKET_AUDIT_H
 #define GOSSIP_SRC_BUCKET_AUDIT_H
 
-#include "bucket/bucket.h"
-
-#define BUCKET_AUDIT_OBJECTS_MAX 16384 /* Their ids fit into one call. */
+#include "bucket/format/bucket_wire.h"
 
 /* What the voters need of one object. */
 struct bucket_need {
@@ -32,10 +30,6 @@ struct bucket_poll {
  * bucket_call_forget(bucket, poll) cancels it. Errors: NOMEM. */
 int bucket_audit_poll(struct gossip_bucket *bucket, const struct bucket_volume *volume,
                       struct bucket_poll *poll);
-
-/* Reads 1 to BUCKET_AUDIT_OBJECTS_MAX ascending ids, which are borrowed from the payload. Errors: MALFORMED. */
-int bucket_audit_read_objects(struct replica_pack_reader *payload, const struct replica_id **ret_objects,
-                              size_t *ret_n);
 
 /* BUCKET_METHOD_AUDIT: epoch, a vector that includes the retirements, ids (bin) → for each object, whether the voter needs
  * it, and how many bytes. */

@@ -1,6 +1,7 @@
 /* When a round of garbage collection runs, and who hears of its result. */
 #include "bucket/gc/bucket_collect.h"
 
+#include "bucket/format/bucket_wire.h"
 #include "bucket/gc/bucket_round.h"
 #include "bucket/owner/bucket_owner.h"
 #include "retention/retention.h"
@@ -60,7 +61,7 @@ int bucket_collect_keep_method(struct gossip_bucket *bucket, struct bucket_volum
     (void)from;
     if (collector == NULL)
         return REPLICA_E_NOMEM;
-    if (replica_pack_read_uint(payload, UINT64_MAX, &since_ms) != 0)
+    if (REPLICA_READ(payload, bucket_wire_number, &since_ms) != 0)
         return REPLICA_E_MALFORMED;
     expire_kept(bucket, collector);
     if (collector->kept_ms[0] == 0 || since_ms < collector->kept_ms[0])
@@ -107,25 +108,27 @@ static int end_run(struct gossip_bucket *bucket, struct collect_run *run, const 
                              &(struct bucket_answer){.code = round->code, .reason = round->reason});
 }
 
+void gossip_bucket_collect_code(struct replica_codec *c, struct gossip_bucket_collected *collected)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &collected->retired_objects, UINT64_MAX);
+    replica_codec_uint(c, &collected->deleted_objects, UINT64_MAX);
+    replica_codec_uint(c, &collected->deleted_bytes, UINT64_MAX);
+    replica_codec_uint(c, &collected->repacked_bytes, UINT64_MAX);
+    replica_codec_uint(c, &collected->waiting_bytes, UINT64_MAX);
+    replica_codec_end(c);
+}
+
 static int end_round(struct gossip_bucket *bucket, struct bucket_collector *collector)
 {
     const struct bucket_round *round = collector->round;
     const int rv =
         collector->run != NULL && collector->run->has_begun ? end_run(bucket, collector->run, round) : 0;
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, GOSSIP_BUCKET_COLLECTED_ITEMS);
-    replica_pack_uint(&payload, round->totals.retired_objects);
-    replica_pack_uint(&payload, round->totals.deleted_objects);
-    replica_pack_uint(&payload, round->totals.deleted_bytes);
-    replica_pack_uint(&payload, round->totals.repacked_bytes);
-    replica_pack_uint(&payload, round->totals.waiting_bytes);
     for (size_t i = 0; i < collector->served_n; i++)
         if (round->code == 0)
-            bucket_remote_answer(bucket, &collector->callers[i], &payload);
+            BUCKET_ANSWER(bucket, &collector->callers[i], gossip_bucket_collect_code, &round->totals);
         else
             bucket_remote_fail(bucket, &collector->callers[i], round->code, round->reason);
-    replica_buffer_close(&payload);
     collector->callers_n -= collector->served_n;
     memmove(collector->callers, collector->callers + collector->served_n,
             collector->callers_n * sizeof collector->callers[0]);
@@ -292,16 +295,15 @@ int bucket_collect_evacuate_method(struct gossip_bucket *bucket, struct bucket_v
                                    const struct bucket_caller *caller, const struct gossip_principal *from,
                                    struct replica_pack_reader *payload)
 {
-    const struct replica_id *objects = NULL;
+    struct bucket_sorted_ids only = {.n = 0};
     struct collect_run *run;
-    size_t n = 0;
     (void)from;
-    if (payload->size > 0 && bucket_audit_read_objects(payload, &objects, &n) != 0)
+    if (payload->size > 0 && REPLICA_READ(payload, bucket_wire_sorted_ids, &only) != 0)
         return REPLICA_E_MALFORMED;
-    run = bucket_job_serve(bucket, sizeof *run + n * sizeof *objects, volume, caller);
-    if (run != NULL && n > 0) {
-        memcpy(run->only, objects, n * sizeof *objects);
-        run->only_n = n;
+    run = bucket_job_serve(bucket, sizeof *run + only.n * sizeof *only.ids, volume, caller);
+    if (run != NULL && only.n > 0) {
+        memcpy(run->only, only.ids, only.n * sizeof *only.ids);
+        run->only_n = only.n;
     }
     return start_run(bucket, volume, run, BUCKET_COLLECT_EVACUATE);
 }

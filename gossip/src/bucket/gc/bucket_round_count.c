@@ -49,7 +49,7 @@ static int scan_catalog(struct bucket_round *round)
 /* Listing */
 
 /* An object with any other name is not Remora's, and is left alone. */
-static int add_listed(void *context, const struct bucket_page_entry *entry)
+static int add_listed(void *context, const struct gossip_bucket_listed *entry)
 {
     struct bucket_round *round = context;
     struct bucket_tally *tally;

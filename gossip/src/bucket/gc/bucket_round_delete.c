@@ -127,18 +127,20 @@ static bucket_done_fn on_evacuated;
 
 static int ask_to_evacuate(struct bucket_round *round, const struct replica_id *voter)
 {
-    struct replica_buffer ids = {.size = 0}, payload = {.size = 0};
+    struct replica_buffer ids = {.size = 0};
     const struct bucket_question question = {
-        .volume = round->volume->id, .to = *voter, .method = BUCKET_METHOD_EVACUATE, .payload = &payload};
+        .volume = round->volume->id, .to = *voter, .method = BUCKET_METHOD_EVACUATE};
     int rv;
     for (size_t i = 0; i < round->poll.n; i++)
         if (is_to_evacuate(round, i))
             replica_buffer_append(&ids, &round->poll.objects[i], REPLICA_ID_SIZE);
-    replica_pack_bin(&payload, ids.data, ids.size);
+    const struct bucket_sorted_ids objects = {(const struct replica_id *)ids.data,
+                                              ids.size / REPLICA_ID_SIZE};
     round->is_waiting = true;
-    rv = ids.failed ? REPLICA_E_NOMEM : bucket_remote_ask(round->bucket, &question, on_evacuated, round);
+    rv = ids.failed
+             ? REPLICA_E_NOMEM
+             : BUCKET_ASK(round->bucket, question, bucket_wire_sorted_ids, &objects, on_evacuated, round);
     replica_buffer_close(&ids);
-    replica_buffer_close(&payload);
     return rv;
 }
 

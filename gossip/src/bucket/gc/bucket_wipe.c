@@ -35,6 +35,29 @@ struct bucket_wiper {
     char error[BUCKET_REASON_MAX]; /* of the last attempt */
 };
 
+struct purged {
+    struct replica_id wipe;
+    struct replica_vector applied;
+};
+
+static void code_purged(struct replica_codec *c, struct purged *purged)
+{
+    replica_codec_id(c, &purged->wipe);
+    replica_codec_vector(c, &purged->applied);
+}
+
+struct wiped {
+    struct replica_id digest, polled_by;
+    bool is_new;
+};
+
+static void code_wiped(struct replica_codec *c, struct wiped *wiped)
+{
+    replica_codec_id(c, &wiped->digest);
+    replica_codec_id(c, &wiped->polled_by);
+    replica_codec_bool(c, &wiped->is_new);
+}
+
 static void save_note(struct gossip_bucket *bucket, struct bucket_wiper *wiper, struct replica_id goal)
 {
     wiper->noted = goal;
@@ -99,22 +122,20 @@ int bucket_wipe_purged(struct gossip_bucket *bucket, struct bucket_volume *volum
                        struct replica_pack_reader *payload)
 {
     const struct replica_volume *replica = bucket_replica(bucket, volume);
-    struct replica_vector applied;
-    struct replica_id id;
+    struct purged purged;
     bool is_due;
-    const int rv = replica_pack_read_id(payload, &id) != 0 || replica_vector_read(payload, &applied) != 0
-                       ? REPLICA_E_MALFORMED
-                       : replica_purge_is_due(replica, &is_due);
+    const int rv = REPLICA_READ(payload, code_purged, &purged) != 0 ? REPLICA_E_MALFORMED
+                                                                    : replica_purge_is_due(replica, &is_due);
     (void)from;
     if (rv != 0)
         return rv;
     if (is_due || volume->wiper == NULL ||
-        !replica_vector_covers(&replica_volume_state(replica)->applied, &applied))
+        !replica_vector_covers(&replica_volume_state(replica)->applied, &purged.applied))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it has not erased the files yet");
     else if (bucket_point_is_running(volume) && !replica_id_equal(&caller->store, &bucket->self))
         bucket_remote_fail(bucket, caller, REPLICA_E_BUSY, "it is writing a recovery point");
     else
-        accept_poll(bucket, volume->wiper, &id, caller);
+        accept_poll(bucket, volume->wiper, &purged.wipe, caller);
     return 0;
 }
 
@@ -132,24 +153,16 @@ static int on_polled(struct gossip_bucket *bucket, void *wiper, const struct buc
 static int poll_voters(struct gossip_bucket *bucket, struct bucket_wiper *wiper, enum bucket_method method)
 {
     const struct gossip_configuration *configuration = &bucket_entry(bucket, wiper->volume)->configuration;
-    struct replica_buffer payload = {.size = 0};
-    struct bucket_question question = {.volume = wiper->volume->id, .method = method, .payload = &payload};
-    int rv = 0;
+    const struct bucket_question question = {.volume = wiper->volume->id, .method = method};
+    const struct purged purged = {wiper->id, wiper->applied};
     if (configuration->phase != GOSSIP_PHASE_FINAL)
         return end_call(
             bucket, wiper,
             &(struct bucket_answer){.code = REPLICA_E_BUSY, .reason = "the volume's voters are changing"});
-    if (method == BUCKET_METHOD_PURGED) {
-        replica_pack_id(&payload, &wiper->id);
-        replica_vector_pack(&payload, &wiper->applied);
-    }
     wiper->calls = configuration->voters_n;
-    for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
-        question.to = configuration->voters[i];
-        rv = bucket_remote_ask(bucket, &question, on_polled, wiper);
-    }
-    replica_buffer_close(&payload);
-    return rv;
+    if (method == BUCKET_METHOD_PURGED)
+        return BUCKET_ASK_VOTERS(bucket, question, code_purged, &purged, on_polled, wiper);
+    return bucket_remote_ask_voters(bucket, &question, on_polled, wiper);
 }
 
 /* The notes of the other voters */
@@ -168,14 +181,13 @@ int bucket_wipe_wiped(struct gossip_bucket *bucket, struct bucket_volume *volume
                       struct replica_pack_reader *payload)
 {
     struct bucket_wiper *wiper = volume->wiper;
-    struct replica_id digest, polled_by;
-    bool is_new;
+    struct wiped wiped;
     (void)from;
-    if (replica_pack_read_id(payload, &digest) != 0 || replica_pack_read_id(payload, &polled_by) != 0 ||
-        replica_pack_read_bool(payload, &is_new) != 0)
+    if (REPLICA_READ(payload, code_wiped, &wiped) != 0)
         return REPLICA_E_MALFORMED;
-    if (wiper != NULL && is_finished(bucket, wiper, &digest)) {
-        if (is_new || (!replica_id_is_zero(&polled_by) && replica_id_equal(&polled_by, &wiper->id))) {
+    if (wiper != NULL && is_finished(bucket, wiper, &wiped.digest)) {
+        if (wiped.is_new ||
+            (!replica_id_is_zero(&wiped.polled_by) && replica_id_equal(&wiped.polled_by, &wiper->id))) {
             bucket_remote_answer(bucket, caller, NULL);
             return 0;
         }
@@ -198,20 +210,15 @@ static int on_asked(struct gossip_bucket *bucket, void *context, const struct bu
 
 static int ask_archiver(struct gossip_bucket *bucket, struct bucket_wiper *wiper, struct replica_id goal)
 {
-    struct replica_buffer payload = {.size = 0};
     const struct bucket_question question = {
-        .volume = wiper->volume->id, .to_archiver = true, .method = BUCKET_METHOD_WIPED, .payload = &payload};
-    int rv;
+        .volume = wiper->volume->id, .to_archiver = true, .method = BUCKET_METHOD_WIPED};
     if (!replica_id_equal(&goal, &wiper->polled_goal))
         wiper->polled_by = (struct replica_id){{0}};
-    replica_pack_id(&payload, &replica_purge_state(bucket_replica(bucket, wiper->volume))->digest);
-    replica_pack_id(&payload, &wiper->polled_by);
-    replica_pack_bool(&payload, replica_id_is_zero(&wiper->noted));
+    const struct wiped wiped = {replica_purge_state(bucket_replica(bucket, wiper->volume))->digest,
+                                wiper->polled_by, replica_id_is_zero(&wiper->noted)};
     wiper->goal = goal;
     wiper->calls = 1;
-    rv = bucket_remote_ask(bucket, &question, on_asked, wiper);
-    replica_buffer_close(&payload);
-    return rv;
+    return BUCKET_ASK(bucket, question, code_wiped, &wiped, on_asked, wiper);
 }
 
 /* The schedule */

@@ -1,7 +1,9 @@
 #include "bucket/owner/bucket_probe.h"
 
 #include "bucket/format/bucket_page.h"
+#include "bucket/format/bucket_wire.h"
 #include "bucket/owner/bucket_prefix.h"
+#include "gossip/answer.h"
 #include "gossip/bucket_address.h"
 #include "volume/quorum/quorum.h"
 
@@ -39,6 +41,40 @@ struct bucket_probe {
     enum step step;
     char key[GOSSIP_BUCKET_KEY_MAX + 1]; /* while listing, the last key that was seen */
 };
+
+/* Releases without encryption omit the last field of both messages. */
+struct request {
+    const char *address;
+    size_t address_n;
+    struct replica_id predecessor;
+    bool encrypts;
+};
+
+static void code_request(struct replica_codec *c, struct request *request)
+{
+    replica_codec_str(c, &request->address, &request->address_n, GOSSIP_BUCKET_ADDRESS_MAX);
+    if (replica_codec_has_more(c, true))
+        replica_codec_id(c, &request->predecessor);
+    if (replica_codec_has_more(c, true))
+        replica_codec_bool(c, &request->encrypts);
+}
+
+struct verdict {
+    int code;
+    const char *reason;
+    size_t reason_n;
+    struct replica_id key_id;
+};
+
+static void code_verdict(struct replica_codec *c, struct verdict *verdict)
+{
+    replica_codec_begin(c);
+    bucket_wire_code(c, &verdict->code);
+    replica_codec_str(c, &verdict->reason, &verdict->reason_n, BUCKET_REASON_MAX);
+    if (replica_codec_has_more(c, true))
+        replica_codec_id(c, &verdict->key_id);
+    replica_codec_end(c);
+}
 
 /* Errors: BUSY, NOMEM. */
 static int add_probe(struct gossip_bucket *bucket, const char *address, size_t n,
@@ -108,14 +144,8 @@ static void note_failure(struct bucket_probe *probe, int code, const char *reaso
 
 static int send_verdict(struct gossip_bucket *bucket, struct bucket_probe *probe)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 3);
-    replica_pack_int(&payload, probe->code);
-    replica_pack_cstr(&payload, probe->reason);
-    replica_pack_id(&payload, &probe->key_id);
-    bucket_remote_answer(bucket, &probe->caller, &payload);
-    replica_buffer_close(&payload);
+    const struct verdict verdict = {probe->code, probe->reason, strlen(probe->reason), probe->key_id};
+    BUCKET_ANSWER(bucket, &probe->caller, code_verdict, &verdict);
     remove_probe(bucket, probe);
     return 0;
 }
@@ -135,7 +165,7 @@ static int try_writing(struct gossip_bucket *bucket, void *context, const struct
     return run_step(bucket, probe, STEP_PUT);
 }
 
-static int refuse_foreign(void *context, const struct bucket_page_entry *entry)
+static int refuse_foreign(void *context, const struct gossip_bucket_listed *entry)
 {
     (void)context;
     return strncmp(entry->key, KEY_PREFIX, strlen(KEY_PREFIX)) == 0 ? 0 : REPLICA_E_EXISTS;
@@ -187,25 +217,22 @@ int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
 {
     struct bucket_probe *probe;
     const struct gossip_volume *predecessor;
-    struct replica_id id = {{0}};
-    const char *address;
-    size_t n;
+    struct request request = {.encrypts = false};
     int rv;
     (void)volume;
     (void)from;
-    if (replica_pack_read_str(payload, GOSSIP_BUCKET_ADDRESS_MAX, &address, &n) != 0 ||
-        !gossip_bucket_address_is_valid(address, n))
+    if (REPLICA_READ(payload, code_request, &request) != 0 ||
+        !gossip_bucket_address_is_valid(request.address, request.address_n))
         return REPLICA_E_MALFORMED;
-    rv = add_probe(bucket, address, n, &probe);
+    rv = add_probe(bucket, request.address, request.address_n, &probe);
     if (rv != 0) {
         bucket_remote_fail(bucket, caller, rv, "too many buckets are being checked at once; try again");
         return 0;
     }
     probe->caller = *caller;
     predecessor = bucket_prefix_predecessor(bucket, probe->address);
-    replica_pack_read_id(payload, &id);
-    replica_pack_read_bool(payload, &probe->encrypts);
-    if (predecessor != NULL && replica_id_equal(&id, &predecessor->id))
+    probe->encrypts = request.encrypts;
+    if (predecessor != NULL && replica_id_equal(&request.predecessor, &predecessor->id))
         return bucket_prefix_check_abandoned(bucket, predecessor, try_writing, probe);
     return run_step(bucket, probe, STEP_LIST);
 }
@@ -214,20 +241,17 @@ int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
 
 static void answer_request(struct gossip_bucket *bucket, struct bucket_probe *probe)
 {
-    struct replica_buffer payload = {.size = 0};
-    replica_pack_uint(&payload, probe->epoch);
-    if (probe->encrypts)
-        replica_pack_id(&payload, &probe->key_id);
+    const struct gossip_bucket_probed probed = {probe->epoch,
+                                                probe->encrypts ? probe->key_id : (struct replica_id){{0}}};
     if (probe->code == 0 && probe->passed_n == 0)
         note_failure(
             probe, REPLICA_E_UNAVAILABLE,
             "the bucket could not be checked, because no storage node that supports buckets answered; "
             "start or upgrade the storage nodes");
     if (probe->code == 0)
-        gossip_update_answer(bucket->update, probe->token, 0, &payload, false);
+        gossip_answer_give(bucket->update, probe->token, &probed, sizeof probed, NULL, false);
     else
         quorum_answer_code(bucket->update, probe->token, probe->code, probe->reason, false);
-    replica_buffer_close(&payload);
     remove_probe(bucket, probe);
 }
 
@@ -258,17 +282,12 @@ static bucket_done_fn on_verdict;
 static int ask_target(struct gossip_bucket *bucket, struct bucket_probe *probe,
                       const struct replica_id *store, const struct replica_id *predecessor)
 {
-    struct replica_buffer payload = {.size = 0};
-    const struct bucket_question question = {
-        .to = *store, .method = BUCKET_METHOD_PROBE, .payload = &payload};
-    int rv;
-    replica_pack_cstr(&payload, probe->address);
-    replica_pack_id(&payload, predecessor != NULL ? predecessor : &(struct replica_id){{0}});
-    replica_pack_bool(&payload, probe->encrypts);
+    const struct bucket_question question = {.to = *store, .method = BUCKET_METHOD_PROBE};
+    const struct request request = {probe->address, strlen(probe->address),
+                                    predecessor != NULL ? *predecessor : (struct replica_id){{0}},
+                                    probe->encrypts};
     probe->waiting[probe->waiting_n++] = *store;
-    rv = bucket_remote_ask(bucket, &question, on_verdict, probe);
-    replica_buffer_close(&payload);
-    return rv;
+    return BUCKET_ASK(bucket, question, code_request, &request, on_verdict, probe);
 }
 
 /* A new volume takes over an abandoned prefix under the next epoch, and collects its objects as garbage. All voters of the
@@ -285,13 +304,11 @@ static int ask_if_abandoned(struct gossip_bucket *bucket, struct bucket_probe *p
     return rv;
 }
 
-/* A voter has passed. For an encrypted volume, all voters must also name the same key in the rest of their verdicts. */
+/* A voter has passed. For an encrypted volume, all voters must also name the same key. */
 static void count_passed(const struct gossip_bucket *bucket, struct bucket_probe *probe,
-                         const struct replica_id *voter, struct replica_pack_reader *verdict)
+                         const struct replica_id *voter, struct replica_id key_id)
 {
-    struct replica_id key_id = {{0}};
     const char *problem = NULL;
-    replica_pack_read_id(verdict, &key_id);
     if (replica_id_is_zero(&key_id))
         problem = "its release cannot encrypt buckets; upgrade it";
     else if (probe->passed_n > 0 && !replica_id_equal(&key_id, &probe->key_id))
@@ -308,25 +325,20 @@ static int on_verdict(struct gossip_bucket *bucket, void *context, const struct 
 {
     struct bucket_probe *probe = context;
     const struct gossip_volume *predecessor = bucket_prefix_predecessor(bucket, probe->address);
-    struct replica_pack_reader reader;
-    const char *reason = "";
-    int64_t code = 0;
-    size_t n = 0, at = 0;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &n);
-    replica_pack_read_int(&reader, &code);
-    replica_pack_read_str(&reader, BUCKET_REASON_MAX, &reason, &n);
-    if (code == REPLICA_E_EXISTS && probe->is_new_volume && probe->epoch == 0 && predecessor != NULL &&
-        predecessor->configuration.voters_n > 0)
+    struct verdict verdict = {.code = 0};
+    const bool has_verdict = BUCKET_READ(answer, code_verdict, &verdict) == 0;
+    size_t at = 0;
+    if (verdict.code == REPLICA_E_EXISTS && probe->is_new_volume && probe->epoch == 0 &&
+        predecessor != NULL && predecessor->configuration.voters_n > 0)
         return ask_if_abandoned(bucket, probe, predecessor);
-    if (probe->epoch > 0 && reader.failed)
+    if (probe->epoch > 0 && !has_verdict)
         explain(bucket, probe, &answer->from, REPLICA_E_EXISTS, "", 0);
     else if (answer->code != 0 && answer->code != REPLICA_E_UNAVAILABLE)
         explain(bucket, probe, &answer->from, answer->code, answer->reason, strlen(answer->reason));
-    else if (!reader.failed && code < 0 && code >= INT32_MIN)
-        explain(bucket, probe, &answer->from, (int)code, reason, n);
-    else if (!reader.failed && code == 0)
-        count_passed(bucket, probe, &answer->from, &reader);
+    else if (has_verdict && verdict.code < 0)
+        explain(bucket, probe, &answer->from, verdict.code, verdict.reason, verdict.reason_n);
+    else if (has_verdict)
+        count_passed(bucket, probe, &answer->from, verdict.key_id);
     while (!replica_id_equal(&probe->waiting[at], &answer->from))
         at++;
     probe->waiting[at] = probe->waiting[--probe->waiting_n];

@@ -10,6 +10,7 @@
  * makes sure that the point has everything, and withdraws the sign. */
 #include "bucket/point/bucket_point_state.h"
 
+#include "bucket/format/bucket_wire.h"
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/bucket_status.h"
 #include "volume/quorum/quorum.h"
@@ -39,14 +40,10 @@ int bucket_point_stop_state(struct gossip_bucket *bucket, struct bucket_volume *
                             struct replica_pack_reader *payload)
 {
     const bool is_flushed = volume->points != NULL && volume->points->is_flushed;
-    struct replica_buffer state = {.size = 0};
+    const uint64_t state = !bucket->is_stopping ? STOP_RUNNING : is_flushed ? STOP_FLUSHED : STOP_FLUSHING;
     (void)from;
     (void)payload;
-    replica_pack_uint(&state, !bucket->is_stopping ? STOP_RUNNING
-                              : is_flushed         ? STOP_FLUSHED
-                                                   : STOP_FLUSHING);
-    bucket_remote_answer(bucket, caller, &state);
-    replica_buffer_close(&state);
+    BUCKET_ANSWER(bucket, caller, bucket_wire_number, &state);
     return 0;
 }
 
@@ -111,11 +108,9 @@ static int poll_voters(struct gossip_bucket *bucket, struct point_stop *stop)
 static int on_state(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_stop *stop = job;
-    struct replica_pack_reader reader;
     uint64_t state = STOP_FLUSHED;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
     if (answer->code == 0)
-        replica_pack_read_uint(&reader, UINT64_MAX, &state);
+        (void)BUCKET_READ(answer, bucket_wire_number, &state);
     if (state == STOP_FLUSHING || (answer->code != 0 && ++stop->silences < SILENCES_MAX)) {
         stop->poll_at_ms = bucket->time.now_ms + POLL_MS;
         gossip_update_wake(bucket->update, stop->poll_at_ms);

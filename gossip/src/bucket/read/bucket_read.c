@@ -180,32 +180,18 @@ static int wait_for_url(struct bucket_download *download)
     return 0;
 }
 
-/* One item of an answer. The text is borrowed. */
-struct signature {
-    int code;
-    const uint8_t *text;
-    size_t size;
-    uint64_t valid_ms;
-};
-
-static struct signature read_signature(struct replica_pack_reader *reader)
+static struct bucket_signature read_signature(struct replica_pack_reader *reader)
 {
     static const char MALFORMED[] = "the voter's answer to a request for a URL is malformed";
-    struct signature signature = {.code = 0};
-    int64_t code = 0;
-    size_t items = 0;
-    replica_pack_read_array(reader, 3, &items);
-    replica_pack_read_int(reader, &code);
-    replica_pack_read_bin(reader, GOSSIP_BUCKET_URL_MAX, &signature.text, &signature.size);
-    replica_pack_read_uint(reader, UINT32_MAX, &signature.valid_ms);
-    if (reader->failed || items != 3 || code > 0 || code < INT32_MIN || signature.size == 0)
-        return (struct signature){REPLICA_E_MALFORMED, (const uint8_t *)MALFORMED, sizeof MALFORMED - 1, 0};
-    signature.code = (int)code;
+    struct bucket_signature signature;
+    if (REPLICA_READ(reader, bucket_wire_signature, &signature) != 0)
+        return (struct bucket_signature){REPLICA_E_MALFORMED, (const uint8_t *)MALFORMED,
+                                         sizeof MALFORMED - 1, 0};
     return signature;
 }
 
 static const struct url *add_url(const struct batch *batch, const struct replica_id *object,
-                                 const struct signature *signature)
+                                 const struct bucket_signature *signature)
 {
     struct url *url = &batch->reader->urls[batch->reader->next_url];
     batch->reader->next_url = (batch->reader->next_url + 1) % URLS_MAX;
@@ -215,13 +201,13 @@ static const struct url *add_url(const struct batch *batch, const struct replica
         return NULL;
     url->volume = batch->volume;
     url->object = *object;
-    url->until_ms = batch->asked_ms + signature->valid_ms * URL_USED_PERCENT / 100;
+    url->until_ms = batch->asked_ms + (uint64_t)signature->valid_ms * URL_USED_PERCENT / 100;
     return url;
 }
 
 /* Starts or fails the downloads that wait for the URL of one object. Their callbacks may start further ones. */
 static int resume_waiting(const struct batch *batch, const struct replica_id *object,
-                          const struct signature *signature)
+                          const struct bucket_signature *signature)
 {
     struct bucket_reader *reader = batch->reader;
     const struct gossip_volume *entry = gossip_control_volume(reader->bucket->control, &batch->volume);
@@ -259,10 +245,10 @@ static int on_urls(struct gossip_bucket *bucket, void *context, const struct buc
     replica_pack_reader_init(&reader, answer->data, answer->size);
     replica_pack_read_array(&reader, batch->n, &n);
     for (size_t i = 0; rv == 0 && i < batch->n; i++) {
-        const struct signature signature =
+        const struct bucket_signature signature =
             answer->code == 0 ? read_signature(&reader)
-                              : (struct signature){answer->code, (const uint8_t *)answer->reason,
-                                                   strlen(answer->reason), 0};
+                              : (struct bucket_signature){answer->code, (const uint8_t *)answer->reason,
+                                                          strlen(answer->reason), 0};
         rv = resume_waiting(batch, &batch->objects[i], &signature);
     }
     free(batch);
@@ -272,21 +258,12 @@ static int on_urls(struct gossip_bucket *bucket, void *context, const struct buc
 static int send_batch(struct batch *batch)
 {
     struct gossip_bucket *bucket = batch->reader->bucket;
-    struct replica_buffer payload = {.size = 0};
-    int rv;
-    replica_pack_array(&payload, batch->n);
-    for (size_t i = 0; i < batch->n; i++)
-        replica_pack_id(&payload, &batch->objects[i]);
-    bucket_data_key_pack_support(bucket, &batch->volume, &payload);
+    const struct bucket_question question = {.volume = batch->volume, .method = BUCKET_METHOD_READ_URLS};
+    const struct bucket_objects request = {batch->objects, batch->n,
+                                           bucket_data_key_is_needed(bucket, &batch->volume)};
     batch->is_sent = true;
     batch->asked_ms = bucket->time.now_ms;
-    rv = bucket_remote_ask(bucket,
-                           &(struct bucket_question){.volume = batch->volume,
-                                                     .method = BUCKET_METHOD_READ_URLS,
-                                                     .payload = &payload},
-                           on_urls, batch);
-    replica_buffer_close(&payload);
-    return rv;
+    return BUCKET_ASK(bucket, question, bucket_wire_read_urls, &request, on_urls, batch);
 }
 
 int bucket_read_flush(struct bucket_reader *reader)

@@ -7,7 +7,7 @@
 #ifndef GOSSIP_SRC_BUCKET_READ_H
 #define GOSSIP_SRC_BUCKET_READ_H
 
-#include "bucket/bucket.h"
+#include "bucket/format/bucket_wire.h"
 #include "transfer/swarm_bucket.h"
 
 /* bucket_locate.c */
@@ -33,9 +33,6 @@ int bucket_read_start(struct bucket_reader *reader, struct bucket_download *down
 int bucket_read_flush(struct bucket_reader *reader);
 
 /* bucket_read_urls.c */
-
-/* Objects in one request. Their URLs fit into one answer. */
-#define BUCKET_READ_URLS_MAX 12
 
 /* [object, …] → [[code, the URL or a reason, the ms for which the URL is valid], …] */
 bucket_method_fn bucket_read_urls_serve;

@@ -56,29 +56,20 @@ static void answer_if_done(struct gossip_bucket *bucket, struct signing *signing
     free_signing(signing);
 }
 
-static void pack_item(struct item *item, int code, const void *text, size_t size, uint64_t valid_ms)
+static void pack_item(struct item *item, int code, const void *text, size_t size, uint32_t valid_ms)
 {
-    replica_pack_array(&item->packed, 3);
-    replica_pack_int(&item->packed, code);
-    replica_pack_bin(&item->packed, text, size);
-    replica_pack_uint(&item->packed, valid_ms);
+    const struct bucket_signature signature = {code, text, size, valid_ms};
+    REPLICA_ENCODE(&item->packed, bucket_wire_signature, &signature);
 }
 
 static int on_signed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct item *item = context;
-    struct replica_pack_reader reader;
-    const char *url = "";
-    size_t n, size = 0;
-    uint64_t valid_ms = 0;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &n);
-    replica_pack_read_str(&reader, GOSSIP_BUCKET_URL_MAX, &url, &size);
-    replica_pack_read_uint(&reader, UINT32_MAX, &valid_ms);
+    const struct gossip_bucket_url url = gossip_bucket_url_of(answer->data, answer->size);
     if (answer->code != 0)
         pack_item(item, answer->code, answer->reason, strlen(answer->reason), 0);
     else
-        pack_item(item, 0, reader.failed ? "" : url, reader.failed ? 0 : size, valid_ms);
+        pack_item(item, 0, url.text, url.size, url.valid_ms);
     item->signing->pending--;
     answer_if_done(bucket, item->signing);
     return 0;
@@ -123,23 +114,20 @@ int bucket_read_urls_serve(struct gossip_bucket *bucket, struct bucket_volume *v
     struct replica_id objects[BUCKET_READ_URLS_MAX];
     struct bucket_reads *reads = bucket_read_urls_state(volume);
     struct signing *signing;
-    size_t n = 0;
+    struct bucket_objects request = {.ids = objects};
     int rv = 0;
     (void)from;
-    replica_pack_read_array(payload, BUCKET_READ_URLS_MAX, &n);
-    for (size_t i = 0; i < n; i++)
-        replica_pack_read_id(payload, &objects[i]);
-    if (payload->failed)
+    if (REPLICA_READ(payload, bucket_wire_read_urls, &request) != 0)
         return REPLICA_E_MALFORMED;
-    if (!bucket_data_key_check_support(bucket, caller, payload))
+    if (!bucket_data_key_check_support(bucket, caller, request.decrypts))
         return 0;
     if (reads == NULL || (signing = calloc(1, sizeof *signing)) == NULL)
         return REPLICA_E_NOMEM;
     signing->caller = *caller;
-    signing->n = n;
+    signing->n = request.n;
     signing->reads = reads;
     replica_list_append(&reads->signings, &signing->link);
-    for (size_t i = 0; rv == 0 && i < n; i++) {
+    for (size_t i = 0; rv == 0 && i < request.n; i++) {
         signing->items[i].signing = signing;
         rv = sign(bucket, volume, &objects[i], &signing->items[i]);
     }

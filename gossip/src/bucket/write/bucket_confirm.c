@@ -3,6 +3,7 @@
 
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/write/bucket_register.h"
+#include "gossip/answer.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -85,14 +86,11 @@ static int on_head(struct gossip_bucket *bucket, void *context, const struct buc
 {
     struct head *head = context;
     struct checking *checking = head->checking;
-    struct replica_pack_reader reader;
-    uint64_t size = 0;
+    const uint64_t size = GOSSIP_ANSWER(uint64_t, answer->data, answer->size);
     int rv = 0;
     head->is_pending = false;
     checking->pending_n--;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    if (answer->code != REPLICA_E_NOTFOUND &&
-        (answer->code != 0 || replica_pack_read_uint(&reader, UINT64_MAX, &size) != 0))
+    if (answer->code != 0 && answer->code != REPLICA_E_NOTFOUND)
         checking->has_unanswered = true;
     else if (head->object.size == 0)
         checking->is_behind = checking->is_behind || size == 0;
@@ -153,15 +151,12 @@ int bucket_confirm_method(struct gossip_bucket *bucket, struct bucket_volume *vo
                           struct replica_pack_reader *payload)
 {
     struct replica_id objects[BUCKET_CONFIRM_OBJECTS_MAX];
+    struct bucket_objects request = {.ids = objects};
     struct bucket_job *job;
-    size_t n = 0;
     (void)from;
-    replica_pack_read_array(payload, BUCKET_CONFIRM_OBJECTS_MAX, &n);
-    for (size_t i = 0; i < n && !payload->failed; i++)
-        replica_pack_read_id(payload, &objects[i]);
-    if (payload->failed)
+    if (REPLICA_READ(payload, bucket_wire_confirm, &request) != 0)
         return REPLICA_E_MALFORMED;
     job = bucket_job_serve(bucket, sizeof *job, volume, caller);
     return job == NULL ? REPLICA_E_NOMEM
-                       : bucket_confirm_check(bucket, volume, objects, n, bucket_job_finish, job);
+                       : bucket_confirm_check(bucket, volume, objects, request.n, bucket_job_finish, job);
 }

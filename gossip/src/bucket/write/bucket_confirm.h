@@ -10,8 +10,7 @@
 
 #include "bucket/bucket_id_set.h"
 #include "bucket/bucket_job.h"
-
-#define BUCKET_CONFIRM_OBJECTS_MAX 256 /* of one check */
+#include "bucket/format/bucket_wire.h"
 
 /* Checks the objects (copied; they may repeat) on this voter. The answer is 0 if all exist with their sizes, or:
  *   STALE  Some are retired, perhaps by this check.

@@ -53,24 +53,17 @@ static int ask_batch(struct gossip_bucket *bucket, void *job, const struct bucke
 {
     struct asking *asking = job;
     const struct bucket_id_set *objects = &asking->confirm->objects;
-    struct replica_buffer payload = {.size = 0};
-    const struct bucket_question question = {
-        .volume = asking->job.entry.id, .method = BUCKET_METHOD_CONFIRM, .payload = &payload};
-    size_t n = 0;
-    int rv;
+    const struct bucket_question question = {.volume = asking->job.entry.id, .method = BUCKET_METHOD_CONFIRM};
+    struct replica_id ids[BUCKET_CONFIRM_OBJECTS_MAX];
+    struct bucket_objects batch = {.ids = ids};
     (void)unused;
-    for (asking->end = asking->first; asking->end < objects->capacity && n < BUCKET_CONFIRM_OBJECTS_MAX;
+    for (asking->end = asking->first; asking->end < objects->capacity && batch.n < BUCKET_CONFIRM_OBJECTS_MAX;
          asking->end++)
-        n += !replica_id_is_zero(&objects->slots[asking->end]);
-    if (n == 0)
+        if (!replica_id_is_zero(&objects->slots[asking->end]))
+            ids[batch.n++] = objects->slots[asking->end];
+    if (batch.n == 0)
         return bucket_job_succeed(bucket, job, NULL);
-    replica_pack_array(&payload, n);
-    for (size_t i = asking->first; i < asking->end; i++)
-        if (!replica_id_is_zero(&objects->slots[i]))
-            replica_pack_id(&payload, &objects->slots[i]);
-    rv = bucket_remote_ask(bucket, &question, on_verdict, job);
-    replica_buffer_close(&payload);
-    return rv;
+    return BUCKET_ASK(bucket, question, bucket_wire_confirm, &batch, on_verdict, job);
 }
 
 int bucket_confirm_ask(struct gossip_bucket *bucket, const struct bucket_volume *volume,

@@ -8,6 +8,7 @@
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/write/bucket_confirm.h"
 #include "gossip/access.h"
+#include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
@@ -15,8 +16,6 @@
 #include "volume/quorum/quorum_bucket.h"
 
 #include <stdlib.h>
-
-#define OBJECT_SIZE_MAX (REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX)
 
 static struct replica_id derive_id(const struct replica_id *nonce, const struct replica_id *writer,
                                    uint64_t size, uint64_t index_size, uint64_t wall_ms)
@@ -70,14 +69,6 @@ static struct gossip_bucket_order *new_order(const struct gossip_bucket *bucket,
     return bucket_call_new_order(operation, bucket_entry(bucket, registration->volume), key);
 }
 
-static void read_sizes(struct replica_pack_reader *payload, struct replica_object *object)
-{
-    replica_pack_read_uint(payload, OBJECT_SIZE_MAX, &object->size);
-    replica_pack_read_uint(payload,
-                           object->size < REPLICA_OBJECT_INDEX_MAX ? object->size : REPLICA_OBJECT_INDEX_MAX,
-                           &object->index_size);
-}
-
 /* Goes on with `next` once the volume is known to own its prefix. If two clusters have claimed it at once, the winner's
  * collector deletes the loser's objects. */
 static int check_owner(struct gossip_bucket *bucket, struct registration *registration, bucket_done_fn *next)
@@ -109,16 +100,11 @@ static void issue(struct gossip_bucket *bucket, struct registration *registratio
 static int on_presigned(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
-    struct replica_buffer payload;
+    const struct gossip_bucket_url url = gossip_bucket_url_of(answer->data, answer->size);
+    const struct bucket_grant grant = {registration->ticket, url.text, url.size, url.valid_ms};
     if (has_failed(bucket, registration, answer))
         return 0;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 3);
-    replica_pack_id(&payload, &registration->ticket.object);
-    replica_pack_id(&payload, &registration->ticket.nonce);
-    replica_buffer_append(&payload, answer->data, answer->size);
-    bucket_remote_answer(bucket, &registration->caller, &payload);
-    replica_buffer_close(&payload);
+    BUCKET_ANSWER(bucket, &registration->caller, bucket_wire_grant, &grant);
     bucket_register_batch_remove(registration);
     return 0;
 }
@@ -144,24 +130,19 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
                               const struct bucket_caller *caller, const struct gossip_principal *from,
                               struct replica_pack_reader *payload)
 {
-    struct replica_object object = {.size = 0};
+    struct bucket_write_url request = {.encrypts = false};
     struct registration *registration;
-    const uint8_t *digest;
-    size_t items, n;
     (void)from;
-    replica_pack_read_array(payload, SIZE_MAX, &items);
-    read_sizes(payload, &object);
-    replica_pack_read_bin(payload, GOSSIP_BUCKET_DIGEST_SIZE, &digest, &n);
-    if (payload->failed || n != GOSSIP_BUCKET_DIGEST_SIZE || object.index_size == 0)
+    if (REPLICA_READ(payload, bucket_wire_write_url, &request) != 0)
         return REPLICA_E_MALFORMED;
-    if (!bucket_data_key_check_support(bucket, caller, payload))
+    if (!bucket_data_key_check_support(bucket, caller, request.encrypts))
         return 0;
     registration =
         refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, 0);
     if (registration == NULL)
         return 0;
-    registration->object = object;
-    memcpy(registration->digest, digest, n);
+    registration->object = request.object;
+    memcpy(registration->digest, request.digest, sizeof request.digest);
     return check_owner(bucket, registration, presign);
 }
 
@@ -170,12 +151,9 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
 static int on_head(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
-    struct replica_pack_reader reader;
-    uint64_t size = 0;
+    const uint64_t size = GOSSIP_ANSWER(uint64_t, answer->data, answer->size);
     if (has_failed(bucket, registration, answer))
         return 0;
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_uint(&reader, UINT64_MAX, &size);
     if (size != registration->object.size && !REPLICA_MUTANT(BUCKET_REGISTER_ANY_SIZE)) {
         bucket_register_batch_fail(bucket, registration, REPLICA_E_MISMATCH,
                                    "an uploaded object has the wrong size in the bucket");
@@ -200,25 +178,19 @@ static bool is_from_seat(const struct gossip_bucket *bucket, const struct bucket
 }
 
 /* The index is that of the object, so it yields the sizes and the offsets. */
-static int read_new(struct replica_pack_reader *payload, const struct replica_id *writer,
+static int read_new(const struct bucket_register *request, const struct replica_id *writer,
                     struct replica_object *ret_object, struct replica_extent **ret_extents, size_t *ret_n)
 {
-    struct replica_id nonce, expected;
-    const uint8_t *index;
-    size_t index_size;
-    int rv;
-    replica_pack_read_id(payload, &ret_object->id);
-    replica_pack_read_id(payload, &nonce);
-    if (replica_pack_read_bin(payload, REPLICA_OBJECT_INDEX_MAX, &index, &index_size) != 0)
-        return REPLICA_E_MALFORMED;
-    rv = replica_extent_index_read(index, index_size, ret_extents, ret_n);
+    const size_t index_size = request->index_size;
+    struct replica_id expected;
+    const int rv = replica_extent_index_read(request->index, index_size, ret_extents, ret_n);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_MALFORMED;
-    ret_object->size = ret_object->index_size = index_size;
+    *ret_object = (struct replica_object){request->ticket.object, index_size, index_size};
     for (size_t i = 0; i < *ret_n; i++)
         ret_object->size += replica_extent_size(&(*ret_extents)[i]);
-    expected =
-        derive_id(&nonce, writer, ret_object->size, index_size, replica_catalog_object_ms(&ret_object->id));
+    expected = derive_id(&request->ticket.nonce, writer, ret_object->size, index_size,
+                         replica_catalog_object_ms(&ret_object->id));
     if (*ret_n > BUCKET_REGISTER_LOCATIONS_MAX)
         return REPLICA_E_MALFORMED;
     return replica_id_equal(&expected, &ret_object->id) || REPLICA_MUTANT(BUCKET_REGISTER_ANY_ID)
@@ -228,7 +200,7 @@ static int read_new(struct replica_pack_reader *payload, const struct replica_id
 
 static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct bucket_caller *caller, const struct gossip_principal *from,
-                       struct replica_pack_reader *payload)
+                       const struct bucket_register *request)
 {
     const struct replica_id claimant =
         is_from_seat(bucket, volume, from) ? (struct replica_id){{0}} : from->store;
@@ -236,7 +208,7 @@ static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volum
     struct replica_extent *extents = NULL;
     struct replica_object object;
     size_t n;
-    int rv = read_new(payload, &from->store, &object, &extents, &n);
+    int rv = read_new(request, &from->store, &object, &extents, &n);
     if (rv == 0)
         registration = bucket_register_batch_add(bucket, volume, caller, n);
     if (registration != NULL) {
@@ -251,19 +223,19 @@ static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volum
 }
 
 /* A seat passes on the claimants of the locations that it inherits from. Any other node makes its own claims. */
-static int read_locations(const struct gossip_bucket *bucket, struct registration *registration,
-                          const struct gossip_principal *from, struct replica_pack_reader *payload)
+static struct registration *add_with_locations(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                               const struct bucket_caller *caller,
+                                               const struct gossip_principal *from,
+                                               struct bucket_locations locations)
 {
-    const bool is_trusted = is_from_seat(bucket, registration->volume, from);
-    for (size_t i = 0; i < registration->locations_n; i++) {
-        if (replica_catalog_read_location(payload, &registration->locations[i]) != 0) {
-            bucket_register_batch_remove(registration);
-            return REPLICA_E_MALFORMED;
-        }
+    const bool is_trusted = is_from_seat(bucket, volume, from);
+    struct registration *registration = bucket_register_batch_add(bucket, volume, caller, locations.n);
+    for (size_t i = 0; registration != NULL && i < locations.n; i++) {
+        registration->locations[i] = locations.items[i];
         if (!is_trusted)
             registration->locations[i].claimant = from->store;
     }
-    return 0;
+    return registration;
 }
 
 /* After a refusal, the writer uploads the data instead. */
@@ -288,35 +260,21 @@ static int confirm_inherited(struct gossip_bucket *bucket, struct registration *
                                 on_confirmed, registration);
 }
 
-static int receive_inherited(struct gossip_bucket *bucket, struct bucket_volume *volume,
-                             const struct bucket_caller *caller, const struct gossip_principal *from,
-                             struct replica_pack_reader *payload)
-{
-    struct registration *registration;
-    size_t n;
-    if (replica_pack_read_array(payload, BUCKET_REGISTER_INHERITED_MAX, &n) != 0)
-        return REPLICA_E_MALFORMED;
-    registration = bucket_register_batch_add(bucket, volume, caller, n);
-    if (registration == NULL)
-        return 0;
-    if (read_locations(bucket, registration, from, payload) != 0)
-        return REPLICA_E_MALFORMED;
-    return confirm_inherited(bucket, registration);
-}
-
 int bucket_register_receive(struct gossip_bucket *bucket, struct bucket_volume *volume,
                             const struct bucket_caller *caller, const struct gossip_principal *from,
                             struct replica_pack_reader *payload)
 {
-    uint64_t kind;
-    size_t items;
-    replica_pack_read_array(payload, SIZE_MAX, &items);
-    if (replica_pack_read_uint(payload, BUCKET_REGISTER_INHERITED, &kind) != 0)
+    struct replica_location inherited[BUCKET_REGISTER_INHERITED_MAX];
+    struct bucket_register request = {.inherited.items = inherited};
+    struct registration *registration;
+    if (REPLICA_READ(payload, bucket_wire_register, &request) != 0)
         return REPLICA_E_MALFORMED;
     if (refuses(bucket, volume, caller))
         return 0;
-    return kind == BUCKET_REGISTER_NEW ? receive_new(bucket, volume, caller, from, payload)
-                                       : receive_inherited(bucket, volume, caller, from, payload);
+    if (request.kind == BUCKET_REGISTER_NEW)
+        return receive_new(bucket, volume, caller, from, &request);
+    registration = add_with_locations(bucket, volume, caller, from, request.inherited);
+    return registration == NULL ? 0 : confirm_inherited(bucket, registration);
 }
 
 /* COPY */
@@ -362,21 +320,16 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
                          const struct bucket_caller *caller, const struct gossip_principal *from,
                          struct replica_pack_reader *payload)
 {
-    struct replica_object source = {.size = 0};
+    struct replica_location locations[BUCKET_REGISTER_LOCATIONS_MAX];
+    struct bucket_copy request = {.locations.items = locations};
     const struct gossip_volume *origin;
     struct registration *registration;
-    struct replica_id origin_id;
-    size_t items, n;
-    replica_pack_read_array(payload, SIZE_MAX, &items);
-    replica_pack_read_id(payload, &origin_id);
-    replica_pack_read_id(payload, &source.id);
-    read_sizes(payload, &source);
-    if (replica_pack_read_array(payload, BUCKET_REGISTER_LOCATIONS_MAX, &n) != 0)
+    if (REPLICA_READ(payload, bucket_wire_copy, &request) != 0)
         return REPLICA_E_MALFORMED;
-    origin = gossip_control_volume(bucket->control, &origin_id);
+    origin = gossip_control_volume(bucket->control, &request.origin);
     if (origin == NULL || origin->bucket.address[0] == '\0' || !gossip_scope_allows(from, origin, false) ||
         !gossip_scope_allows(bucket->principal, origin, false) ||
-        gossip_access_check_copy(bucket->control, &origin_id, &from->store, &volume->id) != 0) {
+        gossip_access_check_copy(bucket->control, &request.origin, &from->store, &volume->id) != 0) {
         bucket_remote_fail(bucket, caller, REPLICA_E_DENIED,
                            "the source volume has no bucket, or this node or the voter may not read it");
         return 0;
@@ -386,14 +339,13 @@ int bucket_register_copy(struct gossip_bucket *bucket, struct bucket_volume *vol
                            "the server cannot copy from or to an encrypted bucket");
         return 0;
     }
-    registration =
-        refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, n);
+    registration = refuses(bucket, volume, caller)
+                       ? NULL
+                       : add_with_locations(bucket, volume, caller, from, request.locations);
     if (registration == NULL)
         return 0;
-    if (read_locations(bucket, registration, from, payload) != 0)
-        return REPLICA_E_MALFORMED;
-    registration->origin = origin_id;
-    registration->origin_object = source.id;
-    registration->object = source;
+    registration->origin = request.origin;
+    registration->origin_object = request.object.id;
+    registration->object = request.object;
     return check_owner(bucket, registration, order_copy);
 }

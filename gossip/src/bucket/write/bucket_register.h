@@ -7,21 +7,8 @@
 #ifndef GOSSIP_SRC_BUCKET_REGISTER_H
 #define GOSSIP_SRC_BUCKET_REGISTER_H
 
-#include "bucket/bucket.h"
+#include "bucket/format/bucket_wire.h"
 
-/* Locations in one REGISTER of existing objects. Each costs up to three reads, and all are checked in one step. */
-#define BUCKET_REGISTER_INHERITED_MAX 256
-/* Locations of one new or copied object. The op list of a catalog commit stays inside its record, so that a voter whose
- * store is full can take it. */
-#define BUCKET_REGISTER_LOCATIONS_MAX 700
-
-/* The first item of a REGISTER. */
-enum bucket_register_kind { BUCKET_REGISTER_NEW, BUCKET_REGISTER_INHERITED };
-
-/* An object id, and the nonce that proves to any voter for which writer and size it was issued. */
-struct bucket_ticket {
-    struct replica_id object, nonce;
-};
 struct bucket_ticket bucket_register_issue(struct gossip_bucket *bucket, const struct replica_id *writer,
                                            uint64_t size, uint64_t index_size);
 /* Whether a copy of an object is usable in the target. Each encrypted volume has its own keys. */

@@ -125,28 +125,24 @@ static bool is_crowded(const struct bucket_registrar *registrar)
 static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume, uint64_t batch, int code,
                       const char *reason, const struct replica_dot *dot)
 {
-    struct replica_vector vector = replica_volume_state(bucket_replica(bucket, volume))->applied;
-    struct replica_buffer payload;
-    if (dot != NULL && replica_vector_raise(&vector, &dot->actor, dot->seq) != 0) {
+    struct bucket_registered answer = {.vector =
+                                           replica_volume_state(bucket_replica(bucket, volume))->applied};
+    if (dot != NULL && replica_vector_raise(&answer.vector, &dot->actor, dot->seq) != 0) {
         code = REPLICA_E_BUSY;
         reason = "the volume's voters are changing";
     }
     if (is_crowded(volume->registrar))
         volume->registrar->crowded_until_ms = bucket->time.now_ms + CROWD_MS;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_vector_pack(&payload, &vector);
-    replica_pack_bool(&payload, bucket->time.now_ms < volume->registrar->crowded_until_ms);
+    answer.is_crowded = bucket->time.now_ms < volume->registrar->crowded_until_ms;
     REPLICA_LIST_EACH (struct registration, at, &volume->registrar->queue, link) {
         if (at->stage != REGISTRATION_COMMITTING || at->batch != batch)
             continue;
         if (code == 0)
-            bucket_remote_answer(bucket, &at->caller, &payload);
+            BUCKET_ANSWER(bucket, &at->caller, bucket_wire_registered, &answer);
         else
             bucket_remote_fail(bucket, &at->caller, code, reason);
         bucket_register_batch_remove(at);
     }
-    replica_buffer_close(&payload);
 }
 
 static int on_committed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)

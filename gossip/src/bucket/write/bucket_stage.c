@@ -13,6 +13,7 @@
  * written is covered within its deps only with the help of another node's claims. */
 #include "bucket/write/bucket_stage.h"
 
+#include "bucket/format/bucket_wire.h"
 #include "bucket/write/bucket_confirm.h"
 #include "replica/mutant.h"
 #include "replica/table.h"
@@ -684,21 +685,13 @@ static int tend_offer(struct gossip_bucket *bucket, struct stage *stage, size_t 
 /* Asks the voters not to retire the objects that were issued since then. This only saves work. */
 static int ask_to_keep(struct gossip_bucket *bucket, const struct bucket_volume *volume, uint64_t since_ms)
 {
-    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
     const uint32_t period_ms = bucket->options.grace_ms / KEEP_SHARE + 1;
-    struct replica_buffer payload = {.size = 0};
-    struct bucket_question question = {
-        .volume = volume->id, .method = BUCKET_METHOD_KEEP, .payload = &payload};
+    const struct bucket_question question = {.volume = volume->id, .method = BUCKET_METHOD_KEEP};
     int rv = 0;
     if (bucket->time.now_ms >= volume->stages->keep_at_ms) {
         volume->stages->keep_at_ms =
             bucket->time.now_ms + (period_ms < KEEP_MS_MAX ? period_ms : KEEP_MS_MAX);
-        replica_pack_uint(&payload, since_ms);
-        for (size_t i = 0; rv == 0 && i < configuration->voters_n; i++) {
-            question.to = configuration->voters[i];
-            rv = bucket_remote_ask(bucket, &question, NULL, NULL);
-        }
-        replica_buffer_close(&payload);
+        rv = BUCKET_ASK_VOTERS(bucket, question, bucket_wire_number, &since_ms, NULL, NULL);
     }
     gossip_update_wake(bucket->update, volume->stages->keep_at_ms);
     return rv;

@@ -137,15 +137,9 @@ static int fail_malformed(struct gossip_bucket *bucket, struct transfer *transfe
                                            .reason = "a voter's answer could not be decoded"});
 }
 
-/* Closes the payload. */
-static int ask(struct gossip_bucket *bucket, struct transfer *transfer, enum bucket_method method,
-               struct replica_buffer *payload, bucket_done_fn *done)
+static struct bucket_question question_of(const struct transfer *transfer, enum bucket_method method)
 {
-    const struct bucket_question question = {
-        .volume = transfer->upload->volume->id, .method = method, .payload = payload};
-    const int rv = bucket_remote_ask(bucket, &question, done, transfer);
-    replica_buffer_close(payload);
-    return rv;
+    return (struct bucket_question){.volume = transfer->upload->volume->id, .method = method};
 }
 
 /* COPYING and REGISTERING */
@@ -153,18 +147,13 @@ static int ask(struct gossip_bucket *bucket, struct transfer *transfer, enum buc
 static int on_registered(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct transfer *transfer = context;
-    struct replica_pack_reader reader;
-    struct replica_vector vector;
-    bool is_crowded = false;
-    size_t items;
+    struct bucket_registered registered;
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    if (replica_vector_read(&reader, &vector) != 0 || replica_pack_read_bool(&reader, &is_crowded) != 0 ||
-        replica_vector_join(&transfer->upload->registered, &vector) != 0)
+    if (BUCKET_READ(answer, bucket_wire_registered, &registered) != 0 ||
+        replica_vector_join(&transfer->upload->registered, &registered.vector) != 0)
         return fail_malformed(bucket, transfer);
-    transfer->upload->is_crowded = transfer->upload->is_crowded || is_crowded;
+    transfer->upload->is_crowded = transfer->upload->is_crowded || registered.is_crowded;
     transfer->upload->has_stored = transfer->upload->has_stored || transfer->stage == TRANSFER_COPYING;
     transfer->upload->registrar = answer->from;
     transfer->upload->bytes += transfer->bytes;
@@ -172,42 +161,29 @@ static int on_registered(struct gossip_bucket *bucket, void *context, const stru
     return 0;
 }
 
-static void pack_reused(struct replica_buffer *out, const struct transfer *transfer)
+static struct bucket_locations reused_of(const struct transfer *transfer)
 {
-    replica_pack_array(out, transfer->reused_n);
-    for (size_t i = 0; i < transfer->reused_n; i++)
-        replica_catalog_edit_pack_location(out, &transfer->upload->plan.reused[transfer->reused + i]);
+    return (struct bucket_locations){
+        transfer->reused_n > 0 ? &transfer->upload->plan.reused[transfer->reused] : NULL, transfer->reused_n};
 }
 
 static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    if (transfer->extents_n == 0) {
-        replica_pack_array(&payload, 2);
-        replica_pack_uint(&payload, BUCKET_REGISTER_INHERITED);
-        pack_reused(&payload, transfer);
-    } else {
-        replica_pack_array(&payload, 4);
-        replica_pack_uint(&payload, BUCKET_REGISTER_NEW);
-        replica_pack_id(&payload, &transfer->object.id);
-        replica_pack_id(&payload, &transfer->nonce);
-        replica_pack_bin(&payload, transfer->index.data, transfer->index.size);
-    }
-    return ask(bucket, transfer, BUCKET_METHOD_REGISTER, &payload, on_registered);
+    const struct bucket_register request = {.kind = transfer->extents_n == 0 ? BUCKET_REGISTER_INHERITED
+                                                                             : BUCKET_REGISTER_NEW,
+                                            .ticket = {transfer->object.id, transfer->nonce},
+                                            .index = transfer->index.data,
+                                            .index_size = transfer->index.size,
+                                            .inherited = reused_of(transfer)};
+    return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_REGISTER), bucket_wire_register, &request,
+                      on_registered, transfer);
 }
 
 static int ask_to_copy(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 5);
-    replica_pack_id(&payload, &transfer->upload->plan.origin);
-    replica_pack_id(&payload, &transfer->object.id);
-    replica_pack_uint(&payload, transfer->object.size);
-    replica_pack_uint(&payload, transfer->object.index_size);
-    pack_reused(&payload, transfer);
-    return ask(bucket, transfer, BUCKET_METHOD_COPY, &payload, on_registered);
+    const struct bucket_copy request = {transfer->upload->plan.origin, transfer->object, reused_of(transfer)};
+    return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_COPY), bucket_wire_copy, &request,
+                      on_registered, transfer);
 }
 
 /* PUTTING */
@@ -269,33 +245,23 @@ static int put(struct gossip_bucket *bucket, struct transfer *transfer, const st
 
 static int on_url(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
-    struct replica_pack_reader reader;
-    struct bucket_ticket ticket;
-    const char *url;
-    size_t items, n;
+    struct bucket_grant grant;
     if (answer->code != 0)
         return recover(bucket, context, answer);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    replica_pack_read_id(&reader, &ticket.object);
-    replica_pack_read_id(&reader, &ticket.nonce);
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    if (replica_pack_read_str(&reader, GOSSIP_BUCKET_URL_MAX, &url, &n) != 0 || n == 0)
+    if (BUCKET_READ(answer, bucket_wire_grant, &grant) != 0)
         return fail_malformed(bucket, context);
-    return put(bucket, context, &ticket, url, n);
+    return put(bucket, context, &grant.ticket, grant.url, grant.url_n);
 }
 
 static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    struct replica_buffer payload;
+    struct bucket_write_url request = {.object = transfer->object,
+                                       .encrypts =
+                                           bucket_data_key_is_needed(bucket, &transfer->upload->volume->id)};
+    memcpy(request.digest, transfer->digest, sizeof request.digest);
     transfer->stage = TRANSFER_ASKING;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 3);
-    replica_pack_uint(&payload, transfer->object.size);
-    replica_pack_uint(&payload, transfer->object.index_size);
-    replica_pack_bin(&payload, transfer->digest, sizeof transfer->digest);
-    bucket_data_key_pack_support(bucket, &transfer->upload->volume->id, &payload);
-    return ask(bucket, transfer, BUCKET_METHOD_WRITE_URL, &payload, on_url);
+    return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_WRITE_URL), bucket_wire_write_url, &request,
+                      on_url, transfer);
 }
 
 static int on_digest(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)

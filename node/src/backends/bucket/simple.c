@@ -83,7 +83,8 @@ static void got_head(struct node_bucket_task *task)
     if (node_bucket_task_check(task) && task->request.result.object_size == UINT64_MAX)
         node_bucket_task_fail(task, REPLICA_E_IO, S3_E_PROTOCOL,
                               "the server does not report the object's size");
-    replica_pack_uint(&task->data, plain_size(task, task->order->key, task->request.result.object_size));
+    const uint64_t size = plain_size(task, task->order->key, task->request.result.object_size);
+    replica_buffer_append(&task->data, &size, sizeof size);
     node_bucket_task_end(task);
 }
 
@@ -112,20 +113,18 @@ static bool is_listed(const struct node_bucket_task *task, const struct s3_entry
            strncmp(entry->key, listing->after, task->prefix_n + GOSSIP_BUCKET_KEY_MAX) > 0;
 }
 
-static void pack_page(struct node_bucket_task *task, const struct s3_page *page, size_t listed_n)
+static void pack_page(struct node_bucket_task *task, const struct s3_page *page)
 {
-    replica_pack_array(&task->data, 2);
-    replica_pack_bool(&task->data, page->next_token != NULL);
-    replica_pack_array(&task->data, listed_n);
+    replica_buffer_append(&task->data, &(bool){page->next_token != NULL}, sizeof(bool));
     for (size_t i = 0; i < page->entries_n; i++) {
-        const char *key;
-        if (!is_listed(task, &page->entries[i]))
+        const struct s3_entry *entry = &page->entries[i];
+        if (!is_listed(task, entry))
             continue;
-        key = page->entries[i].key + task->prefix_n;
-        replica_pack_array(&task->data, 3);
-        replica_pack_str(&task->data, key, strnlen(key, GOSSIP_BUCKET_KEY_MAX));
-        replica_pack_uint(&task->data, plain_size(task, key, page->entries[i].size));
-        replica_pack_uint(&task->data, page->entries[i].modified_ms);
+        const char *key = entry->key + task->prefix_n;
+        struct gossip_bucket_listed listed = {.size = plain_size(task, key, entry->size),
+                                              .modified_ms = entry->modified_ms};
+        memcpy(listed.key, key, strnlen(key, GOSSIP_BUCKET_KEY_MAX));
+        replica_buffer_append(&task->data, &listed, sizeof listed);
     }
 }
 
@@ -164,7 +163,7 @@ static void got_page(struct node_bucket_task *task)
     for (size_t i = 0; i < page->entries_n; i++)
         listed_n += is_listed(task, &page->entries[i]);
     if (listed_n > 0 || page->next_token == NULL) {
-        pack_page(task, page, listed_n);
+        pack_page(task, page);
     } else if (listing->pages_skipped++ < PAGES_SKIPPED_MAX) {
         request_page(task, page->next_token);
         return;
@@ -284,9 +283,10 @@ static void presigned(struct node_bucket_task *task)
     if (node_bucket_task_check(task) && result->url.size > GOSSIP_BUCKET_URL_MAX)
         node_bucket_task_fail(task, REPLICA_E_TOOBIG, S3_E_INVALID,
                               "the credentials' session token is too long for a presigned URL");
-    replica_pack_array(&task->data, 2);
-    replica_pack_cstr(&task->data, http_format_text(&result->url));
-    replica_pack_uint(&task->data, left_ms < task->order->valid_ms ? left_ms : task->order->valid_ms);
+    const uint32_t valid_ms = left_ms < task->order->valid_ms ? (uint32_t)left_ms : task->order->valid_ms;
+    const char *url = http_format_text(&result->url);
+    replica_buffer_append(&task->data, &valid_ms, sizeof valid_ms);
+    replica_buffer_append(&task->data, url, strlen(url));
     node_bucket_task_end(task);
 }
 

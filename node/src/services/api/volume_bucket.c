@@ -1,5 +1,6 @@
 #include "services/api/volume_bucket.h"
 
+#include "gossip/answer.h"
 #include "gossip/bucket_address.h"
 #include "gossip/scope.h"
 #include "services/api/methods.h"
@@ -115,12 +116,10 @@ void api_volume_bucket_probe(struct api_call *call, const struct replica_id *vol
 struct gossip_volume_bucket api_volume_bucket_probed(const struct api_bucket_choice *choice,
                                                      const uint8_t *result, size_t n)
 {
-    struct gossip_volume_bucket bucket = {.epoch = 0};
-    struct replica_pack_reader reader;
+    const struct gossip_bucket_probed probed = GOSSIP_ANSWER(struct gossip_bucket_probed, result, n);
+    struct gossip_volume_bucket bucket = {.epoch = probed.epoch, .encryption.key = probed.key_id};
     memcpy(bucket.address, choice->address, sizeof bucket.address);
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_uint(&reader, UINT64_MAX, &bucket.epoch);
-    if (replica_pack_read_id(&reader, &bucket.encryption.key) == 0)
+    if (gossip_bucket_encryption_is_on(&bucket.encryption))
         api_random_id(&bucket.encryption.salt);
     return bucket;
 }

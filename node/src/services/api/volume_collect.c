@@ -5,14 +5,14 @@
 
 static void reply_collected(struct api_call *call)
 {
-    static const char *const KEYS[GOSSIP_BUCKET_COLLECTED_ITEMS] = {
-        "retired_objects", "deleted_objects", "deleted_bytes", "repacked_bytes", "waiting_bytes"};
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    for (size_t i = 0; i < GOSSIP_BUCKET_COLLECTED_ITEMS; i++) {
-        uint64_t number = 0;
-        replica_pack_read_uint(&reader, UINT64_MAX, &number);
-        api_pack_uint(&call->result, KEYS[i], number);
-    }
+    struct replica_pack_reader reader = {.data = call->answer, .size = call->answer_n};
+    struct gossip_bucket_collected collected;
+    (void)REPLICA_READ(&reader, gossip_bucket_collect_code, &collected);
+    api_pack_uint(&call->result, "retired_objects", collected.retired_objects);
+    api_pack_uint(&call->result, "deleted_objects", collected.deleted_objects);
+    api_pack_uint(&call->result, "deleted_bytes", collected.deleted_bytes);
+    api_pack_uint(&call->result, "repacked_bytes", collected.repacked_bytes);
+    api_pack_uint(&call->result, "waiting_bytes", collected.waiting_bytes);
     api_call_reply(call);
 }
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-static int count_entry(void *context, const struct bucket_page_entry *entry)
+static int count_entry(void *context, const struct gossip_bucket_listed *entry)
 {
     (void)entry;
     ++*(int *)context;
@@ -19,14 +19,10 @@ static int read_page(const char *keys, bool has_more, size_t cut_bytes)
     char last[GOSSIP_BUCKET_KEY_MAX + 1] = "b";
     struct replica_buffer page = {.size = 0};
     int n = 0, rv;
-    replica_pack_array(&page, 2);
-    replica_pack_bool(&page, has_more);
-    replica_pack_array(&page, strlen(keys));
+    replica_buffer_append(&page, &has_more, sizeof has_more);
     for (; *keys != '\0'; keys++) {
-        replica_pack_array(&page, 3);
-        replica_pack_str(&page, keys, 1);
-        replica_pack_uint(&page, 1 /* size */);
-        replica_pack_uint(&page, 2 /* ms */);
+        const struct gossip_bucket_listed listed = {.key = {*keys}, .size = 1, .modified_ms = 2};
+        replica_buffer_append(&page, &listed, sizeof listed);
     }
     rv = bucket_page_read(&(struct bucket_answer){.data = page.data, .size = page.size - cut_bytes}, last,
                           count_entry, &n, &has_more);
@@ -44,10 +40,10 @@ static void keys_ascend_and_a_listing_advances(void **state)
     assert_int_equal(read_page("b", true, 0), REPLICA_E_MALFORMED);
 }
 
-static void every_truncated_page_is_malformed(void **state)
+static void a_truncated_entry_is_malformed(void **state)
 {
     (void)state;
-    for (size_t cut = 1; cut <= 13 /* the whole page */; cut++)
+    for (size_t cut = 1; cut < sizeof(struct gossip_bucket_listed); cut++)
         assert_int_equal(read_page("cd", false, cut), REPLICA_E_MALFORMED);
 }
 
@@ -55,7 +51,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_ascend_and_a_listing_advances),
-        cmocka_unit_test(every_truncated_page_is_malformed),
+        cmocka_unit_test(a_truncated_entry_is_malformed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,91 @@
+/* The payloads of calls between nodes (bucket.h) whose asker and server are in different files. The arrow leads to the
+ * answer. Decoded pointers borrow from the payload, unless the caller supplies the array. */
+#ifndef GOSSIP_SRC_BUCKET_WIRE_H
+#define GOSSIP_SRC_BUCKET_WIRE_H
+
+#include "bucket/bucket.h"
+
+#define BUCKET_READ_URLS_MAX       12    /* objects in one READ_URLS */
+#define BUCKET_CONFIRM_OBJECTS_MAX 256   /* objects in one CONFIRM */
+#define BUCKET_AUDIT_OBJECTS_MAX   16384 /* Their ids fit into one call. */
+/* Locations in one REGISTER of existing objects. Each costs up to three reads, and all are checked in one step. */
+#define BUCKET_REGISTER_INHERITED_MAX 256
+/* Locations of one new or copied object. The op list of a catalog commit stays inside its record, so that a voter whose
+ * store is full can take it. */
+#define BUCKET_REGISTER_LOCATIONS_MAX 700
+
+/* An object id, and the nonce that proves to any voter for which writer and size it was issued. */
+struct bucket_ticket {
+    struct replica_id object, nonce;
+};
+
+/* READ_URLS → a list with a signature for each object. CONFIRM has only the list of objects. */
+struct bucket_objects {
+    struct replica_id *ids; /* The caller supplies the array. */
+    size_t n;
+    bool decrypts; /* bucket_data_key.h */
+};
+struct bucket_signature {
+    int code;
+    const uint8_t *text; /* the URL, or with a code the reason */
+    size_t size;
+    uint32_t valid_ms;
+};
+void bucket_wire_read_urls(struct replica_codec *c, struct bucket_objects *objects);
+void bucket_wire_signature(struct replica_codec *c, struct bucket_signature *signature);
+void bucket_wire_confirm(struct replica_codec *c, struct bucket_objects *objects);
+
+/* WRITE_URL → a grant */
+struct bucket_write_url {
+    struct replica_object object; /* without an id */
+    uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE];
+    bool encrypts; /* bucket_data_key.h */
+};
+struct bucket_grant {
+    struct bucket_ticket ticket;
+    const char *url;
+    size_t url_n;
+    uint32_t valid_ms;
+};
+void bucket_wire_write_url(struct replica_codec *c, struct bucket_write_url *request);
+void bucket_wire_grant(struct replica_codec *c, struct bucket_grant *grant);
+
+/* REGISTER and COPY → registered */
+struct bucket_locations {
+    struct replica_location *items; /* The caller supplies the array. */
+    size_t n;
+};
+struct bucket_register {
+    enum { BUCKET_REGISTER_NEW, BUCKET_REGISTER_INHERITED } kind;
+    struct bucket_ticket ticket; /* NEW */
+    const uint8_t *index;
+    size_t index_size;
+    struct bucket_locations inherited; /* INHERITED */
+};
+struct bucket_copy {
+    struct replica_id origin;
+    struct replica_object object;
+    struct bucket_locations locations;
+};
+struct bucket_registered {
+    struct replica_vector vector; /* includes the commit of the registration */
+    bool is_crowded;
+};
+void bucket_wire_register(struct replica_codec *c, struct bucket_register *request);
+void bucket_wire_copy(struct replica_codec *c, struct bucket_copy *request);
+void bucket_wire_registered(struct replica_codec *c, struct bucket_registered *registered);
+
+/* EVACUATE, and the end of AUDIT: 1 to BUCKET_AUDIT_OBJECTS_MAX ascending ids. */
+struct bucket_sorted_ids {
+    const struct replica_id *ids;
+    size_t n;
+};
+void bucket_wire_sorted_ids(struct replica_codec *c, struct bucket_sorted_ids *objects);
+
+/* KEEP, and the answer of STOP_STATE. */
+void bucket_wire_number(struct replica_codec *c, uint64_t *number);
+
+/* A field that is zero or an error code. */
+void bucket_wire_code(struct replica_codec *c, int *code);
+
+#endif

@@ -150,6 +150,48 @@ int bucket_job_fail(struct gossip_bucket *bucket, void *job, int code, const cha
     return bucket_job_finish(bucket, job, &(struct bucket_answer){.code = code, .reason = reason});
 }
 
+/* Tasks */
+
+int bucket_job_run(struct gossip_bucket *bucket, void *job, bucket_done_fn *task)
+{
+    struct bucket_job *self = job;
+    if (self == NULL)
+        return REPLICA_E_NOMEM;
+    assert(self->task == NULL);
+    self->task = task;
+    return task(bucket, job, NULL);
+}
+
+void bucket_job_suspend(struct bucket_job *job, int line, enum bucket_job_wait wait)
+{
+    assert(job->task != NULL);
+    assert(job->wait == BUCKET_JOB_RUNNING);
+    job->line = line;
+    job->wait = wait;
+}
+
+int bucket_job_resume(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_job *job = context;
+    const enum bucket_job_wait wait = job->wait;
+    assert(wait != BUCKET_JOB_RUNNING); /* Each await has exactly one answer. */
+    job->wait = BUCKET_JOB_RUNNING;
+    return wait == BUCKET_JOB_AWAITING && answer->code != 0 ? bucket_job_finish(bucket, job, answer)
+                                                            : job->task(bucket, job, answer);
+}
+
+static int end_sleep(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
+{
+    (void)unused;
+    return bucket_job_resume(bucket, job, &(struct bucket_answer){.reason = ""});
+}
+
+int bucket_job_sleep(struct gossip_bucket *bucket, struct bucket_job *job, uint32_t delay_ms)
+{
+    bucket_job_set_timer(bucket, job, delay_ms, end_sleep);
+    return 0;
+}
+
 /* Calls */
 
 static int take_step(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)

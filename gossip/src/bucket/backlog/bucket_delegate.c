@@ -1,6 +1,3 @@
-/*   LIST ─▶ DRAIN ─▶ reload
- *
- * The LIST comes first, so that no voter takes over during an outage, and has requests in flight when it ends. */
 #include "bucket/backlog/bucket_delegate.h"
 
 #include "bucket/backlog/bucket_backlog.h"
@@ -37,22 +34,23 @@ static int check_progress(struct gossip_bucket *bucket, void *job, const struct 
     return 0;
 }
 
-static int on_drained(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    return answer->code != 0 ? bucket_job_fail(bucket, job, REPLICA_E_REFUSED, "%s", answer->reason)
-                             : bucket_job_reload(bucket, job, bucket_job_succeed);
-}
-
-static int ask_to_drain(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
+static int run_delegation(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     const struct delegation *delegation = job;
     const struct bucket_question question = {.volume = delegation->volume->id,
                                              .to = delegation->voter,
                                              .method = BUCKET_METHOD_DRAIN,
                                              .silence_ms = SILENCE_MS};
-    (void)unused;
-    bucket_job_set_timer(bucket, job, STALL_MS, check_progress);
-    return bucket_remote_ask(bucket, &question, on_drained, job);
+    BUCKET_TASK (job) {
+        /* The check comes first, so that no voter takes over during an outage, and has requests in flight when it ends. */
+        BUCKET_AWAIT(job, bucket_owner_check(bucket, delegation->volume, bucket_job_resume, job));
+        bucket_job_set_timer(bucket, job, STALL_MS, check_progress);
+        BUCKET_TRY(job, bucket_remote_ask(bucket, &question, bucket_job_resume, job));
+        if (answer->code != 0)
+            return bucket_job_fail(bucket, job, REPLICA_E_REFUSED, "%s", answer->reason);
+        BUCKET_TRY(job, bucket_job_reload(bucket, job, bucket_job_resume));
+    }
+    return bucket_job_succeed(bucket, job, NULL);
 }
 
 int bucket_delegate(struct gossip_bucket *bucket, struct bucket_volume *volume,
@@ -64,7 +62,7 @@ int bucket_delegate(struct gossip_bucket *bucket, struct bucket_volume *volume,
         return REPLICA_E_NOMEM;
     delegation->volume = volume;
     delegation->voter = *voter;
-    return bucket_owner_check(bucket, volume, bucket_job_then(&delegation->job, ask_to_drain), delegation);
+    return bucket_job_run(bucket, delegation, run_delegation);
 }
 
 /* The drain and the job both end with the volume. */

@@ -47,22 +47,6 @@ static int compare_object(void *context, const struct replica_object *object)
                                 listed[inventory->at].size == object->size);
 }
 
-static int request_page(struct inventory *inventory);
-
-static int compare_page(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
-{
-    struct inventory *inventory = job;
-    const int rv = replica_catalog_scan_objects(replica_volume_map(replica_of(inventory)), inventory->seq,
-                                                &inventory->position, SCAN_RECORDS, &bucket->update->reads,
-                                                compare_object, inventory);
-    if (rv == PAGE_ENDED)
-        return request_page(inventory);
-    if (rv != REPLICA_E_AGAIN)
-        return rv != 0 ? rv : bucket_job_succeed(bucket, job, unused);
-    bucket_job_set_timer(bucket, job, 1, compare_page);
-    return 0;
-}
-
 static int add_listed(void *context, const struct gossip_bucket_listed *entry)
 {
     struct inventory *inventory = context;
@@ -72,15 +56,6 @@ static int add_listed(void *context, const struct gossip_bucket_listed *entry)
     return 0;
 }
 
-static int on_page(struct gossip_bucket *bucket, void *job, const struct bucket_answer *page)
-{
-    struct inventory *inventory = job;
-    inventory->n = inventory->at = 0;
-    if (bucket_page_read(page, inventory->after, add_listed, inventory, &inventory->has_more) != 0)
-        return bucket_job_fail(bucket, job, REPLICA_E_MALFORMED, BUCKET_PAGE_MALFORMED);
-    return compare_page(bucket, job, NULL);
-}
-
 static int request_page(struct inventory *inventory)
 {
     struct gossip_bucket_order *order =
@@ -88,7 +63,32 @@ static int request_page(struct inventory *inventory)
     if (order != NULL)
         memcpy(order->other_key, inventory->after, sizeof order->other_key);
     inventory->seq = replica_volume_state(replica_of(inventory))->applied_seq;
-    return bucket_call_shell(inventory->bucket, order, bucket_job_then(&inventory->job, on_page), inventory);
+    return bucket_call_shell(inventory->bucket, order, bucket_job_resume, inventory);
+}
+
+/* Errors: AGAIN, PAGE_ENDED, and those of the catalog and the visitor. */
+static int compare_some(struct inventory *inventory)
+{
+    return replica_catalog_scan_objects(replica_volume_map(replica_of(inventory)), inventory->seq,
+                                        &inventory->position, SCAN_RECORDS, &inventory->bucket->update->reads,
+                                        compare_object, inventory);
+}
+
+static int run_inventory(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct inventory *inventory = job;
+    int rv = 0;
+    BUCKET_TASK (job) {
+        do {
+            BUCKET_AWAIT(job, request_page(inventory));
+            inventory->n = inventory->at = 0;
+            if (bucket_page_read(answer, inventory->after, add_listed, inventory, &inventory->has_more) != 0)
+                return bucket_job_fail(bucket, job, REPLICA_E_MALFORMED, BUCKET_PAGE_MALFORMED);
+            while ((rv = compare_some(inventory)) == REPLICA_E_AGAIN)
+                BUCKET_AWAIT(job, bucket_job_sleep(bucket, job, 1));
+        } while (rv == PAGE_ENDED);
+    }
+    return rv != 0 ? rv : bucket_job_succeed(bucket, job, NULL);
 }
 
 static void close_inventory(struct gossip_bucket *bucket, void *job)
@@ -106,5 +106,5 @@ int bucket_inventory_start(struct gossip_bucket *bucket, const struct gossip_vol
     inventory->job.close = close_inventory;
     inventory->bucket = bucket;
     inventory->visit = visit;
-    return request_page(inventory);
+    return bucket_job_run(bucket, inventory, run_inventory);
 }

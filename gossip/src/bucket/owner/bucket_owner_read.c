@@ -33,27 +33,24 @@ static void visit_sign(struct gossip_bucket *bucket, void *job, const struct buc
     reading->ownership.sign_ms = listed->modified_ms;
 }
 
-static int answer_ownership(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int run_reading(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     const struct reading *reading = job;
     (void)answer;
+    BUCKET_TASK (job) {
+        BUCKET_AWAIT(job,
+                     bucket_job_list(bucket, job, BUCKET_KEY_CLAIM, NULL, visit_claim, bucket_job_resume));
+        if (reading->owned_epoch != 0)
+            BUCKET_AWAIT(job,
+                         bucket_job_list(bucket, job, BUCKET_KEY_SIGN, NULL, visit_sign, bucket_job_resume));
+    }
     return bucket_job_finish(
         bucket, job, &(struct bucket_answer){.reason = "", .data = (const uint8_t *)&reading->ownership});
-}
-
-static int list_signs(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct reading *reading = job;
-    if (reading->owned_epoch == 0)
-        return answer_ownership(bucket, job, answer);
-    return bucket_job_list(bucket, &reading->job, BUCKET_KEY_SIGN, NULL, visit_sign, answer_ownership);
 }
 
 int bucket_owner_read(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
                       void *context)
 {
-    struct reading *reading = bucket_job_new(bucket, sizeof *reading, entry, done, context);
-    if (reading == NULL)
-        return REPLICA_E_NOMEM;
-    return bucket_job_list(bucket, &reading->job, BUCKET_KEY_CLAIM, NULL, visit_claim, list_signs);
+    return bucket_job_run(bucket, bucket_job_new(bucket, sizeof(struct reading), entry, done, context),
+                          run_reading);
 }

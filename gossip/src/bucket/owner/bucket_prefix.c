@@ -6,31 +6,34 @@
 
 #include <stdio.h>
 
-static bucket_done_fn on_parent;
-
-static int read_parent(struct gossip_bucket *bucket, struct bucket_job *job)
+/* Removes the last component. False: only the scheme and the bucket's name are left. */
+static bool go_to_parent(char *address)
 {
-    char *slash = strrchr(job->entry.bucket.address, '/');
-    if (slash[-1] == '/') /* That is the scheme's. */
-        return bucket_job_succeed(bucket, job, NULL);
+    char *slash = strrchr(address, '/');
+    if (slash[-1] == '/')
+        return false;
     *slash = '\0';
-    return bucket_owner_read(bucket, &job->entry, on_parent, job);
+    return true;
 }
 
-static int on_parent(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+static int check_parents(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
-    const struct bucket_ownership *ownership = (const void *)answer->data;
-    struct bucket_job *job = context;
-    if (answer->code == REPLICA_E_DENIED) /* Its own parents are then denied too. */
-        return bucket_job_succeed(bucket, job, NULL);
-    if (answer->code != 0)
-        return bucket_job_finish(bucket, job, answer);
-    if (ownership->epoch == 0)
-        return read_parent(bucket, job);
-    return bucket_job_fail(bucket, job, REPLICA_E_REFUSED,
-                           "the prefix is in use: it lies in %s, where another volume is stored; "
-                           "choose a prefix outside of that one",
-                           job->entry.bucket.address);
+    struct gossip_volume *parent = &((struct bucket_job *)job)->entry;
+    BUCKET_TASK (job) {
+        while (go_to_parent(parent->bucket.address)) {
+            BUCKET_TRY(job, bucket_owner_read(bucket, parent, bucket_job_resume, job));
+            if (answer->code == REPLICA_E_DENIED) /* Its own parents are then denied too. */
+                break;
+            if (answer->code != 0)
+                return bucket_job_finish(bucket, job, answer);
+            if (((const struct bucket_ownership *)(const void *)answer->data)->epoch != 0)
+                return bucket_job_fail(bucket, job, REPLICA_E_REFUSED,
+                                       "the prefix is in use: it lies in %s, where another volume is stored; "
+                                       "choose a prefix outside of that one",
+                                       parent->bucket.address);
+        }
+    }
+    return bucket_job_succeed(bucket, job, NULL);
 }
 
 int bucket_prefix_check_parents(struct gossip_bucket *bucket, const char *address, bucket_done_fn *done,
@@ -41,7 +44,7 @@ int bucket_prefix_check_parents(struct gossip_bucket *bucket, const char *addres
     if (job == NULL)
         return REPLICA_E_NOMEM;
     snprintf(job->entry.bucket.address, sizeof job->entry.bucket.address, "%s", address);
-    return read_parent(bucket, job);
+    return bucket_job_run(bucket, job, check_parents);
 }
 
 const struct gossip_volume *bucket_prefix_predecessor(const struct gossip_bucket *bucket, const char *address)
@@ -65,11 +68,18 @@ static bool was_never_written(const struct replica_volume *replica)
            replica_bookkeeping_inodes_without(replica) == 0;
 }
 
-static int compare_owner(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+static int check_abandoned(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
+    const struct gossip_volume *predecessor = &((struct bucket_job *)job)->entry;
+    const struct replica_volume *replica = attached_volume_replica(bucket->table, &predecessor->id);
+    BUCKET_TASK (job) {
+        if (predecessor->bucket.is_fenced || replica == NULL || !was_never_written(replica))
+            return bucket_job_fail(bucket, job, REPLICA_E_EXISTS, "the deleted volume may have data");
+        BUCKET_AWAIT(job, bucket_owner_read(bucket, predecessor, bucket_job_resume, job));
+    }
     const struct bucket_ownership *ownership = (const void *)answer->data;
-    struct bucket_job *job = context;
-    if (ownership->epoch != job->entry.bucket.epoch || !replica_id_equal(&ownership->owner, &job->entry.id))
+    if (ownership->epoch != predecessor->bucket.epoch ||
+        !replica_id_equal(&ownership->owner, &predecessor->id))
         return bucket_job_fail(bucket, job, REPLICA_E_EXISTS, "the prefix has another owner");
     return bucket_job_succeed(bucket, job, NULL);
 }
@@ -77,11 +87,7 @@ static int compare_owner(struct gossip_bucket *bucket, void *context, const stru
 int bucket_prefix_check_abandoned(struct gossip_bucket *bucket, const struct gossip_volume *predecessor,
                                   bucket_done_fn *done, void *context)
 {
-    const struct replica_volume *replica = attached_volume_replica(bucket->table, &predecessor->id);
-    struct bucket_job *job = bucket_job_new(bucket, sizeof *job, predecessor, done, context);
-    if (job == NULL)
-        return REPLICA_E_NOMEM;
-    if (predecessor->bucket.is_fenced || replica == NULL || !was_never_written(replica))
-        return bucket_job_fail(bucket, job, REPLICA_E_EXISTS, "the deleted volume may have data");
-    return bucket_owner_read(bucket, predecessor, bucket_job_then(job, compare_owner), job);
+    return bucket_job_run(bucket,
+                          bucket_job_new(bucket, sizeof(struct bucket_job), predecessor, done, context),
+                          check_abandoned);
 }

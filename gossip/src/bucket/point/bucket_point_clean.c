@@ -1,8 +1,6 @@
 /* Deletes superseded points, parts, signs of life and announcements, a batch at a time. An object is *old* once it has been
  * in the bucket for grace_ms.
  *
- *   LIST points, parts, signs, announcements ──▶ [make a point] ──▶ announce, check ──▶ DELETE ──▶ the next batch
- *
  * Of the old points, two stay: the newest, and the one with the latest base. Parts go if their base is earlier than that of
  * the newest old point. A stale archiver may still be about to write a point on such a base, so a new point is made first.
  * The stale one then has a lower stamp, and a round that gets a higher stamp lists the later base.
@@ -16,6 +14,7 @@
 #include "replica/array.h"
 #include "replica/mutant.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define BATCHES_MAX 100 /* of one cleaning, in case the server keeps what it says that it has deleted */
@@ -24,7 +23,8 @@ struct cleaning {
     struct bucket_job job;
     struct bucket_points *points;
     unsigned batches;
-    struct bucket_key new_base;            /* of a wipe; epoch 0: this is a usual cleaning */
+    bool is_wipe;
+    struct bucket_key new_base;            /* of a wipe; otherwise its epoch is 0 */
     struct bucket_key newest, latest_base; /* among the old points; epoch 0: there is none */
     struct bucket_key last_sign;           /* likewise, of the old signs */
     struct replica_buffer keys;            /* the batch */
@@ -61,7 +61,7 @@ static void add_to_batch(struct cleaning *cleaning, const struct bucket_key *key
         return;
     replica_pack_cstr(&cleaning->keys, bucket_key_format(key).text);
     cleaning->keys_n++;
-    cleaning->needs_point |= key->kind == BUCKET_KEY_PART || cleaning->new_base.epoch != 0;
+    cleaning->needs_point |= key->kind == BUCKET_KEY_PART || cleaning->is_wipe;
 }
 
 /* Visitors */
@@ -74,7 +74,7 @@ static void visit_point(struct gossip_bucket *bucket, void *job, const struct bu
     cleaning->found_n += is_same_key(&listed->key, &own);
     if (bucket_key_has_newer_base(&cleaning->new_base, &listed->key))
         add_to_batch(cleaning, &listed->key);
-    if (cleaning->new_base.epoch != 0 || !is_old(bucket, listed))
+    if (cleaning->is_wipe || !is_old(bucket, listed))
         return;
     if (!is_same_key(&cleaning->latest_base, &cleaning->newest))
         add_to_batch(cleaning, &cleaning->latest_base);
@@ -121,108 +121,111 @@ static void visit_announcement(struct gossip_bucket *bucket, void *job, const st
         add_to_batch(job, &listed->key);
 }
 
-/* Steps, from the last to the first */
+/* Batches */
 
-static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning);
-
-static int on_deleted(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct cleaning *cleaning = job;
-    if (cleaning->new_base.epoch != 0) /* Only a listing shows that the objects have gone. */
-        return cleaning->batches < BATCHES_MAX
-                   ? list_points(bucket, cleaning)
-                   : bucket_job_fail(bucket, job, REPLICA_E_BUSY, "the bucket still lists old metadata");
-    return cleaning->keys_n == GOSSIP_BUCKET_BATCH_MAX && cleaning->batches < BATCHES_MAX
-               ? list_points(bucket, cleaning)
-               : bucket_job_succeed(bucket, job, answer);
-}
-
-static void pack_batch(const struct cleaning *cleaning, struct replica_buffer *out)
-{
-    replica_pack_array(out, cleaning->keys_n);
-    replica_buffer_append(out, cleaning->keys.data, cleaning->keys.size);
-    out->failed |= cleaning->keys.failed;
-}
-
-static int delete_batch(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct cleaning *cleaning = job;
-    struct gossip_bucket_order *order =
-        bucket_call_new_order(GOSSIP_BUCKET_DELETE, &cleaning->job.entry, NULL);
-    (void)answer;
-    if (order != NULL)
-        pack_batch(cleaning, &order->bytes);
-    return bucket_call_shell(bucket, order, bucket_job_then(job, on_deleted), job);
-}
-
-static int announce_batch(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct cleaning *cleaning = job;
-    struct replica_buffer batch = {.size = 0};
-    int rv;
-    (void)answer;
-    pack_batch(cleaning, &batch);
-    rv = bucket_owner_announce(bucket, cleaning->points->volume, &batch, bucket_job_then(job, delete_batch),
-                               job);
-    replica_buffer_close(&batch);
-    return rv;
-}
-
-static int on_listed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct cleaning *cleaning = job;
-    struct bucket_points *points = cleaning->points;
-    const struct bucket_point *point = &cleaning->point;
-    if (point->epoch != 0 && point->base_hlc == points->last.base_hlc &&
-        (cleaning->found_n != point->archive.parts_n + 1 ||
-         cleaning->abandoned_bytes > cleaning->found_bytes))
-        points->needs_base = true;
-    if (cleaning->keys_n == 0)
-        return bucket_job_succeed(bucket, job, answer);
-    if (!cleaning->needs_point || REPLICA_MUTANT(CLEAN_WITHOUT_POINT))
-        return announce_batch(bucket, job, answer);
-    return bucket_point_make(bucket, points->volume, bucket_job_then(job, announce_batch), job);
-}
-
-static int list_announcements(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    (void)answer;
-    return bucket_job_list(bucket, job, BUCKET_KEY_DELETION, NULL, visit_announcement, on_listed);
-}
-
-static int list_signs(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    (void)answer;
-    return bucket_job_list(bucket, job, BUCKET_KEY_SIGN, NULL, visit_sign, list_announcements);
-}
-
-static int list_parts(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    const struct cleaning *cleaning = job;
-    (void)answer;
-    return bucket_job_list(bucket, job, BUCKET_KEY_PART, NULL, visit_part,
-                           cleaning->new_base.epoch != 0 ? on_listed : list_signs);
-}
-
-static int list_points(struct gossip_bucket *bucket, struct cleaning *cleaning)
+static int begin_batch(struct gossip_bucket *bucket, struct cleaning *cleaning)
 {
     struct bucket_point *point = &cleaning->point;
+    assert(cleaning->batches < BATCHES_MAX);
+    assert(cleaning->is_wipe || cleaning->new_base.epoch == 0);
     close_cleaning(bucket, cleaning);
     *cleaning = (struct cleaning){.job = cleaning->job,
                                   .points = cleaning->points,
                                   .batches = cleaning->batches + 1,
+                                  .is_wipe = cleaning->is_wipe,
                                   .new_base = cleaning->new_base,
                                   .newest = cleaning->new_base};
     if (bucket_record_copy_point(&cleaning->points->last, point) != 0)
         return REPLICA_E_NOMEM;
     if (point->parts != NULL)
         qsort(point->parts, (size_t)point->archive.parts_n, sizeof *point->parts, replica_array_by_id);
-    return bucket_job_list(bucket, &cleaning->job, BUCKET_KEY_POINT, NULL, visit_point, list_parts);
+    return 0;
 }
 
-/* NULL: there is no memory. */
-static struct cleaning *new_cleaning(struct gossip_bucket *bucket, struct bucket_volume *volume,
-                                     bucket_done_fn *done, void *context)
+/* Whether the listings lack an object of the last point, or abandoned parts outweigh it. */
+static bool needs_base(const struct cleaning *cleaning)
+{
+    const struct bucket_point *point = &cleaning->point;
+    return point->epoch != 0 && point->base_hlc == cleaning->points->last.base_hlc &&
+           (cleaning->found_n != point->archive.parts_n + 1 ||
+            cleaning->abandoned_bytes > cleaning->found_bytes);
+}
+
+static void pack_batch(const struct cleaning *cleaning, struct replica_buffer *out)
+{
+    assert(cleaning->keys_n > 0);
+    assert(cleaning->keys_n <= GOSSIP_BUCKET_BATCH_MAX);
+    replica_pack_array(out, cleaning->keys_n);
+    replica_buffer_append(out, cleaning->keys.data, cleaning->keys.size);
+    out->failed |= cleaning->keys.failed;
+}
+
+static int announce_batch(struct gossip_bucket *bucket, struct cleaning *cleaning)
+{
+    struct replica_buffer batch = {.size = 0};
+    pack_batch(cleaning, &batch);
+    const int rv =
+        bucket_owner_announce(bucket, cleaning->points->volume, &batch, bucket_job_resume, cleaning);
+    replica_buffer_close(&batch);
+    return rv;
+}
+
+static int delete_batch(struct gossip_bucket *bucket, struct cleaning *cleaning)
+{
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_DELETE, &cleaning->job.entry, NULL);
+    if (order != NULL)
+        pack_batch(cleaning, &order->bytes);
+    return bucket_call_shell(bucket, order, bucket_job_resume, cleaning);
+}
+
+static int list(struct gossip_bucket *bucket, void *job, enum bucket_key_kind kind,
+                bucket_job_visit_fn *visit)
+{
+    return bucket_job_list(bucket, job, kind, NULL, visit, bucket_job_resume);
+}
+
+static int run_cleaning(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct cleaning *cleaning = job;
+    struct bucket_points *points = cleaning->points;
+    (void)answer;
+    BUCKET_TASK (job) {
+        if (cleaning->is_wipe) {
+            while (points->round != NULL) /* It may have exported its base already, so it has to end first. */
+                BUCKET_AWAIT(job, bucket_point_make(bucket, points->volume, bucket_job_resume, job));
+            points->needs_base = true;
+            BUCKET_AWAIT(job, bucket_point_make(bucket, points->volume, bucket_job_resume, job));
+            cleaning->new_base = bucket_record_point_key(&points->last);
+        }
+        do {
+            if (cleaning->batches == BATCHES_MAX)
+                return cleaning->is_wipe ? bucket_job_fail(bucket, job, REPLICA_E_BUSY,
+                                                           "the bucket still lists old metadata")
+                                         : bucket_job_succeed(bucket, job, NULL);
+            if (begin_batch(bucket, cleaning) != 0)
+                return REPLICA_E_NOMEM;
+            BUCKET_AWAIT(job, list(bucket, job, BUCKET_KEY_POINT, visit_point));
+            BUCKET_AWAIT(job, list(bucket, job, BUCKET_KEY_PART, visit_part));
+            if (!cleaning->is_wipe) {
+                BUCKET_AWAIT(job, list(bucket, job, BUCKET_KEY_SIGN, visit_sign));
+                BUCKET_AWAIT(job, list(bucket, job, BUCKET_KEY_DELETION, visit_announcement));
+            }
+            points->needs_base |= needs_base(cleaning);
+            if (cleaning->keys_n == 0)
+                break;
+            if (cleaning->needs_point && !REPLICA_MUTANT(CLEAN_WITHOUT_POINT))
+                BUCKET_AWAIT(job, bucket_point_make(bucket, points->volume, bucket_job_resume, job));
+            BUCKET_AWAIT(job, announce_batch(bucket, cleaning));
+            BUCKET_AWAIT(job, delete_batch(bucket, cleaning));
+            /* A wipe lists again, because only a listing shows that the objects have gone. */
+        } while (cleaning->is_wipe || cleaning->keys_n == GOSSIP_BUCKET_BATCH_MAX);
+    }
+    return bucket_job_succeed(bucket, job, NULL);
+}
+
+static int start_cleaning(struct gossip_bucket *bucket, struct bucket_volume *volume, bool is_wipe,
+                          bucket_done_fn *done, void *context)
 {
     struct cleaning *cleaning =
         bucket_point_open(volume) == NULL
@@ -231,40 +234,18 @@ static struct cleaning *new_cleaning(struct gossip_bucket *bucket, struct bucket
     if (cleaning != NULL) {
         cleaning->job.close = close_cleaning;
         cleaning->points = volume->points;
+        cleaning->is_wipe = is_wipe;
     }
-    return cleaning;
+    return bucket_job_run(bucket, cleaning, run_cleaning);
 }
 
 int bucket_point_clean_start(struct gossip_bucket *bucket, struct bucket_points *points, bucket_done_fn *done)
 {
-    struct cleaning *cleaning = new_cleaning(bucket, points->volume, done, points);
-    return cleaning == NULL ? REPLICA_E_NOMEM : list_points(bucket, cleaning);
-}
-
-/* A wipe */
-
-static int on_rebased(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct cleaning *cleaning = job;
-    (void)answer;
-    cleaning->new_base = bucket_record_point_key(&cleaning->points->last);
-    return list_points(bucket, cleaning);
-}
-
-/* A round that is running may have exported its base already, so it has to end first. */
-static int make_base(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct bucket_points *points = ((struct cleaning *)job)->points;
-    (void)answer;
-    if (points->round != NULL)
-        return bucket_point_make(bucket, points->volume, bucket_job_then(job, make_base), job);
-    points->needs_base = true;
-    return bucket_point_make(bucket, points->volume, bucket_job_then(job, on_rebased), job);
+    return start_cleaning(bucket, points->volume, false, done, points);
 }
 
 int bucket_point_clean_all(struct gossip_bucket *bucket, struct bucket_volume *volume, bucket_done_fn *done,
                            void *context)
 {
-    struct cleaning *cleaning = new_cleaning(bucket, volume, done, context);
-    return cleaning == NULL ? REPLICA_E_NOMEM : make_base(bucket, cleaning, NULL);
+    return start_cleaning(bucket, volume, true, done, context);
 }

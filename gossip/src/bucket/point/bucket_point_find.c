@@ -56,38 +56,29 @@ static int decode_point(struct gossip_bucket *bucket, struct search *search,
     return rv;
 }
 
-static int list_points(struct gossip_bucket *bucket, struct search *search);
-
-static int on_point(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int run_search(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct search *search = job;
-    if (answer->code == REPLICA_E_NOTFOUND && ++search->attempts < ATTEMPTS_MAX)
-        return list_points(bucket, search);
+    BUCKET_TASK (job) {
+        do {
+            search->newest = (struct bucket_key){.epoch = 0};
+            BUCKET_AWAIT(
+                job, bucket_job_list(bucket, job, BUCKET_KEY_POINT, NULL, visit_point, bucket_job_resume));
+            if (search->newest.epoch == 0)
+                return bucket_job_fail(bucket, job, REPLICA_E_NOTFOUND,
+                                       "%s has no recovery point; check the bucket's name and the prefix",
+                                       search->job.entry.bucket.address);
+            BUCKET_TRY(job, bucket_job_get(bucket, job, &search->newest, bucket_job_resume));
+        } while (answer->code == REPLICA_E_NOTFOUND && ++search->attempts < ATTEMPTS_MAX);
+    }
     if (answer->code == REPLICA_E_MISMATCH)
         return bucket_job_fail(bucket, job, answer->code, "%s; " ADVICE, answer->reason);
     return answer->code != 0 ? bucket_job_finish(bucket, job, answer) : decode_point(bucket, search, answer);
 }
 
-static int get_point(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct search *search = job;
-    (void)answer;
-    if (search->newest.epoch == 0)
-        return bucket_job_fail(bucket, job, REPLICA_E_NOTFOUND,
-                               "%s has no recovery point; check the bucket's name and the prefix",
-                               search->job.entry.bucket.address);
-    return bucket_job_get(bucket, job, &search->newest, on_point);
-}
-
-static int list_points(struct gossip_bucket *bucket, struct search *search)
-{
-    search->newest = (struct bucket_key){.epoch = 0};
-    return bucket_job_list(bucket, &search->job, BUCKET_KEY_POINT, NULL, visit_point, get_point);
-}
-
 int bucket_point_find(struct gossip_bucket *bucket, const struct gossip_volume *entry, bucket_done_fn *done,
                       void *context)
 {
-    struct search *search = bucket_job_new(bucket, sizeof *search, entry, done, context);
-    return search == NULL ? REPLICA_E_NOMEM : list_points(bucket, search);
+    return bucket_job_run(bucket, bucket_job_new(bucket, sizeof(struct search), entry, done, context),
+                          run_search);
 }

@@ -24,46 +24,43 @@ int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_vol
                                      content, &bucket->update->reads, add_object, &confirm->objects);
 }
 
-static bucket_done_fn ask_batch;
-
-static int end_batch(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+/* Fills the batch from the slot `first` on, and sets `end`. False: no object is left. */
+static bool fill_batch(struct asking *asking, struct bucket_objects *batch)
 {
-    struct asking *asking = job;
-    asking->confirm->is_stalled = answer->code != 0;
-    if (answer->code != 0) {
-        bucket_job_set_timer(bucket, job, RETRY_MS, ask_batch);
-        return 0;
-    }
-    asking->first = asking->end;
-    return ask_batch(bucket, job, NULL);
-}
-
-/* An older voter does not know the method, and a writer without permission is refused at PREPARE. */
-static int on_verdict(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    if (answer->code == REPLICA_E_VERSION || answer->code == REPLICA_E_DENIED)
-        return bucket_job_succeed(bucket, job, NULL);
-    if (answer->code == REPLICA_E_IO)
-        return bucket_job_finish(bucket, job, answer);
-    return answer->code == REPLICA_E_STALE ? bucket_job_reload(bucket, job, end_batch)
-                                           : end_batch(bucket, job, answer);
-}
-
-static int ask_batch(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
-{
-    struct asking *asking = job;
     const struct bucket_id_set *objects = &asking->confirm->objects;
+    batch->n = 0;
+    for (asking->end = asking->first;
+         asking->end < objects->capacity && batch->n < BUCKET_CONFIRM_OBJECTS_MAX; asking->end++)
+        if (!replica_id_is_zero(&objects->slots[asking->end]))
+            batch->ids[batch->n++] = objects->slots[asking->end];
+    return batch->n > 0;
+}
+
+static int run_asking(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct asking *asking = job;
     const struct bucket_question question = {.volume = asking->job.entry.id, .method = BUCKET_METHOD_CONFIRM};
     struct replica_id ids[BUCKET_CONFIRM_OBJECTS_MAX];
     struct bucket_objects batch = {.ids = ids};
-    (void)unused;
-    for (asking->end = asking->first; asking->end < objects->capacity && batch.n < BUCKET_CONFIRM_OBJECTS_MAX;
-         asking->end++)
-        if (!replica_id_is_zero(&objects->slots[asking->end]))
-            ids[batch.n++] = objects->slots[asking->end];
-    if (batch.n == 0)
-        return bucket_job_succeed(bucket, job, NULL);
-    return BUCKET_ASK(bucket, question, bucket_wire_confirm, &batch, on_verdict, job);
+    BUCKET_TASK (job) {
+        while (fill_batch(asking, &batch)) {
+            BUCKET_TRY(job,
+                       BUCKET_ASK(bucket, question, bucket_wire_confirm, &batch, bucket_job_resume, job));
+            /* An older voter does not know the method, and a writer without permission is refused at PREPARE. */
+            if (answer->code == REPLICA_E_VERSION || answer->code == REPLICA_E_DENIED)
+                break;
+            if (answer->code == REPLICA_E_IO)
+                return bucket_job_finish(bucket, job, answer);
+            if (answer->code == REPLICA_E_STALE)
+                BUCKET_TRY(job, bucket_job_reload(bucket, job, bucket_job_resume));
+            asking->confirm->is_stalled = answer->code != 0;
+            if (asking->confirm->is_stalled)
+                BUCKET_AWAIT(job, bucket_job_sleep(bucket, job, RETRY_MS));
+            else
+                asking->first = asking->end;
+        }
+    }
+    return bucket_job_succeed(bucket, job, NULL);
 }
 
 int bucket_confirm_ask(struct gossip_bucket *bucket, const struct bucket_volume *volume,
@@ -74,5 +71,5 @@ int bucket_confirm_ask(struct gossip_bucket *bucket, const struct bucket_volume 
     if (asking == NULL)
         return REPLICA_E_NOMEM;
     asking->confirm = confirm;
-    return ask_batch(bucket, asking, NULL);
+    return bucket_job_run(bucket, asking, run_asking);
 }

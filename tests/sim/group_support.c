@@ -89,16 +89,11 @@ void test_job_expect_reason(struct test_job *job, struct world_call *call, int c
 {
     const int answered = world_call_wait(job->world, call);
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
     char reason[2 * GROUP_REASON_MAX];
-    const char *bytes;
-    size_t n;
     test_sound(job->world);
     assert_int_equal(answered, code);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, 1, &n);
-    assert_int_equal(replica_pack_read_str(&reader, sizeof reason - 1, &bytes, &n), 0);
-    snprintf(reason, sizeof reason, "%.*s", (int)n, bytes);
+    assert_in_range(answer->size, 1, sizeof reason - 1);
+    snprintf(reason, sizeof reason, "%.*s", (int)answer->size, (const char *)answer->data);
     if (strstr(reason, text) == NULL)
         fail_msg("the reason \"%s\" lacks \"%s\"", reason, text);
 }

@@ -72,14 +72,8 @@ static uint8_t *new_bytes(size_t n, uint64_t seed)
 static void expect_failure(struct test_bucket *test, struct world_call *call, int code, const char *words)
 {
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
-    const char *reason;
-    size_t n;
     assert_int_equal(world_call_wait(test->three.world, call), code);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    replica_pack_read_array(&reader, 1, &n);
-    assert_int_equal(replica_pack_read_str(&reader, SIZE_MAX, &reason, &n), 0);
-    assert_non_null(memmem(reason, n, words, strlen(words)));
+    assert_non_null(memmem(answer->data, answer->size, words, strlen(words)));
     assert_true(
         replica_view_info(world_view_find(test->three.world, WRITER, &test->three.views[WRITER]))->dirty > 0);
 }

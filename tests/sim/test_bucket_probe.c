@@ -39,14 +39,10 @@ static int probe(struct probing *probing, const char *address)
     struct world_call *call = world_call_request(
         world, CACHE, &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &request});
     const int rv = world_call_wait(world, call);
-    struct replica_pack_reader reader;
-    const char *text = "";
-    size_t n;
-    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-    replica_pack_read_array(&reader, 1, &n);
-    replica_pack_read_str(&reader, sizeof probing->reason, &text, &n);
-    snprintf(probing->reason, sizeof probing->reason, "%.*s", reader.failed ? 0 : (int)n,
-             reader.failed ? "" : text);
+    const struct replica_buffer *answer = world_call_answer(call);
+    const size_t n = rv == 0 ? 0 : answer->size;
+    snprintf(probing->reason, sizeof probing->reason, "%.*s", (int)n,
+             n == 0 ? "" : (const char *)answer->data);
     return rv;
 }
 

@@ -27,15 +27,10 @@ static void expect_ready(struct world *world, size_t node)
 static void expect_failure(struct world *world, struct world_call *call, int code, const char *expected)
 {
     const struct replica_buffer *answer = world_call_answer(call);
-    struct replica_pack_reader reader;
-    const char *text = "";
     char reason[TEXT_MAX];
-    size_t n;
     assert_int_equal(world_call_wait(world, call), code);
-    replica_pack_reader_init(&reader, answer->data, answer->size);
-    assert_int_equal(replica_pack_read_array(&reader, 1, &n), 0);
-    assert_int_equal(replica_pack_read_str(&reader, TEXT_MAX - 1, &text, &n), 0);
-    snprintf(reason, sizeof reason, "%.*s", (int)n, text);
+    assert_in_range(answer->size, 1, sizeof reason - 1);
+    snprintf(reason, sizeof reason, "%.*s", (int)answer->size, (const char *)answer->data);
     if (strncmp(reason, expected, strlen(expected)) != 0)
         fail_msg("the reason is \"%s\", not \"%s\"", reason, expected);
 }

@@ -148,21 +148,20 @@ static int count_change(void *context, const struct replica_target_name *name,
 static size_t count_changes(struct test_three *three, size_t node, const struct version *version)
 {
     struct replica_cut cut = {.position_n = 0};
-    size_t changes = 0, n;
+    size_t changes = 0;
     while (cut.phase != REPLICA_CUT_DONE) {
         const struct gossip_peer_request request = {
             .kind = GOSSIP_PEER_SHOW,
             .path = {(const char *)cut.position, cut.position_n},
             .view_options = {.volume = three->volume, .version = version->at}};
         struct world_call *call = world_call_request(three->world, node, &request);
-        struct replica_pack_reader reader;
-        const uint8_t *parts;
         assert_int_equal(world_call_wait(three->world, call), 0);
-        replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
-        replica_pack_read_array(&reader, 2, &n);
-        replica_cut_read(&reader, &cut);
-        assert_int_equal(replica_pack_read_bin(&reader, reader.size, &parts, &n), 0);
-        assert_int_equal(replica_cut_part_each(parts, n, count_change, &changes), 0);
+        const struct replica_buffer *answer = world_call_answer(call);
+        assert_true(answer->size >= sizeof cut);
+        cut = GOSSIP_ANSWER(struct replica_cut, answer->data, answer->size);
+        assert_int_equal(replica_cut_part_each(answer->data + sizeof cut, answer->size - sizeof cut,
+                                               count_change, &changes),
+                         0);
     }
     assert_int_equal(replica_stamp_compare(&cut.newest.stamp, &version->stamp), 0);
     assert_int_equal(changes, cut.newest.op_count);

@@ -1,31 +1,46 @@
-/* The successful answers to local requests. They never leave the process, so they are copied as structs and have no stable
- * format. Further bytes may follow a struct. */
+/* The answers to local requests. They never leave the process, so they are copied as structs and have no stable
+ * format. Further bytes may follow a struct. The answer of a failure is its reason as text, or is empty. */
 #ifndef GOSSIP_ANSWER_H
 #define GOSSIP_ANSWER_H
 
-#include "gossip/quorum.h"
 #include "gossip/step.h"
+#include "replica/error.h"
 #include "replica/pack.h"
 
-struct gossip_opened {
-    struct replica_id view;
-    uint64_t snapshot;
+#include <stdio.h>
+
+/* A progress answer, unless it is only a sign of life and therefore empty. */
+struct gossip_progress {
+    uint64_t bytes, total; /* A total of 0 is not known. */
+    uint64_t
+        received_bytes; /* of a FETCH: from peers, during this request. Its final answer has this struct too. */
+    uint64_t arrived;   /* of a group commit: ranks */
 };
 
-/* The paths that have lost a version follow, as MessagePack strings. */
-struct gossip_committed {
-    struct gossip_token token;
-    struct replica_id commit;
-    uint64_t ops, bytes; /* ops is 0 if nothing was to be committed. */
-    uint64_t lost_n;
-};
+/* A buffer that borrows n bytes, and must be neither changed nor closed. */
+#define GOSSIP_ANSWER_BYTES(bytes, n)                                                                        \
+    (&(const struct replica_buffer){.data = (uint8_t *)(uintptr_t)(bytes), .size = (n)})
 
-/* The changed paths follow, as MessagePack strings. */
-struct gossip_reloaded {
-    uint64_t before, after; /* the view's snapshots */
-    size_t changed_n;
-    bool is_complete; /* No other path has changed. */
-};
+static inline void gossip_answer_progress(struct gossip_update *update, uint64_t token,
+                                          struct gossip_progress progress)
+{
+    gossip_update_progress(update, token, GOSSIP_ANSWER_BYTES(&progress, sizeof progress));
+}
+
+static inline void gossip_answer_fail(struct gossip_update *update, uint64_t token, int code,
+                                      const char *reason, bool durable)
+{
+    gossip_update_answer(update, token, code, GOSSIP_ANSWER_BYTES(reason, strlen(reason)), durable);
+}
+
+/* Copies the reason of a failure, or the text of its code if there is no reason or it does not fit. */
+static inline void gossip_answer_reason(int code, const uint8_t *bytes, size_t n, char *ret_text, size_t size)
+{
+    if (n == 0 || n >= size)
+        snprintf(ret_text, size, "%s", replica_error_text(code));
+    else
+        snprintf(ret_text, size, "%.*s", (int)n, (const char *)bytes);
+}
 
 /* Answers with a struct of `size` bytes, and `tail`, which may be NULL. Both are borrowed. */
 static inline void gossip_answer_give(struct gossip_update *update, uint64_t token, const void *head,

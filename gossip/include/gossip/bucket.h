@@ -39,7 +39,7 @@ enum gossip_bucket_request_kind {
     GOSSIP_BUCKET_RECOVER, /* recovery: gossip/bucket_recover.h */
 };
 
-/* Of a GOSSIP_PEER_BUCKET request, which has the token, the volume and the timeout. A failure is answered with [reason]. */
+/* Of a GOSSIP_PEER_BUCKET request, which has the token, the volume and the timeout. */
 struct gossip_bucket_request {
     enum gossip_bucket_request_kind kind;
     const char *address;                           /* s3://BUCKET/PREFIX */

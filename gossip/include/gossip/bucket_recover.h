@@ -1,7 +1,7 @@
 /* The request GOSSIP_BUCKET_RECOVER, which makes a new volume from the newest recovery point below a prefix.
  * docs/internals/protocol-buckets.md, "Recovery", describes its steps.
  *
- * Progress answers are [bytes of metadata that were read, their total], at least once a second. The final answer is a
+ * Progress answers count the bytes of metadata that were read, and come at least once a second. The final answer is a
  * struct gossip_bucket_recovered. Errors:
  *   INVALID    The name is invalid, or the time lies outside the retained history.
  *   DENIED     This node may not vote or choose a bucket, lacks the bucket key, or the bucket refuses its credentials.

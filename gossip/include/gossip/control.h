@@ -112,7 +112,7 @@ int gossip_control_new(const struct gossip_control_options *options, struct repl
                        struct gossip_control **ret_control);
 void gossip_control_destroy(struct gossip_control **control);
 
-/* Requests of local callers; the answer carries the volume as in docs/internals/protocol-cluster.md, or a code: EXISTS,
+/* Requests of local callers; the answer is the volume's id, or a code: EXISTS,
  * NOTFOUND, INVALID, REFUSED (another version), UNAVAILABLE (no leader in time; nothing was proposed),
  * INDETERMINATE. A caller that was answered finds the change in this node's own copy. Repeating a proposal
  * that may have gone through is safe: each has a random id, which the log remembers. */
@@ -123,14 +123,14 @@ enum gossip_control_request_kind {
     GOSSIP_CONTROL_DELETE,
     GOSSIP_CONTROL_UNDELETE,
     /* of a name that this node's copy does not have, or no more: goes through the log, so that whatever was
-     * answered before it, anywhere, is in the copy afterwards. The volume, or NOTFOUND */
+     * answered before it, anywhere, is in the copy afterwards. The volume's id, or NOTFOUND */
     GOSSIP_CONTROL_LOOKUP,
     /* of a volume, by hand: the change has begun when this is answered; REFUSED with the reason if it
      * cannot */
     GOSSIP_CONTROL_VOTERS,
-    /* this node's seats are given to others for as long as this is asked every few seconds. Answer: [what is
-     * waited for, whether that is somebody who is not here]; with "" it has none any more, and is to be
-     * stopped */
+    /* this node's seats are given to others for as long as this is asked every few seconds. Answer: a bool that says
+     * whether it waits for a node that is offline, and as text what it waits for. Without a text it has no seat any more, and
+     * is to be stopped */
     GOSSIP_CONTROL_LEAVE,
     /* Enables `features` for a volume and changes its `settings`. Any setting enables GOSSIP_FEATURE_VERSIONS.
      * REFUSED with a reason that names the node, if the upgrade rule forbids it. */

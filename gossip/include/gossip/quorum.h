@@ -35,8 +35,8 @@ enum gossip_reload_mode { GOSSIP_RELOAD_QUORUM, GOSSIP_RELOAD_AT_LEAST, GOSSIP_R
 /* One rank's call of a group commit. The views of all ranks are published as one commit.
  *
  * The request's timeout limits the wait for the other ranks; once all have arrived, only a lack of progress ends the
- * commit. The answer is that of any commit, with the totals of the whole group. A progress answer has two more items:
- * the number of ranks that have arrived, and the size. A rank that is cancelled before all have arrived no longer counts.
+ * commit. The answer is that of any commit, with the totals of the whole group. A progress answer also has
+ * the number of ranks that have arrived. A rank that is cancelled before all have arrived no longer counts.
  *
  * Errors beyond those of any commit, after all of which nothing was published and the changes are kept:
  *   INVALID      the name, size or rank is out of range, or other ranks have given another size
@@ -68,8 +68,28 @@ void gossip_quorum_options_default(struct gossip_quorum_options *options);
     "the changes exceed the limit of one commit (64 MiB of metadata, about 300,000 files), so nothing was "  \
     "committed; work on one directory at a time"
 
+struct gossip_opened {
+    struct replica_id view;
+    uint64_t snapshot;
+};
+
+/* The paths that have lost a version follow, as MessagePack strings. */
+struct gossip_committed {
+    struct gossip_token token;
+    struct replica_id commit;
+    uint64_t ops, bytes; /* ops is 0 if nothing was to be committed. */
+    uint64_t lost_n;
+};
+
+/* The changed paths follow, as MessagePack strings. */
+struct gossip_reloaded {
+    uint64_t before, after; /* the view's snapshots */
+    size_t changed_n;
+    bool is_complete; /* No other path has changed. */
+};
+
 /* A COMMIT is answered with struct gossip_committed, and a RELOAD with struct gossip_reloaded (gossip/answer.h).
- * Both send progress answers meanwhile. A failure has a code, and the reason as [text].
+ * Both send progress answers meanwhile. A failure has a code, and the reason as text.
  * Errors of a COMMIT: UNAVAILABLE, NOSPACE, REFUSED, DELETED, DENIED, BUSY (nothing has happened, and the drafts are
  * kept); INDETERMINATE.
  * Errors of a RELOAD: UNAVAILABLE (the old snapshot stays), DELETED. */

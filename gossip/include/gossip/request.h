@@ -25,8 +25,8 @@ enum gossip_peer_request_kind {
      * voters → nothing, at once. In a volume with a bucket, all written contents are offered, and go there instead;
      * `content` is the version that they replace, if any */
     GOSSIP_PEER_OFFER,
-    /* volume, content, first, count (0: all) → when present: nothing, or for a whole content the bytes received
-     * meanwhile. Of a content that is larger than
+    /* volume, content, first, count (0: all) → when present: nothing, or for a whole content a struct
+     * gossip_progress. Of a content that is larger than
      * contents_limit only ranges of a few chunks, and what was read of it goes first. BUSY: all the space is
      * taken by what others are reading; ask again */
     GOSSIP_PEER_FETCH,
@@ -58,7 +58,7 @@ enum gossip_peer_request_kind {
      * reason: not yet. BUSY: another check is running. REFUSED: this node is a cache */
     GOSSIP_PEER_READINESS,
     /* view_options (only its volume, and its version: a commit or a time), mode, path (empty, or the position of the
-     * previous answer) → array [cut, parts]: that commit, and a page of its changes (replica/cut.h) */
+     * previous answer) → a struct replica_cut with that commit, and a page of its changes (replica/cut.h) */
     GOSSIP_PEER_SHOW,
     /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
      * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */

@@ -70,7 +70,7 @@ struct gossip_swarm_have gossip_swarm_report_have(const struct gossip_swarm *swa
                                                   const struct replica_id *volume,
                                                   const struct replica_content_id *content);
 
-/* If a bucket has failed for the fetch of that content, replaces *reason by [text], as in the answer of a failed fetch. */
+/* If a bucket has failed for the fetch of that content, replaces *reason by its text, as in the answer of a failed fetch. */
 void gossip_swarm_report_failure(const struct gossip_swarm *swarm, const struct replica_content_id *content,
                                  struct replica_buffer *reason);
 

@@ -5,6 +5,7 @@
 #include "bucket/bucket.h"
 
 #include "bucket/bucket_data_key.h"
+#include "gossip/answer.h"
 #include "replica/table.h"
 
 #include <assert.h>
@@ -196,15 +197,8 @@ static int finish_request(struct gossip_bucket *bucket, const struct bucket_call
         .code = call->code, .reason = "", .data = call->payload.data, .size = call->payload.size};
     char reason[BUCKET_REASON_MAX];
     if (call->code != 0) {
-        struct replica_pack_reader reader;
-        const char *text;
-        size_t n;
-        replica_pack_reader_init(&reader, answer.data, answer.size);
-        replica_pack_read_array(&reader, SIZE_MAX, &n);
-        replica_pack_read_str(&reader, INT32_MAX, &text, &n);
-        if (!reader.failed)
-            snprintf(reason, sizeof reason, "%.*s", (int)n, text);
-        answer.reason = reader.failed ? replica_error_text(call->code) : reason;
+        gossip_answer_reason(call->code, answer.data, answer.size, reason, sizeof reason);
+        answer.reason = reason;
     }
     return call->done(bucket, call->context, &answer);
 }

@@ -1,6 +1,7 @@
 /* What of a content is here: found when a fetch resumes, or arrived; and how a fetch ends. */
 #include "transfer/swarm_import.h"
 
+#include "gossip/answer.h"
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 
@@ -126,13 +127,10 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
 
 /* Ends */
 
-static void answer_filled(struct gossip_swarm *swarm, const struct swarm_waiter *waiter,
-                          struct gossip_update *update)
+static void answer_filled(const struct swarm_waiter *waiter, struct gossip_update *update)
 {
-    replica_buffer_clear(&swarm->payload);
-    replica_pack_array(&swarm->payload, 1);
-    replica_pack_uint(&swarm->payload, waiter->received_bytes);
-    gossip_update_answer(update, waiter->token, 0, &swarm->payload, false);
+    const struct gossip_progress progress = {.received_bytes = waiter->received_bytes};
+    gossip_answer_give(update, waiter->token, &progress, sizeof progress, NULL, false);
 }
 
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
@@ -141,7 +139,7 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
     if (replica_contents_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
         return false;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
-        answer_filled(swarm, waiter, update);
+        answer_filled(waiter, update);
     gossip_update_note(update, GOSSIP_NOTE_HAVE, &swarm->volumes[fetch->volume], NULL, &fetch->content);
     if (fetch->large != NULL)
         swarm_news_of_end(swarm, fetch, update);

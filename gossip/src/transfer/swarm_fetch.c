@@ -1,6 +1,7 @@
 /* What is wanted: fetches from the first WANT to the last answer. */
 #include "transfer/swarm_import.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -429,12 +430,10 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
             return;
         if (swarm_import_expire(swarm, waiter->fetch, update))
             continue;
-        replica_buffer_clear(&swarm->payload);
-        replica_pack_array(&swarm->payload, 3);
-        replica_pack_uint(&swarm->payload, swarm_fetch_bytes(waiter->fetch));
-        replica_pack_uint(&swarm->payload, waiter->fetch->content.length);
-        replica_pack_uint(&swarm->payload, waiter->received_bytes);
-        gossip_update_progress(update, waiter->token, &swarm->payload);
+        gossip_answer_progress(update, waiter->token,
+                               (struct gossip_progress){.bytes = swarm_fetch_bytes(waiter->fetch),
+                                                        .total = waiter->fetch->content.length,
+                                                        .received_bytes = waiter->received_bytes});
         waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
         replica_list_remove(&swarm->progress, &waiter->in_progress);
         replica_list_append(&swarm->progress, &waiter->in_progress);

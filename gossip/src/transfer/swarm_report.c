@@ -204,8 +204,7 @@ void gossip_swarm_report_failure(const struct gossip_swarm *swarm, const struct 
     if (text == NULL)
         return;
     replica_buffer_clear(reason);
-    replica_pack_array(reason, 1);
-    replica_pack_cstr(reason, text);
+    replica_buffer_append(reason, text, strlen(text));
 }
 
 /* Reading */

@@ -109,25 +109,19 @@ static void transmit(struct control_net *net, size_t from, const struct gossip_s
 static void answered(struct control_net *net, const struct gossip_answer *answer, const uint8_t *payload)
 {
     struct control_call *call = &net->calls[answer->token - 1];
-    struct replica_pack_reader reader;
-    struct gossip_volume volume;
-    const char *reason;
-    size_t n;
     assert_true(answer->token >= 1 && answer->token <= net->calls_n);
     assert_int_equal(call->code, CONTROL_PENDING);
     call->code = answer->code;
     if (answer->size == 0 || call->name[0] == '\0')
         return;
-    replica_pack_reader_init(&reader, payload, answer->size);
     if (answer->code != 0) {
-        replica_pack_read_array(&reader, 1, &n);
-        assert_int_equal(replica_pack_read_str(&reader, CONTROL_REASON_MAX - 1, &reason, &n), 0);
-        memcpy(call->reason, reason, n);
+        assert_true(answer->size < CONTROL_REASON_MAX);
+        memcpy(call->reason, payload, answer->size);
         return;
     }
-    assert_int_equal(REPLICA_READ(&reader, control_record_code_volume, &volume), 0);
+    assert_int_equal(answer->size, sizeof call->id);
     call->found = true;
-    call->id = volume.id;
+    memcpy(&call->id, payload, sizeof call->id);
 }
 
 static void hold(struct control_node *node, const struct control_held *held, const uint8_t *payload,

@@ -487,13 +487,13 @@ void bucket_recover_cancel(struct gossip_bucket *bucket, uint64_t token)
 
 static void report_progress(struct gossip_bucket *bucket, struct recovery *recovery)
 {
-    struct replica_buffer payload = {.size = 0};
     if (bucket->time.now_ms >= recovery->progress_ms) {
         recovery->progress_ms = bucket->time.now_ms + PROGRESS_MS;
         if (recovery->replica != NULL)
-            bucket_recover_replica_pack_progress(recovery->replica, &payload);
-        gossip_update_progress(bucket->update, recovery->token, &payload);
-        replica_buffer_close(&payload);
+            gossip_answer_progress(bucket->update, recovery->token,
+                                   bucket_recover_replica_progress(recovery->replica));
+        else
+            gossip_update_progress(bucket->update, recovery->token, NULL);
     }
     gossip_update_wake(bucket->update, recovery->progress_ms);
 }

@@ -7,6 +7,7 @@
 
 #include "bucket/bucket.h"
 #include "bucket/format/bucket_record.h"
+#include "gossip/answer.h"
 #include "gossip/bucket_recover.h"
 
 extern const struct bucket_part bucket_recover_part;
@@ -49,7 +50,6 @@ int bucket_recover_replica_extend(struct bucket_recover_replica *replica, const 
 
 const struct bucket_point *bucket_recover_replica_point(const struct bucket_recover_replica *replica);
 /* Appends a progress answer. */
-void bucket_recover_replica_pack_progress(const struct bucket_recover_replica *replica,
-                                          struct replica_buffer *out);
+struct gossip_progress bucket_recover_replica_progress(const struct bucket_recover_replica *replica);
 
 #endif

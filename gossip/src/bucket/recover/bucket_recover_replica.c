@@ -127,15 +127,12 @@ static uint64_t count_unapplied(const struct bucket_recover_replica *replica)
     return count_commits(replica) - replica_volume_state(replica->attached->volume)->applied_seq;
 }
 
-void bucket_recover_replica_pack_progress(const struct bucket_recover_replica *replica,
-                                          struct replica_buffer *out)
+struct gossip_progress bucket_recover_replica_progress(const struct bucket_recover_replica *replica)
 {
     uint64_t bytes = 0;
     for (size_t i = 0; i < replica->point.archive.parts_n; i++)
         bytes += replica->point.parts[i].size;
-    replica_pack_array(out, 2);
-    replica_pack_uint(out, replica->imported_bytes);
-    replica_pack_uint(out, bytes);
+    return (struct gossip_progress){.bytes = replica->imported_bytes, .total = bytes};
 }
 
 static int wait_for_store(struct gossip_bucket *bucket)

@@ -3,6 +3,7 @@
  * its caller goes on asking what is still waited for, and, once that is nothing, until it is stopped: else it
  * would be given new seats. Nothing of this is on disk: a node that is started again stays. */
 #include "cluster/control/control_drive.h"
+#include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "replica/plural.h"
 
@@ -91,7 +92,6 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
 void control_leave_request(struct gossip_control *control, uint64_t token, struct gossip_update *update)
 {
     char text[CONTROL_WAITING_MAX] = "";
-    struct replica_buffer payload;
     bool stuck;
     if (!control->visible) {
         control_request_reason(update, token, REPLICA_E_REFUSED, "this node is not in a cluster yet");
@@ -106,12 +106,7 @@ void control_leave_request(struct gossip_control *control, uint64_t token, struc
     if (control->leave_until_ms <= control->now_ms)
         control->leave_say_ms = control->now_ms;
     control->leave_until_ms = describe_wait(control, text, &stuck) ? control->now_ms + ASKED_MS : UINT64_MAX;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_cstr(&payload, text);
-    replica_pack_bool(&payload, stuck);
-    gossip_update_answer(update, token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    gossip_answer_give(update, token, &stuck, sizeof stuck, GOSSIP_ANSWER_BYTES(text, strlen(text)), true);
 }
 
 static void say(const struct gossip_control *control, bool ends, struct gossip_update *update)

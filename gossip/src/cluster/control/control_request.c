@@ -7,6 +7,7 @@
  * out of time is UNAVAILABLE; afterwards it is INDETERMINATE. It is repeated until its outcome is known: its
  * id makes that safe. The caller is answered once this node's registry has the entry that decided. */
 #include "cluster/control/control.h"
+#include "gossip/answer.h"
 #include "replica/array.h"
 
 #include <assert.h>
@@ -21,12 +22,7 @@ static uint64_t retry_ms(const struct gossip_control *control)
 
 void control_request_reason(struct gossip_update *update, uint64_t token, int code, const char *reason)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
-    replica_pack_cstr(&payload, reason);
-    gossip_update_answer(update, token, code, &payload, false);
-    replica_buffer_close(&payload);
+    gossip_answer_fail(update, token, code, reason, false);
 }
 
 /* A new request */
@@ -361,7 +357,6 @@ static void answer_request(struct gossip_control *control, const struct control_
 {
     const struct gossip_volume *volume = control_registry_find(&control->registry, &pending->volume);
     char reason[CONTROL_BUCKET_REASON_MAX];
-    struct replica_buffer payload;
     assert(pending->decided);
     if (!has_caller(pending->proposal.kind, pending->token))
         return;
@@ -374,10 +369,7 @@ static void answer_request(struct gossip_control *control, const struct control_
         gossip_update_answer(update, pending->token, pending->code, NULL, true);
         return;
     }
-    replica_buffer_init(&payload);
-    REPLICA_ENCODE(&payload, control_record_code_volume, volume);
-    gossip_update_answer(update, pending->token, 0, &payload, true);
-    replica_buffer_close(&payload);
+    gossip_answer_give(update, pending->token, &volume->id, sizeof volume->id, NULL, true);
 }
 
 static void expire(struct gossip_control *control, const struct control_pending *pending,

@@ -3,6 +3,7 @@
 #include "volume/quorum/quorum_cut.h"
 #include "volume/quorum/quorum_group.h"
 
+#include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -98,15 +99,9 @@ bool quorum_heard_of(const struct gossip_volume *volume, uint64_t epoch, uint64_
 void quorum_answer_code(struct gossip_update *update, uint64_t token, int code, const char *reason,
                         bool durable)
 {
-    struct replica_buffer payload;
     assert(code < 0);
-    if (token == 0)
-        return;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
-    replica_pack_cstr(&payload, reason);
-    gossip_update_answer(update, token, code, &payload, durable);
-    replica_buffer_close(&payload);
+    if (token != 0)
+        gossip_answer_fail(update, token, code, reason, durable);
 }
 
 bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *volume, bool write,

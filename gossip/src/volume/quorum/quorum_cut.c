@@ -8,6 +8,7 @@
  * way, and a mix of their parts would show half of it. */
 #include "volume/quorum/quorum_cut.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "volume/quorum/quorum_wire.h"
 
@@ -312,17 +313,11 @@ static void report_progress(const struct reload *reload, struct gossip_time time
                             struct gossip_update *update)
 {
     struct cut_job *job = reload->cut;
-    struct replica_buffer payload;
     job->listed_bytes += job->part.size;
     if (time.now_ms < job->report_at_ms)
         return;
     job->report_at_ms = time.now_ms + REPORT_MS;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_uint(&payload, job->listed_bytes);
-    replica_pack_uint(&payload, 0); /* The total is not known. */
-    gossip_update_progress(update, reload->token, &payload);
-    replica_buffer_close(&payload);
+    gossip_answer_progress(update, reload->token, (struct gossip_progress){.bytes = job->listed_bytes});
 }
 
 static int build_layer(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,

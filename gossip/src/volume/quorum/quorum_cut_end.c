@@ -1,6 +1,7 @@
 /* How the search for a cut ends: with a view, with a page of changes, or with an error. */
 #include "volume/quorum/quorum_cut.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/resolve.h"
 
@@ -32,13 +33,8 @@ int quorum_cut_end_open(struct gossip_quorum *quorum, struct reload *reload,
 
 void quorum_cut_end_show(struct gossip_quorum *quorum, struct reload *reload, struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_cut_pack(&payload, &reload->cut->cut);
-    replica_pack_bin(&payload, reload->cut->part.data, reload->cut->part.size);
-    gossip_update_answer(update, reload->token, 0, &payload, false);
-    replica_buffer_close(&payload);
+    gossip_answer_give(update, reload->token, &reload->cut->cut, sizeof reload->cut->cut, &reload->cut->part,
+                       false);
     quorum_reader_end_remove(quorum, reload);
 }
 

@@ -1,6 +1,7 @@
 /* The ranks that wait on one view for a group commit. */
 #include "volume/quorum/quorum_group.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -152,17 +153,10 @@ void quorum_group_callers_report(const struct gossip_quorum *quorum, const struc
                                  struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &member->volume);
-    struct replica_buffer payload;
-    uint64_t bytes = 0, total = 0;
+    struct gossip_progress progress = {.arrived = member->arrived};
     if (volume != NULL && member->part != NULL)
-        quorum_writer_prepare_progress(member->part, &volume->configuration, &bytes, &total);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 4);
-    replica_pack_uint(&payload, bytes);
-    replica_pack_uint(&payload, total);
-    replica_pack_uint(&payload, member->arrived);
-    replica_pack_uint(&payload, member->size);
+        quorum_writer_prepare_progress(member->part, &volume->configuration, &progress.bytes,
+                                       &progress.total);
     for (size_t i = 0; i < member->callers_n; i++)
-        gossip_update_progress(update, member->callers[i].token, &payload);
-    replica_buffer_close(&payload);
+        gossip_answer_progress(update, member->callers[i].token, progress);
 }

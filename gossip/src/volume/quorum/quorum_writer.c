@@ -22,6 +22,7 @@
  * PREPARING. */
 #include "volume/quorum/quorum_group.h"
 
+#include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 
@@ -185,18 +186,12 @@ static int repeat_given(struct gossip_quorum *quorum, struct commit *commit,
 void quorum_writer_tell_progress(const struct commit *commit, uint64_t bytes, uint64_t total,
                                  struct gossip_update *update)
 {
-    struct replica_buffer payload;
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 2);
-    replica_pack_uint(&payload, bytes);
-    replica_pack_uint(&payload, total);
     for (size_t i = 0; i < commit->callers_n + commit->later_n; i++) {
         uint64_t token =
             (i < commit->callers_n ? commit->callers[i] : commit->later[i - commit->callers_n]).token;
         if (token != 0) /* else it has gone */
-            gossip_update_progress(update, token, &payload);
+            gossip_answer_progress(update, token, (struct gossip_progress){.bytes = bytes, .total = total});
     }
-    replica_buffer_close(&payload);
 }
 
 void quorum_writer_answer_code(struct commit *commit, int code, const char *reason, bool durable,

@@ -10,6 +10,7 @@
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
 #include "daemon/shell/node_internal.h"
 
+#include "gossip/answer.h"
 #include "platform/process/user.h"
 #include "replica/error.h"
 
@@ -393,14 +394,5 @@ void node_request_fail_all(struct node *node)
 
 void node_request_reason(int code, const uint8_t *result, size_t n, char *ret_text, size_t size)
 {
-    struct replica_pack_reader reader;
-    const char *text;
-    size_t items = 0, length;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 1, &items);
-    if (items != 1 || replica_pack_read_str(&reader, size, &text, &length) != 0 || length == 0) {
-        text = replica_error_text(code);
-        length = strlen(text);
-    }
-    snprintf(ret_text, size, "%.*s", (int)length, text);
+    gossip_answer_reason(code, result, n, ret_text, size);
 }

@@ -1,6 +1,7 @@
 #include "fs/files/fetch_queue.h"
 
 #include "daemon/shell/node.h"
+#include "gossip/answer.h"
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/list.h"
@@ -93,24 +94,19 @@ static bool has_timed_out(const struct node_fetch_queue *queue)
     return node_now_ms() + EARLY_MS >= queue->progress_ms + queue->options.timeout_ms;
 }
 
-/* The next item of reader says how many bytes the current attempt has received from peers. */
-static void count_received(struct request *request, struct replica_pack_reader *reader)
+/* bytes: what the current attempt has received from peers. */
+static void count_received(struct request *request, uint64_t bytes)
 {
-    uint64_t bytes;
-    if (replica_pack_read_uint(reader, UINT64_MAX, &bytes) != 0)
-        return;
     request->queue->status.received_bytes += bytes - request->received_bytes;
     request->received_bytes = bytes;
 }
 
-static void on_progress(struct request *request, struct replica_pack_reader *reader)
+static void on_progress(struct request *request, struct gossip_progress progress)
 {
     struct node_fetch_queue *queue = request->queue;
     const struct node_fetch_queue_options *options = &queue->options;
-    uint64_t present = 0, total;
-    replica_pack_read_uint(reader, UINT64_MAX, &present);
-    replica_pack_read_uint(reader, UINT64_MAX, &total);
-    count_received(request, reader);
+    const uint64_t present = progress.bytes;
+    count_received(request, progress.received_bytes);
     if (present > request->present_bytes) {
         queue->status.present_bytes += present - request->present_bytes;
         queue->progress_ms = node_now_ms();
@@ -136,12 +132,9 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
 {
     struct request *request = context;
     struct node_fetch_queue *queue = request->queue;
-    struct replica_pack_reader reader;
-    size_t items;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 8, &items);
+    const struct gossip_progress progress = GOSSIP_ANSWER(struct gossip_progress, result, n);
     if (!final) {
-        on_progress(request, &reader);
+        on_progress(request, progress);
     } else if (code == REPLICA_E_UNAVAILABLE && !has_timed_out(queue) &&
                node_now_ms() >= request->asked_ms + ATTEMPT_MS_MIN) {
         request->is_unreached = true;
@@ -150,7 +143,8 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
         finish(request, code, result, n);
     } else {
         queue->progress_ms = node_now_ms();
-        count_received(request, &reader);
+        if (n > 0)
+            count_received(request, progress.received_bytes);
         if (queue->options.is_prefetch && request->received_bytes > 0)
             adapt_window(queue, request);
         finish(request, 0, NULL, 0);

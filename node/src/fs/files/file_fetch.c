@@ -16,6 +16,7 @@
 
 #include "daemon/shell/node.h"
 #include "fs/files/file_name.h"
+#include "gossip/answer.h"
 #include "gossip/swarm_report.h"
 #include "platform/process/log.h"
 #include "replica/contents_files.h"
@@ -251,23 +252,15 @@ static bool has_stalled(struct node_file_fetch *fetch)
 
 static void on_present(struct node_file_fetch *fetch, const uint8_t *result, size_t n)
 {
-    struct replica_pack_reader reader;
-    uint64_t bytes = 0, total = 0;
-    size_t items = 0;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 8, &items);
-    replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
-    replica_pack_read_uint(&reader, UINT64_MAX, &total);
-    if (reader.failed)
-        return;
-    if (bytes != fetch->present) {
+    const struct gossip_progress progress = GOSSIP_ANSWER(struct gossip_progress, result, n);
+    if (progress.bytes != fetch->present) {
         fetch->progress_ms = node_now_ms();
         fetch->unreached = false;
         replica_buffer_clear(&fetch->reason);
     }
-    fetch->present = bytes;
+    fetch->present = progress.bytes;
     if (fetch->fetching->progress != NULL)
-        fetch->fetching->progress(fetch->fetching, bytes, total);
+        fetch->fetching->progress(fetch->fetching, progress.bytes, progress.total);
 }
 
 /* Asking */

@@ -268,27 +268,12 @@ int api_call_fail(struct api_call *call, int code, const char *format, ...)
 
 void api_call_fail_answer(struct api_call *call, const char *about, int code, const uint8_t *result, size_t n)
 {
-    struct replica_pack_reader reader;
-    const char *reason;
-    size_t items, size;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 1, &items);
-    if (items != 1 || replica_pack_read_str(&reader, MESSAGE_TEXT_MAX, &reason, &size) != 0 || size == 0) {
-        reason = replica_error_text(code);
-        size = strlen(reason);
-    }
+    char reason[MESSAGE_TEXT_MAX + 1];
+    gossip_answer_reason(code, result, n, reason, sizeof reason);
     if (about == NULL)
-        api_call_fail(call, code, "%.*s", (int)size, reason);
+        api_call_fail(call, code, "%s", reason);
     else
-        api_call_fail(call, code, "%s: %.*s", about, (int)size, reason);
-}
-
-struct replica_pack_reader api_call_enter_answer(const struct api_call *call)
-{
-    struct replica_pack_reader reader = {.data = call->answer, .size = call->answer_n};
-    size_t items;
-    replica_pack_read_array(&reader, SIZE_MAX, &items);
-    return reader;
+        api_call_fail(call, code, "%s: %s", about, reason);
 }
 
 /* Progress */

@@ -241,8 +241,6 @@ void api_call_fail_answer(struct api_call *call, const char *about, int code, co
                           size_t n);
 /* The outcome of a request, as a struct of gossip/answer.h. */
 #define API_ANSWER(call, type) GOSSIP_ANSWER(type, (call)->answer, (call)->answer_n)
-/* A reader at the first item of call->answer, which is an array. */
-struct replica_pack_reader api_call_enter_answer(const struct api_call *call);
 
 /* params.c. Functions that return a code have answered the call unless it is 0. */
 bool api_params_find(const struct api_call *call, const char *key, struct replica_pack_reader *ret_reader);

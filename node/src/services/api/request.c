@@ -56,21 +56,14 @@ static void finish(struct api_request *request, int code, const uint8_t *result,
 
 static void on_progress(struct api_request *request, const uint8_t *result, size_t n)
 {
-    struct replica_pack_reader reader;
-    uint64_t bytes = 0, total = 0, arrived = 0;
-    size_t items = 0;
-    replica_pack_reader_init(&reader, result, n);
-    replica_pack_read_array(&reader, 8, &items);
+    const struct gossip_progress progress = GOSSIP_ANSWER(struct gossip_progress, result, n);
     request->cancelable = request->cancelable || request->is_recovery;
-    if (items < 2) { /* The progress is not measured in bytes. */
+    if (n == 0) { /* The progress is not measured in bytes. */
         api_call_step(request->call);
         return;
     }
-    replica_pack_read_uint(&reader, UINT64_MAX, &bytes);
-    replica_pack_read_uint(&reader, UINT64_MAX, &total);
-    if (items >= 4 && replica_pack_read_uint(&reader, UINT32_MAX, &arrived) == 0) /* of a group commit */
-        request->call->arrived = (uint32_t)arrived;
-    api_call_progress_now(request->call, bytes, total);
+    request->call->arrived = (uint32_t)progress.arrived;
+    api_call_progress_now(request->call, progress.bytes, progress.total);
 }
 
 static void on_answer(void *context, int code, const uint8_t *result, size_t n, bool final)

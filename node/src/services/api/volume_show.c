@@ -56,9 +56,7 @@ void api_volume_show(struct api_call *call)
 {
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_SHOW, .view_options = {.volume = call->volume_id, .version = call->version}};
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    const uint8_t *after = (const uint8_t *)"", *parts;
-    struct replica_cut cut;
+    const uint8_t *after = (const uint8_t *)"";
     bool local = false;
     size_t n = 0;
     API_TASK (call) {
@@ -77,10 +75,9 @@ void api_volume_show(struct api_call *call)
         request.path = (struct replica_path){(const char *)after, n};
         request.mode = local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
         API_AWAIT(call, api_request_need(call, &request, NULL));
-        replica_cut_read(&reader, &cut);
-        call->code = replica_pack_read_bin(&reader, SIZE_MAX, &parts, &n);
-        if (call->code == 0)
-            call->code = replica_cut_part_each(parts, n, pack_change, &call->page);
+        const struct replica_cut cut = API_ANSWER(call, struct replica_cut);
+        call->code = replica_cut_part_each(call->answer + sizeof cut, call->answer_n - sizeof cut,
+                                           pack_change, &call->page);
         if (call->code == 0)
             reply_page(call, &cut);
         else

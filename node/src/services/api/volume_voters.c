@@ -98,16 +98,11 @@ void api_volume_voters(struct api_call *call)
 /* Once nothing counts on this node any more, it stops. */
 static void reply_leaving(struct api_call *call)
 {
-    struct replica_pack_reader reader = api_call_enter_answer(call);
-    const char *text = "";
-    size_t size = 0;
-    bool stuck = false;
-    replica_pack_read_str(&reader, API_DATA_MAX, &text, &size);
-    replica_pack_read_bool(&reader, &stuck);
-    api_pack_str(&call->result, "waiting", text, size);
-    api_pack_bool(&call->result, "stuck", stuck);
+    const size_t size = call->answer_n - sizeof(bool);
+    api_pack_str(&call->result, "waiting", (const char *)call->answer + sizeof(bool), size);
+    api_pack_bool(&call->result, "stuck", API_ANSWER(call, bool));
     api_call_reply(call);
-    if (size == 0 && !reader.failed)
+    if (size == 0)
         node_shutdown(api_node(call->api));
 }
 

@@ -117,8 +117,7 @@ static void edits_take_turns_and_can_be_given_up(void **state)
     for (unsigned steps = 0; steps < 20; steps++) {
         struct gossip_update update;
         gossip_update_init(&update);
-        assert_int_equal(peer_request_edit_some(world_peer(three.world, 0), (struct gossip_time){0}, &update),
-                         0);
+        view_edits_step(&world_peer(three.world, 0)->edits, (struct gossip_time){0}, &update);
         gossip_update_close(&update);
     }
     assert_int_equal(elsewhere.calls, 3);

@@ -1,4 +1,5 @@
 /* The interfaces through which the swarm and the writer, which are lower layers, reach this module. */
+#include "bucket/backlog/bucket_backlog.h"
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
 #include "bucket/write/bucket_conflicts.h"
@@ -77,4 +78,5 @@ const struct quorum_bucket_ops bucket_interfaces_quorum = {
     .stage_end = bucket_stage_end,
     .stage_insist = bucket_stage_insist,
     .stage_note_written = bucket_stage_note_written,
+    .reseed = bucket_backlog_reseed,
 };

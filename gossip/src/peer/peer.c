@@ -238,6 +238,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
+    peer->edits.quorum = &peer->quorum;
     peer->quorum.rpc = &peer->rpc;
     peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
     peer->quorum.bucket_ops = &bucket_interfaces_quorum;
@@ -301,7 +302,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     attached_volume_table_close(&(*peer)->table, quorum_voter_close);
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
-    free((*peer)->edits);
+    view_edits_close(&(*peer)->edits);
     peer_readiness_close(*peer);
     retention_close(&(*peer)->retention);
     free(*peer);

@@ -5,24 +5,12 @@
 #include "gossip/group.h"
 #include "gossip/peer.h"
 #include "gossip/survey.h"
-#include "replica/rewind.h"
 #include "replica/transaction.h"
 #include "retention/retention.h"
+#include "volume/local/view_edits.h"
 #include "volume/quorum/quorum.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
-
-#define EDITS_MAX 1024 /* edits of views under way; more are refused as BUSY */
-
-struct peer_edit {
-    uint64_t token; /* 0: its caller has gone */
-    struct replica_id view;
-    int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
-    void *context;
-    bool durable;                          /* the answer waits for the sync */
-    bool closing;                          /* no edit: the view is being closed */
-    struct replica_rewind_release release; /* of a rescue that is being closed */
-};
 
 /* What was kept last of where the control log's members are. */
 struct peer_addresses {
@@ -51,8 +39,7 @@ struct gossip_peer {
     struct gossip_replication replication;
     struct gossip_quorum quorum;
     struct gossip_random random;
-    struct peer_edit *edits;
-    size_t edits_n, edits_capacity, edits_turn;
+    struct view_edits edits;
     uint64_t malformed;
     bool ended; /* its store has lost what it had synced, and has said so */
     struct gossip_retention retention;
@@ -62,8 +49,6 @@ struct gossip_peer {
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update);
-/* One call of one edit. */
-int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update);
 
 /* The store failed: ends all edits. From then on only peer_failed_takes says what goes on. */
 void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update *update);
@@ -85,10 +70,6 @@ void peer_readiness_close(struct gossip_peer *peer);
 
 /* survey.c */
 extern const struct gossip_rpc_handler peer_survey_handlers[];
-
-/* takeover.c */
-int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                  struct gossip_update *update);
 
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);

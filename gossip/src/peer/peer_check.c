@@ -26,9 +26,9 @@ static void check_volume(const struct attached_volume *attached)
 void gossip_peer_check_invariants(const struct gossip_peer *peer)
 {
     gossip_rpc_check_invariants(&peer->rpc);
-    assert(peer->edits_n <= EDITS_MAX);
+    assert(peer->edits.n <= VIEW_EDITS_MAX);
     assert(peer->running.failed == 0 ||
-           peer->edits_n == 0); /* their callers were answered, and may be gone */
+           peer->edits.n == 0); /* their callers were answered, and may be gone */
     if (gossip_member_count(peer->member) <= MEMBERS_CHECKED_MAX)
         member_check_invariants(peer->member);
     control_check_invariants(peer->control);

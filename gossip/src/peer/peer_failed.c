@@ -31,9 +31,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
     if (peer->running.failed != 0)
         return;
     peer->running.failed = code != 0 ? code : REPLICA_E_IO;
-    for (size_t i = 0; i < peer->edits_n; i++)
-        refuse_request(peer, peer->edits[i].token, update);
-    peer->edits_n = 0;
+    view_edits_fail(&peer->edits, peer->running.failed, reason(peer->running.failed), update);
     retention_history_fail(&peer->retention, peer->running.failed, reason(peer->running.failed), update);
     peer_readiness_fail(peer, peer->running.failed, reason(peer->running.failed), update);
 }

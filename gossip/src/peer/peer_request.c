@@ -1,104 +1,12 @@
-/* Local requests: to which module each goes. Edits of views are carried out here, one call a step. */
+/* Local requests: to which module each goes. */
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
 #include "gossip/answer.h"
-#include "replica/array.h"
 #include "replica/error.h"
-#include "replica/rewind.h"
-
-#include <assert.h>
-#include <string.h>
-
-#define CLOSE_RECORDS_MAX 500 /* overlay records forgotten in one step */
-
-static int add_edit(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                    struct gossip_update *update)
-{
-    const struct gossip_peer_request *request = event->request;
-    if (replica_view_find(peer->views, &request->view) == NULL) {
-        quorum_answer_code(update, request->token, REPLICA_E_NOTFOUND, "no such view", false);
-        return 0;
-    }
-    if (peer->edits_n == EDITS_MAX) {
-        quorum_answer_code(update, request->token, REPLICA_E_BUSY, "too many changes to views at once",
-                           false);
-        return 0;
-    }
-    if (replica_grow(&peer->edits, peer->edits_n, &peer->edits_capacity, sizeof *peer->edits) != 0)
-        return REPLICA_E_NOMEM;
-    peer->edits[peer->edits_n++] = (struct peer_edit){
-        .token = request->token,
-        .view = request->view,
-        .edit = request->edit,
-        .context = request->context,
-        .durable = request->durable,
-        .closing = request->kind == GOSSIP_PEER_VIEW_CLOSE,
-    };
-    if (peer->edits_n == 1) /* nobody is before it */
-        return peer_request_edit_some(peer, event->time, update);
-    update->again = true;
-    return 0;
-}
-
-/* Views take turns, so that a long edit of one holds up no other; of the view whose turn it is, the edit that
- * was asked for first. */
-static struct peer_edit *next_edit(struct gossip_peer *peer)
-{
-    const struct replica_id *view;
-    assert(peer->edits_n > 0);
-    peer->edits_turn = (peer->edits_turn + 1) % peer->edits_n;
-    view = &peer->edits[peer->edits_turn].view;
-    for (size_t i = 0;; i++)
-        if (replica_id_equal(&peer->edits[i].view, view))
-            return &peer->edits[i];
-}
-
-static int close_some(struct gossip_peer *peer, struct peer_edit *edit, struct replica_view *view,
-                      struct gossip_update *update)
-{
-    const struct replica_view_options *options = &replica_view_info(view)->options;
-    const int rv = options->flags & REPLICA_VIEW_RESCUE
-                       ? replica_rewind_release(peer->log, &options->id, &edit->release, &update->log)
-                       : 0;
-    if (options->flags & REPLICA_VIEW_LAYERED)
-        peer->quorum.layers.is_due = true;
-    return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
-}
-
-/* One call of one edit in a step: what it wrote must be applied before the next one reads. */
-int peer_request_edit_some(struct gossip_peer *peer, struct gossip_time time, struct gossip_update *update)
-{
-    struct peer_edit *edit;
-    struct replica_view *view;
-    int rv;
-    if (peer->edits_n == 0)
-        return 0;
-    replica_view_table_set_time(peer->views, time.wall_ms);
-    edit = next_edit(peer);
-    view = edit->closing ? replica_view_find_to_close(peer->views, &edit->view)
-                         : replica_view_find(peer->views, &edit->view);
-    if (view == NULL)
-        rv = edit->closing ? 0 : REPLICA_E_NOTFOUND;
-    else if (edit->closing && quorum_group_member_is_waiting(&peer->quorum, &edit->view))
-        rv = REPLICA_E_BUSY;
-    else if (edit->closing)
-        rv = close_some(peer, edit, view, update);
-    else if (edit->token == 0)
-        rv = REPLICA_E_CANCELLED;
-    else
-        rv = edit->edit(edit->context, view, &update->log);
-    if (rv != REPLICA_E_AGAIN) {
-        if (edit->token != 0)
-            gossip_update_answer(update, edit->token, rv, NULL, edit->durable && rv == 0);
-        replica_array_remove(peer->edits, &peer->edits_n, sizeof *edit, (size_t)(edit - peer->edits));
-    }
-    if (peer->edits_n > 0)
-        update->again = true;
-    return 0;
-}
+#include "volume/local/takeover.h"
 
 /* This node may have the records of a version whose data the voters have deleted, so they are asked for their horizon
  * during the reload. If that request is refused, the caller has its answer. */
@@ -252,9 +160,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
                                          .batch = event->batch,
                                          .token = event->request->token};
     int rv;
-    for (size_t i = 0; i < peer->edits_n; i++)
-        if (peer->edits[i].token == event->request->token)
-            peer->edits[i].token = 0;
+    view_edits_cancel(&peer->edits, event->request->token);
     bucket_remote_cancel(peer->bucket, event->request->token);
     bucket_recover_cancel(peer->bucket, event->request->token);
     retention_release_cancel(&peer->retention, event->request->token);
@@ -287,6 +193,16 @@ static int control(struct gossip_peer *peer, const struct gossip_peer_event *eve
     return gossip_control_step(peer->control, &e, update);
 }
 
+static int take_over(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                     struct gossip_update *update)
+{
+    const struct takeover takeover = {.control = peer->control,
+                                      .quorum = &peer->quorum,
+                                      .running = &peer->running,
+                                      .knows_seats = retention_kept_is_known_of_seats(&peer->retention)};
+    return takeover_request(&takeover, event->request, update);
+}
+
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -299,7 +215,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return show_commit(peer, event, update);
     case GOSSIP_PEER_VIEW_CLOSE:
     case GOSSIP_PEER_VIEW_EDIT:
-        return add_edit(peer, event, update);
+        return view_edits_add(&peer->edits, event->request, event->time, update);
     case GOSSIP_PEER_COMMIT:
     case GOSSIP_PEER_RELOAD:
         return commit_or_reload(peer, event, update);
@@ -335,7 +251,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return subscription_follow(&peer->replication, &event->request->volume, event->request->token,
                                    update);
     case GOSSIP_PEER_TAKE_OVER:
-        return peer_takeover(peer, event, update);
+        return take_over(peer, event, update);
     case GOSSIP_PEER_BUCKET:
         return bucket_request(peer->bucket, event->request);
     case GOSSIP_PEER_READINESS:

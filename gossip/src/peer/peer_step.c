@@ -325,7 +325,7 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
-        rv = peer_request_edit_some(peer, event->time, update);
+        view_edits_step(&peer->edits, event->time, update);
     if (rv == 0)
         peer_readiness_continue(peer, event->time.now_ms, update);
     return rv;

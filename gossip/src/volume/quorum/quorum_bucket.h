@@ -43,6 +43,7 @@ struct quorum_bucket_ops {
                       const struct replica_id *commit);
     void (*stage_insist)(struct gossip_bucket *bucket, struct bucket_volume *volume);
     int (*stage_note_written)(struct bucket_volume *volume, const struct replica_content_id *content);
+    void (*reseed)(struct gossip_bucket *bucket, struct bucket_volume *volume); /* bucket_backlog_reseed */
 };
 
 /* DELETED or READONLY, with a constant reason, if nothing may be added to the volume's bucket; otherwise 0. */

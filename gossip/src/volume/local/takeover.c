@@ -1,10 +1,10 @@
 /* A takeover (gossip/takeover.h): whether this node may take over, what that costs, and what it keeps of each volume. */
-#include "gossip/takeover.h"
+#include "volume/local/takeover.h"
 
-#include "bucket/backlog/bucket_backlog.h"
 #include "cluster/control/control.h"
-#include "peer/peer.h"
+#include "gossip/takeover.h"
 #include "replica/history.h"
+#include "volume/quorum/quorum_bucket.h"
 
 /* The commits that survive: all that this store shows, and all that it has acknowledged. */
 static struct replica_vector find_kept(const struct replica_volume_state *state)
@@ -25,29 +25,30 @@ static uint64_t count_beyond(const struct replica_vector *vector, const struct r
     return n;
 }
 
-static enum gossip_takeover_action choose_action(const struct gossip_peer *peer,
+static enum gossip_takeover_action choose_action(const struct takeover *takeover,
                                                  const struct gossip_volume *entry)
 {
-    const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
-    if (control_takeover_has_majority(peer->control, &entry->configuration))
+    const struct replica_volume *volume = attached_volume_replica(takeover->quorum->table, &entry->id);
+    if (control_takeover_has_majority(takeover->control, &entry->configuration))
         return GOSSIP_TAKEOVER_HEALTHY;
     /* A voter that has not applied the history of earlier voters would have to cut below what is already final. */
-    return volume != NULL && gossip_configuration_counts(&entry->configuration, &peer->self) &&
+    return volume != NULL &&
+                   gossip_configuration_counts(&entry->configuration, &takeover->quorum->self.store) &&
                    !replica_volume_state(volume)->map_lost &&
                    replica_vector_covers(&replica_volume_state(volume)->applied, &entry->configuration.cut)
                ? GOSSIP_TAKEOVER_TAKEN
                : GOSSIP_TAKEOVER_ELSEWHERE;
 }
 
-static void pack_volume(const struct gossip_peer *peer, const struct gossip_volume *entry,
+static void pack_volume(const struct takeover *takeover, const struct gossip_volume *entry,
                         struct replica_buffer *out)
 {
-    const enum gossip_takeover_action action = choose_action(peer, entry);
+    const enum gossip_takeover_action action = choose_action(takeover, entry);
     const struct replica_volume_state none = {.applied_seq = 0},
-                                      *state =
-                                          action == GOSSIP_TAKEOVER_TAKEN
-                                              ? replica_volume_state(gossip_peer_volume(peer, &entry->id))
-                                              : &none;
+                                      *state = action == GOSSIP_TAKEOVER_TAKEN
+                                                   ? replica_volume_state(attached_volume_replica(
+                                                         takeover->quorum->table, &entry->id))
+                                                   : &none;
     const struct replica_vector kept = find_kept(state);
     const struct gossip_takeover_volume volume = {.id = entry->id,
                                                   .action = action,
@@ -57,30 +58,30 @@ static void pack_volume(const struct gossip_peer *peer, const struct gossip_volu
     replica_buffer_append(out, &volume, sizeof volume);
 }
 
-static void pack_report(const struct gossip_peer *peer, struct replica_buffer *out)
+static void pack_report(const struct takeover *takeover, struct replica_buffer *out)
 {
-    const struct gossip_control *control = peer->control;
+    const struct gossip_control *control = takeover->control;
     struct gossip_takeover report = {0};
     for (size_t i = 0; i < control->seats.n; i++)
         if ((int)i != control->self_index)
             report.lost.stores[report.lost.n++] = control->seats.stores[i];
     replica_buffer_append(out, &report, sizeof report);
     for (size_t i = 0; i < gossip_control_volumes(control); i++)
-        pack_volume(peer, gossip_control_volume_at(control, i), out);
+        pack_volume(takeover, gossip_control_volume_at(control, i), out);
 }
 
-static bool is_applying(const struct gossip_peer *peer)
+static bool is_applying(const struct takeover *takeover)
 {
-    for (size_t i = 0; i < peer->table.n; i++)
-        if (replica_volume_is_applying(peer->table.items[i]->volume))
+    for (size_t i = 0; i < takeover->quorum->table->n; i++)
+        if (replica_volume_is_applying(takeover->quorum->table->items[i]->volume))
             return true;
     return false;
 }
 
 /* Returns 0, or the error and its reason. */
-static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const char **ret_reason)
+static int check_takeover(const struct takeover *takeover, uint64_t now_ms, const char **ret_reason)
 {
-    const struct gossip_control *control = peer->control;
+    const struct gossip_control *control = takeover->control;
     /* Voters that have just died still seem alive, so a leader must be known too. */
     const bool has_majority = control_takeover_has_majority(control, &control->members);
     struct gossip_control_status status;
@@ -88,8 +89,8 @@ static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const
     *ret_reason =
         "only a storage node whose credential covers all volumes can recover the cluster; run the command on "
         "the surviving voter";
-    if (peer->principal.role != GOSSIP_ROLE_VOTER || !peer->principal.every_volume ||
-        (!control->keeps_log && !control_takeover_is_seated(control, &peer->self)))
+    if (takeover->quorum->self.role != GOSSIP_ROLE_VOTER || !takeover->quorum->self.every_volume ||
+        (!control->keeps_log && !control_takeover_is_seated(control, &takeover->quorum->self.store)))
         return REPLICA_E_DENIED;
     *ret_reason = "a majority of the cluster's voters is alive, so there is nothing to recover; lost voters "
                   "are replaced "
@@ -98,31 +99,32 @@ static int check_takeover(const struct gossip_peer *peer, uint64_t now_ms, const
         return REPLICA_E_REFUSED;
     *ret_reason =
         "this node is still looking for the other voters, or applying commits; try again in a few seconds";
-    if (has_majority || now_ms < peer->quorum.began_ms + 2 * (uint64_t)control->options.away_ms ||
-        !retention_kept_is_known_of_seats(&peer->retention) || is_applying(peer))
+    if (has_majority || now_ms < takeover->quorum->began_ms + 2 * (uint64_t)control->options.away_ms ||
+        !takeover->knows_seats || is_applying(takeover))
         return REPLICA_E_BUSY;
     return 0;
 }
 
-static int take_volume(struct gossip_peer *peer, struct attached_volume *attached,
+static int take_volume(const struct takeover *takeover, struct attached_volume *attached,
                        struct gossip_update *update)
 {
+    const struct gossip_quorum *quorum = takeover->quorum;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_vector kept = find_kept(state), applied = state->applied;
-    struct bucket_volume *in_bucket = bucket_find(peer->bucket, &attached->id);
+    struct bucket_volume *in_bucket = quorum->bucket_ops->find(quorum->bucket, &attached->id);
     const bool is_incomplete = !replica_vector_covers(&state->held, &applied);
     /* The only voter must hold all that it shows, or it could never mint. Reads of missing data fail as for damage. */
     const int rv = replica_volume_hold_all(attached->volume, &applied);
     if (rv != 0)
         return rv;
     if (in_bucket != NULL && is_incomplete)
-        bucket_backlog_reseed(peer->bucket, in_bucket);
+        quorum->bucket_ops->reseed(quorum->bucket, in_bucket);
     replica_volume_order_undo(attached->volume, &update->log);
     attached->loaded_seq = state->applied_seq;
-    attached_volume_mark(attached, peer->running.batch, update);
-    control_takeover_volume(peer->control, &attached->id, &kept, state->promised);
-    for (size_t i = 0; i < replica_view_table_count(peer->views); i++) {
-        struct replica_view *view = replica_view_table_at(peer->views, i);
+    attached_volume_mark(attached, takeover->running->batch, update);
+    control_takeover_volume(takeover->control, &attached->id, &kept, state->promised);
+    for (size_t i = 0; i < replica_view_table_count(quorum->views); i++) {
+        struct replica_view *view = replica_view_table_at(quorum->views, i);
         const struct replica_view_info *info = replica_view_info(view);
         if (replica_id_equal(&info->options.volume, &attached->id) &&
             !replica_vector_covers(&kept, &info->own))
@@ -131,38 +133,37 @@ static int take_volume(struct gossip_peer *peer, struct attached_volume *attache
     return 0;
 }
 
-int peer_takeover(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                  struct gossip_update *update)
+int takeover_request(const struct takeover *takeover, const struct gossip_peer_request *request,
+                     struct gossip_update *update)
 {
     const struct gossip_control_event timer = {.kind = GOSSIP_CONTROL_EVENT_TIMER,
-                                               .time = event->time,
-                                               .batch = event->batch,
-                                               .synced = event->synced};
+                                               .time = takeover->running->time,
+                                               .batch = takeover->running->batch,
+                                               .synced = takeover->running->synced};
     struct replica_buffer report;
     const char *reason;
-    int rv = check_takeover(peer, event->time.now_ms, &reason);
+    int rv = check_takeover(takeover, takeover->running->time.now_ms, &reason);
     if (rv != 0) {
-        quorum_answer_code(update, event->request->token, rv, reason, false);
+        quorum_answer_code(update, request->token, rv, reason, false);
         return 0;
     }
-    rv = gossip_control_step(peer->control, &timer, update); /* It learns this step's time and batch. */
-    if (rv == 0 && !event->request->dry_run)
-        control_takeover_apply_log(peer->control, update);
+    rv = gossip_control_step(takeover->control, &timer, update); /* It learns this step's time and batch. */
+    if (rv == 0 && !request->dry_run)
+        control_takeover_apply_log(takeover->control, update);
     replica_buffer_init(&report);
-    pack_report(peer, &report);
-    for (size_t i = 0; rv == 0 && !event->request->dry_run && i < gossip_control_volumes(peer->control);
-         i++) {
-        const struct gossip_volume *entry = gossip_control_volume_at(peer->control, i);
+    pack_report(takeover, &report);
+    for (size_t i = 0; rv == 0 && !request->dry_run && i < gossip_control_volumes(takeover->control); i++) {
+        const struct gossip_volume *entry = gossip_control_volume_at(takeover->control, i);
         struct attached_volume *attached;
-        if (gossip_configuration_has_seat(&entry->configuration, &peer->self))
-            rv = quorum_change_open(&peer->quorum, entry, update, &attached);
-        if (rv == 0 && choose_action(peer, entry) == GOSSIP_TAKEOVER_TAKEN)
-            rv = take_volume(peer, attached_volume_find(&peer->table, &entry->id), update);
+        if (gossip_configuration_has_seat(&entry->configuration, &takeover->quorum->self.store))
+            rv = quorum_change_open(takeover->quorum, entry, update, &attached);
+        if (rv == 0 && choose_action(takeover, entry) == GOSSIP_TAKEOVER_TAKEN)
+            rv = take_volume(takeover, attached_volume_find(takeover->quorum->table, &entry->id), update);
     }
-    if (rv == 0 && !event->request->dry_run)
-        control_takeover_log(peer->control, update);
+    if (rv == 0 && !request->dry_run)
+        control_takeover_log(takeover->control, update);
     if (rv == 0)
-        gossip_update_answer(update, event->request->token, 0, &report, true);
+        gossip_update_answer(update, request->token, 0, &report, true);
     replica_buffer_close(&report);
     return rv;
 }

@@ -1,0 +1,125 @@
+#include "volume/local/view_edits.h"
+
+#include "replica/array.h"
+#include "replica/error.h"
+#include "replica/rewind.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define CLOSE_RECORDS_MAX 500 /* overlay records forgotten in one step */
+
+struct view_edit {
+    uint64_t token; /* 0: its caller has gone */
+    struct replica_id view;
+    int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
+    void *context;
+    bool durable;                          /* the answer waits for the sync */
+    bool closing;                          /* no edit: the view is being closed */
+    struct replica_rewind_release release; /* of a rescue that is being closed */
+};
+
+void view_edits_close(struct view_edits *edits)
+{
+    free(edits->items);
+}
+
+/* Views take turns, so that a long edit of one holds up no other; of the view whose turn it is, the edit that
+ * was asked for first. */
+static struct view_edit *next_edit(struct view_edits *edits)
+{
+    const struct replica_id *view;
+    assert(edits->n > 0);
+    edits->turn = (edits->turn + 1) % edits->n;
+    view = &edits->items[edits->turn].view;
+    for (size_t i = 0;; i++)
+        if (replica_id_equal(&edits->items[i].view, view))
+            return &edits->items[i];
+}
+
+static int close_some(struct view_edits *edits, struct view_edit *edit, struct replica_view *view,
+                      struct gossip_update *update)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const int rv =
+        options->flags & REPLICA_VIEW_RESCUE
+            ? replica_rewind_release(edits->quorum->table->log, &options->id, &edit->release, &update->log)
+            : 0;
+    if (options->flags & REPLICA_VIEW_LAYERED)
+        edits->quorum->layers.is_due = true;
+    return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
+}
+
+/* One call of one edit in a step: what it wrote must be applied before the next one reads. */
+void view_edits_step(struct view_edits *edits, struct gossip_time time, struct gossip_update *update)
+{
+    struct view_edit *edit;
+    struct replica_view *view;
+    int rv;
+    if (edits->n == 0)
+        return;
+    replica_view_table_set_time(edits->quorum->views, time.wall_ms);
+    edit = next_edit(edits);
+    view = edit->closing ? replica_view_find_to_close(edits->quorum->views, &edit->view)
+                         : replica_view_find(edits->quorum->views, &edit->view);
+    if (view == NULL)
+        rv = edit->closing ? 0 : REPLICA_E_NOTFOUND;
+    else if (edit->closing && quorum_group_member_is_waiting(edits->quorum, &edit->view))
+        rv = REPLICA_E_BUSY;
+    else if (edit->closing)
+        rv = close_some(edits, edit, view, update);
+    else if (edit->token == 0)
+        rv = REPLICA_E_CANCELLED;
+    else
+        rv = edit->edit(edit->context, view, &update->log);
+    if (rv != REPLICA_E_AGAIN) {
+        if (edit->token != 0)
+            gossip_update_answer(update, edit->token, rv, NULL, edit->durable && rv == 0);
+        replica_array_remove(edits->items, &edits->n, sizeof *edit, (size_t)(edit - edits->items));
+    }
+    if (edits->n > 0)
+        update->again = true;
+}
+
+int view_edits_add(struct view_edits *edits, const struct gossip_peer_request *request,
+                   struct gossip_time time, struct gossip_update *update)
+{
+    if (replica_view_find(edits->quorum->views, &request->view) == NULL) {
+        quorum_answer_code(update, request->token, REPLICA_E_NOTFOUND, "no such view", false);
+        return 0;
+    }
+    if (edits->n == VIEW_EDITS_MAX) {
+        quorum_answer_code(update, request->token, REPLICA_E_BUSY, "too many changes to views at once",
+                           false);
+        return 0;
+    }
+    if (replica_grow(&edits->items, edits->n, &edits->capacity, sizeof *edits->items) != 0)
+        return REPLICA_E_NOMEM;
+    edits->items[edits->n++] = (struct view_edit){
+        .token = request->token,
+        .view = request->view,
+        .edit = request->edit,
+        .context = request->context,
+        .durable = request->durable,
+        .closing = request->kind == GOSSIP_PEER_VIEW_CLOSE,
+    };
+    if (edits->n == 1) /* nobody is before it */
+        view_edits_step(edits, time, update);
+    else
+        update->again = true;
+    return 0;
+}
+
+void view_edits_cancel(struct view_edits *edits, uint64_t token)
+{
+    for (size_t i = 0; i < edits->n; i++)
+        if (edits->items[i].token == token)
+            edits->items[i].token = 0;
+}
+
+void view_edits_fail(struct view_edits *edits, int code, const char *reason, struct gossip_update *update)
+{
+    for (size_t i = 0; i < edits->n; i++)
+        quorum_answer_code(update, edits->items[i].token, code, reason, false);
+    edits->n = 0;
+}

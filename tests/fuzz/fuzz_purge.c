@@ -19,7 +19,7 @@ static struct purge_digests read_record(const uint8_t *xattrs, size_t n)
     const struct replica_version record = {.entry = {.xattrs = xattrs, .xattrs_size = n}};
     struct purge_digests digests = {0};
     (void)purge_digest_read(&digests, &record);
-    assert(digests.n <= n / REPLICA_ID_SIZE);
+    assert(digests.set.n <= n / REPLICA_ID_SIZE);
     return digests;
 }
 
@@ -37,14 +37,15 @@ static void check_digests(const uint8_t *data, size_t n)
         memcpy(&id, data + at, sizeof id);
         assert(replica_id_is_zero(&id) || purge_digest_find(&digests, id) != NULL);
     }
-    free(digests.slots);
+    replica_set_close(&digests.set);
     replica_buffer_close(&xattrs);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     check_report(data, n);
-    free(read_record(data, n).slots);
+    struct purge_digests digests = read_record(data, n);
+    replica_set_close(&digests.set);
     if (n <= REPLICA_XATTR_VALUE_MAX)
         check_digests(data, n);
     return 0;

@@ -225,7 +225,7 @@ static void many_small_objects_are_merged(void **state)
 
 static void full_packs_of_tiny_files_are_left_alone(void **state)
 {
-    struct bucket_census census = {.n = 0};
+    struct bucket_census census = {0};
     struct bucket_tally *tally;
     (void)state;
     for (uint8_t i = 1; i <= 100; i++) {
@@ -238,8 +238,8 @@ static void full_packs_of_tiny_files_are_left_alone(void **state)
                                        .is_registered = true};
     }
     bucket_census_decide(&census, 16 << 20, (struct bucket_census_times){.young_ms = 1});
-    for (size_t i = 0; i < census.capacity; i++)
-        assert_int_equal(census.tallies[i].fate, BUCKET_FATE_STAYS);
+    REPLICA_SET_EACH (const struct bucket_tally, each, &census.tallies)
+        assert_int_equal(each->fate, BUCKET_FATE_STAYS);
     bucket_census_clear(&census);
 }
 

@@ -326,7 +326,7 @@ static int check_quotas(void *context, struct replica_view *view, struct replica
     assert_int_equal(bucket_quota_check(bucket, &quota, replica, &claim), REPLICA_E_TOOBIG);
     quota.full_until_ms = bucket->time.now_ms;
     assert_int_equal(bucket_quota_check(bucket, &quota, replica, &claim), 0);
-    bucket_id_set_clear(&quota.full);
+    replica_set_close(&quota.full);
     return 0;
 }
 

@@ -8,7 +8,7 @@
  *   bucket_remote.c  calls between nodes, and the table of their methods
  *   bucket_job.c     chains of calls that are cancelled as a whole
  *   bucket_data_key.c  the key with which a cache reads and writes an encrypted bucket
- *   bucket_id_set.c  hash tables of ids
+ *   bucket_id_set.c  bounded sets of ids
  *   write/           uploads, their registration at a voter, and the upload phase of a commit
  *   read/            locations, presigned URLs and leases, for the swarm
  *   backlog/         what a voter keeps by its bytes, until it is in the bucket

@@ -6,6 +6,7 @@
 #ifndef REPLICA_CLOSURE_H
 #define REPLICA_CLOSURE_H
 
+#include "replica/set.h"
 #include "replica/volume.h"
 
 /* Decides whether the content of a file counts as present. is_here: the store has all its bytes. context is that of the scan.
@@ -24,11 +25,10 @@ struct replica_closure {
     struct replica_closure_window
         *window; /* of a long list: contents that were read and are not checked yet */
     bool scanned;
-    bool touches_tags;                  /* An op that was read has a reserved target (replica/tag.h). */
-    bool touches_purges;                /* An op that was read is the record of a purge (replica/purge.h). */
-    bool outside;                       /* something that it names does not travel in the record */
-    struct replica_content_id *missing; /* hash set, open addressing; length UINT64_MAX: free */
-    size_t missing_n, missing_capacity;
+    bool touches_tags;          /* An op that was read has a reserved target (replica/tag.h). */
+    bool touches_purges;        /* An op that was read is the record of a purge (replica/purge.h). */
+    bool outside;               /* something that it names does not travel in the record */
+    struct replica_set missing; /* of content ids */
     bool touches_catalog,
         touches_others; /* An op that was read lies in the catalog (replica/catalog.h), or outside it. */
     replica_closure_count_fn

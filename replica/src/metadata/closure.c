@@ -2,7 +2,7 @@
  * waits for what the scan found missing, and is filled once nothing is. replica_closure_went takes it back to
  * the beginning.
  *
- * What is missing is a hash set with open addressing: a large commit names hundreds of thousands of contents,
+ * What is missing is a hash set: a large commit names hundreds of thousands of contents,
  * and each one that arrives is looked up.
  *
  * A long list is scanned in windows. The contents of a window are looked up in the order of their ids, which is the order
@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOT_FREE      UINT64_MAX
+#define VISITED        UINT64_MAX
 #define WINDOW_OPS_MIN 4096  /* A shorter list has few contents in each block. */
 #define WINDOW_MAX     32768 /* contents; sorting them takes about 5 ms */
 #define WINDOW_SPEEDUP 4     /* how many more ops a step reads into a window than it would look up */
@@ -27,7 +27,7 @@
 struct replica_closure_window {
     enum { WINDOW_FILLING, WINDOW_SORTED, WINDOW_IN_ORDER } phase;
     size_t n, at;
-    struct replica_content_id contents[WINDOW_MAX]; /* in the order of the list; length SLOT_FREE: visited */
+    struct replica_content_id contents[WINDOW_MAX]; /* in the order of the list; the length may be VISITED */
     struct replica_content_id *sorted[WINDOW_MAX];
 };
 
@@ -50,70 +50,21 @@ void replica_closure_close(struct replica_closure *closure)
     replica_buffer_close(&closure->record);
     replica_buffer_close(&closure->ops);
     free(closure->window);
-    free(closure->missing);
+    replica_set_close(&closure->missing);
     memset(closure, 0, sizeof *closure);
-}
-
-static size_t slot_of(const struct replica_closure *closure, const struct replica_content_id *content)
-{
-    size_t hash, mask = closure->missing_capacity - 1;
-    assert(closure->missing_n < closure->missing_capacity); /* else a search has no end */
-    memcpy(&hash, content->root, sizeof hash);              /* roots are hashes already */
-    for (size_t slot = hash & mask;; slot = (slot + 1) & mask)
-        if (closure->missing[slot].length == SLOT_FREE ||
-            replica_content_id_equal(&closure->missing[slot], content))
-            return slot;
-}
-
-static int missing_grow(struct replica_closure *closure)
-{
-    size_t old_capacity = closure->missing_capacity;
-    struct replica_content_id *old = closure->missing;
-    size_t capacity = old_capacity == 0 ? 16 : old_capacity * 2;
-    struct replica_content_id *slots = malloc(capacity * sizeof *slots);
-    if (slots == NULL)
-        return REPLICA_E_NOMEM;
-    for (size_t i = 0; i < capacity; i++)
-        slots[i].length = SLOT_FREE;
-    closure->missing = slots;
-    closure->missing_capacity = capacity;
-    for (size_t i = 0; i < old_capacity; i++)
-        if (old[i].length != SLOT_FREE)
-            closure->missing[slot_of(closure, &old[i])] = old[i];
-    free(old);
-    return 0;
-}
-
-static int missing_add(struct replica_closure *closure, const struct replica_content_id *content)
-{
-    size_t slot;
-    if (closure->missing_n * 2 >= closure->missing_capacity) {
-        int rv = missing_grow(closure);
-        if (rv != 0)
-            return rv;
-    }
-    slot = slot_of(closure, content);
-    if (closure->missing[slot].length == SLOT_FREE) {
-        closure->missing[slot] = *content;
-        closure->missing_n++;
-    }
-    return 0;
 }
 
 bool replica_closure_lacks(const struct replica_closure *closure, const struct replica_content_id *content)
 {
-    return closure->missing_n > 0 && closure->missing[slot_of(closure, content)].length != SLOT_FREE;
+    return replica_set_find(&closure->missing, content) != NULL;
 }
 
 size_t replica_closure_missing(const struct replica_closure *closure, size_t max,
                                struct replica_content_id *ret_missing)
 {
     size_t n = 0;
-    for (size_t i = 0; i < closure->missing_capacity; i++) {
-        const struct replica_content_id *content = &closure->missing[i];
+    REPLICA_SET_EACH (const struct replica_content_id, content, &closure->missing) {
         size_t at = n;
-        if (content->length == SLOT_FREE)
-            continue;
         for (; at > 0 && replica_content_id_compare(&ret_missing[at - 1], content) > 0; at--)
             if (at < max)
                 ret_missing[at] = ret_missing[at - 1];
@@ -127,12 +78,10 @@ size_t replica_closure_missing(const struct replica_closure *closure, size_t max
 bool replica_closure_next_missing(const struct replica_closure *closure, size_t *slot,
                                   struct replica_content_id *ret_content)
 {
-    while (*slot < closure->missing_capacity && closure->missing[*slot].length == SLOT_FREE)
-        ++*slot;
-    if (*slot >= closure->missing_capacity)
-        return false;
-    *ret_content = closure->missing[*slot];
-    return true;
+    const struct replica_content_id *content = replica_set_seek(&closure->missing, slot);
+    if (content != NULL)
+        *ret_content = *content;
+    return content != NULL;
 }
 
 static bool is_carried(const struct replica_delta *delta, const struct replica_content_id *content)
@@ -167,8 +116,8 @@ static int check_content(struct replica_closure *closure, struct replica_content
     bool counts;
     int rv = count_content(closure, content, is_here, context, &counts);
     const bool fresh = rv == 0 && !counts && !replica_closure_lacks(closure, content);
-    if (fresh)
-        rv = missing_add(closure, content);
+    if (fresh && REPLICA_SET_ADD(&closure->missing, struct replica_content_id, content) == NULL)
+        rv = REPLICA_E_NOMEM;
     closure->outside = closure->outside || !is_carried(&closure->delta, content);
     if (rv == 0)
         visit(context, content, fresh);
@@ -242,7 +191,7 @@ static int visit_present(struct replica_closure *closure, struct replica_content
             return rv;
         closure->outside = closure->outside || !is_carried(&closure->delta, content);
         visit(context, content, false);
-        content->length = SLOT_FREE;
+        content->length = VISITED;
     }
     if (window->at == window->n) {
         window->phase = WINDOW_IN_ORDER;
@@ -259,10 +208,10 @@ static int visit_others(struct replica_closure *closure, struct replica_contents
     for (; max > 0 && window->at < window->n; window->at++) {
         const struct replica_content_id *content = &window->contents[window->at];
         const int rv =
-            content->length == SLOT_FREE ? 0 : check_content(closure, contents, content, visit, context);
+            content->length == VISITED ? 0 : check_content(closure, contents, content, visit, context);
         if (rv != 0)
             return rv;
-        max -= content->length != SLOT_FREE;
+        max -= content->length != VISITED;
     }
     if (window->at == window->n) {
         window->phase = WINDOW_FILLING;
@@ -344,7 +293,7 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
     assert(closure->list != NULL || closure->offset == 0); /* `last` points into it */
     if (closure->list == NULL && closure->delta.ops == NULL) {
         rv = check_content(closure, contents, &closure->delta.ops_content, visit, context);
-        if (rv != 0 || closure->missing_n > 0)
+        if (rv != 0 || closure->missing.n > 0)
             return rv;
     }
     rv = replica_closure_list(closure, contents, &list, &n);
@@ -368,26 +317,10 @@ int replica_closure_scan(struct replica_closure *closure, struct replica_content
     return 0;
 }
 
-/* Removes it from the hash table. Those behind it move up, so that searches that passed over it still find
- * them. */
 bool replica_closure_arrived(struct replica_closure *closure, const struct replica_content_id *content)
 {
-    size_t slot, mask = closure->missing_capacity - 1;
     closure->is_paused = closure->is_paused && !replica_content_id_equal(&closure->paused_at, content);
-    if (closure->missing_n == 0)
-        return false;
-    slot = slot_of(closure, content);
-    if (closure->missing[slot].length == SLOT_FREE)
-        return false;
-    closure->missing[slot].length = SLOT_FREE;
-    closure->missing_n--;
-    for (size_t next = (slot + 1) & mask; closure->missing[next].length != SLOT_FREE;
-         next = (next + 1) & mask) {
-        struct replica_content_id moved = closure->missing[next];
-        closure->missing[next].length = SLOT_FREE;
-        closure->missing[slot_of(closure, &moved)] = moved;
-    }
-    return true;
+    return replica_set_remove(&closure->missing, content);
 }
 
 void replica_closure_went(struct replica_closure *closure, const struct replica_content_id *content)
@@ -399,16 +332,14 @@ void replica_closure_went(struct replica_closure *closure, const struct replica_
     closure->offset = 0;
     closure->ops_n = 0;
     closure->scanned = closure->is_paused = false;
-    for (size_t i = 0; i < closure->missing_capacity; i++)
-        closure->missing[i].length = SLOT_FREE;
-    closure->missing_n = 0;
+    replica_set_close(&closure->missing);
 }
 
 bool replica_closure_is_waiting(const struct replica_closure *closure)
 {
     /* The list of ops is looked at first: before that nothing else is known to be missing. */
     bool before = closure->delta.ops == NULL && closure->offset == 0;
-    return closure->is_paused || (closure->missing_n > 0 && (closure->scanned || before));
+    return closure->is_paused || (closure->missing.n > 0 && (closure->scanned || before));
 }
 
 bool replica_closure_is_scanning(const struct replica_closure *closure)
@@ -418,5 +349,5 @@ bool replica_closure_is_scanning(const struct replica_closure *closure)
 
 bool replica_closure_is_filled(const struct replica_closure *closure)
 {
-    return closure->scanned && closure->missing_n == 0;
+    return closure->scanned && closure->missing.n == 0;
 }

@@ -52,7 +52,7 @@ static void check_leader(struct world *world, size_t node, const struct gossip_c
     if (!replica_id_is_zero(leader) && !replica_id_equal(leader, &world->nodes[node].disk.store))
         world_fail(world, "node %zu leads in term %llu, in which another node led", node,
                    (unsigned long long)control->term);
-    if (replica_id_is_zero(leader) && oracle->leaders.n > 1)
+    if (replica_id_is_zero(leader) && oracle->leaders.set.n > 1)
         oracle_mark(world, WORLD_MARK_LEADER_CHANGED);
     *leader = world->nodes[node].disk.store;
     if (decided != NULL && control->log.base_index < oracle->decided_index &&

@@ -183,10 +183,10 @@ void oracle_group_minted(struct world *world, size_t node, struct delta_seen *de
     ledger_read_ops(world, node, delta);
     ledger_each_op(delta, compare_change, &comparison);
     if (delta->ops != NULL && !attempt->is_incomplete &&
-        (comparison.expected != attempt->changes.n || comparison.others > 0))
+        (comparison.expected != attempt->changes.set.n || comparison.others > 0))
         world_fail(world,
                    "node %zu stored a group commit with %zu of its members' %zu changes, and %zu others",
-                   node, comparison.expected, attempt->changes.n, comparison.others);
+                   node, comparison.expected, attempt->changes.set.n, comparison.others);
 }
 
 /* Members */
@@ -357,7 +357,7 @@ void oracle_group_succeeded(struct world *world, const struct world_call *call, 
     const struct attempt_seen *attempt = find_attempt(world->oracle, &call->oracle.commit);
     if (attempt == NULL || attempt->ready != attempt->size)
         world_fail(world, "node %zu: a group commit returned before all of its ranks were ready", call->node);
-    else if (dot->seq == 0 && attempt->changes.n > 0)
+    else if (dot->seq == 0 && attempt->changes.set.n > 0)
         world_fail(world, "node %zu: a group commit returned without publishing its members' changes",
                    call->node);
 }
@@ -445,7 +445,7 @@ static const char *find_remains(const struct world *world, size_t node)
 void oracle_group_end(struct world *world)
 {
     const uint64_t until_ms = world_now(world) + TIDY_MS;
-    for (size_t i = 0; i < world->options.nodes && world->oracle->groups->ids.n > 0 && !world->failed;) {
+    for (size_t i = 0; i < world->options.nodes && world->oracle->groups->ids.set.n > 0 && !world->failed;) {
         const char *remains = world_node_is_up(world, i) ? find_remains(world, i) : NULL;
         if (remains == NULL)
             i++;

@@ -3,18 +3,34 @@
 #ifndef SIM_SRC_ORACLE_HASH_TABLE_H
 #define SIM_SRC_ORACLE_HASH_TABLE_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "replica/set.h"
+
+#include <stdlib.h>
 
 struct hash_table {
     size_t key_size, value_size; /* set once, before the first use; multiples of 8 */
-    size_t n, capacity;
-    uint64_t *slots; /* each: whether it is used, key, value */
+    struct replica_set set;
 };
 
 /* The value of key; made, all zero, if there was none. */
-void *hash_table_put(struct hash_table *table, const void *key);
-void *hash_table_get(const struct hash_table *table, const void *key); /* NULL: none */
-void hash_table_close(struct hash_table *table);
+static inline void *hash_table_put(struct hash_table *table, const void *key)
+{
+    char *item = replica_set_add(&table->set, key, table->key_size, table->key_size + table->value_size);
+    if (item == NULL)
+        abort();
+    return item + table->key_size;
+}
+
+/* NULL: none */
+static inline void *hash_table_get(const struct hash_table *table, const void *key)
+{
+    char *item = replica_set_find(&table->set, key);
+    return item == NULL ? NULL : item + table->key_size;
+}
+
+static inline void hash_table_close(struct hash_table *table)
+{
+    replica_set_close(&table->set);
+}
 
 #endif

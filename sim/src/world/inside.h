@@ -29,6 +29,7 @@
 #include "replica/contents_store.h"
 #include "replica/disk_memory.h"
 #include "replica/kv_memory.h"
+#include "replica/set.h"
 
 #include <assert.h>
 
@@ -231,16 +232,12 @@ struct world_call {
 
 /* Two nodes, in one direction, between which anything is other than between all. */
 struct pair {
-    uint64_t key; /* 0: free */
+    uint64_t key;
     bool cut, is_other;
     struct world_link link; /* if it is other */
     uint64_t clogged_until_ms;
     struct lane lane;
     uint64_t last_ms; /* the latest arrival so far */
-};
-struct pairs {
-    struct pair *items; /* a hash table */
-    size_t n, capacity;
 };
 
 struct world {
@@ -251,7 +248,7 @@ struct world {
     struct gossip_update update;
     struct gossip_directory *directory; /* of all nodes */
     struct node *nodes;
-    struct pairs pairs;
+    struct replica_set pairs;
     struct world_link well; /* between core nodes */
     enum world_shape shape;
     uint32_t sides; /* of the partition */

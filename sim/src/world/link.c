@@ -9,47 +9,19 @@
 
 static uint64_t make_key(size_t from, size_t to)
 {
-    return ((uint64_t)from << 32 | to) + 1; /* 0 is nobody's */
+    return (uint64_t)from << 32 | to;
 }
 
-static struct pair *find_place(const struct pairs *pairs, uint64_t key)
+static struct pair *find_pair(const struct replica_set *pairs, size_t from, size_t to)
 {
-    size_t at = (size_t)(key * 0x9e3779b97f4a7c15u >> 32) & (pairs->capacity - 1);
-    assert(pairs->n < pairs->capacity); /* else the search would not end */
-    while (pairs->items[at].key != 0 && pairs->items[at].key != key)
-        at = (at + 1) & (pairs->capacity - 1);
-    return &pairs->items[at];
+    return replica_set_find(pairs, &(uint64_t){make_key(from, to)});
 }
 
-static struct pair *find_pair(const struct pairs *pairs, size_t from, size_t to)
+static struct pair *get_pair(struct replica_set *pairs, size_t from, size_t to)
 {
-    struct pair *pair = pairs->n == 0 ? NULL : find_place(pairs, make_key(from, to));
-    return pair == NULL || pair->key == 0 ? NULL : pair;
-}
-
-static void grow(struct pairs *pairs)
-{
-    struct pairs old = *pairs;
-    pairs->capacity = old.capacity == 0 ? 64 : old.capacity * 2;
-    pairs->items = calloc(pairs->capacity, sizeof *pairs->items);
-    if (pairs->items == NULL)
+    struct pair *pair = REPLICA_SET_ADD(pairs, struct pair, &(uint64_t){make_key(from, to)});
+    if (pair == NULL)
         abort();
-    for (size_t i = 0; i < old.capacity; i++)
-        if (old.items[i].key != 0)
-            *find_place(pairs, old.items[i].key) = old.items[i];
-    free(old.items);
-}
-
-static struct pair *get_pair(struct pairs *pairs, size_t from, size_t to)
-{
-    struct pair *pair;
-    if (pairs->n * 2 >= pairs->capacity)
-        grow(pairs);
-    pair = find_place(pairs, make_key(from, to));
-    if (pair->key == 0) {
-        pair->key = make_key(from, to);
-        pairs->n++;
-    }
     return pair;
 }
 
@@ -212,8 +184,8 @@ void world_link_heal(struct world *world)
     world->shape = WORLD_WHOLE;
     for (size_t i = 0; i < world->options.nodes; i++)
         world->nodes[i].isolated = false;
-    for (size_t i = 0; i < world->pairs.capacity; i++) {
-        world->pairs.items[i].cut = world->pairs.items[i].is_other = false;
-        world->pairs.items[i].clogged_until_ms = 0;
+    REPLICA_SET_EACH (struct pair, pair, &world->pairs) {
+        pair->cut = pair->is_other = false;
+        pair->clogged_until_ms = 0;
     }
 }

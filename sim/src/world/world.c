@@ -143,7 +143,7 @@ void world_destroy(struct world **ref)
     for (size_t i = 0; i < world->options.nodes; i++)
         life_close(&world->nodes[i]);
     free(world->nodes);
-    free(world->pairs.items);
+    replica_set_close(&world->pairs);
     queue_close(&world->queue);
     for (size_t i = 0; i < world->held_back_n; i++)
         free(world->held_back[i]);

@@ -154,12 +154,13 @@ static int retire_some(struct gossip_bucket *bucket, struct check *check)
     const uint64_t seq = replica_volume_state(replica)->applied_seq;
     struct replica_op_list list = {.op_count = 0};
     int rv = 0;
-    while (rv == 0 && check->retired_slot < check->bad_objects.capacity && list.op_count < RETIRED_MAX &&
+    while (rv == 0 && check->retired_slot < check->bad_objects.set.capacity && list.op_count < RETIRED_MAX &&
            bucket->update->reads < CHECK_STEP_READS) {
-        const struct replica_id *id = &check->bad_objects.slots[check->retired_slot++];
+        const struct replica_id *id = replica_set_seek(&check->bad_objects.set, &check->retired_slot);
         struct replica_stamp retirement;
-        if (replica_id_is_zero(id))
-            continue;
+        if (id == NULL)
+            break;
+        check->retired_slot++;
         bucket->update->reads++;
         rv = replica_catalog_retirement(replica_volume_map(replica), seq, id, &retirement);
         if (rv == 0 && replica_stamp_is_zero(&retirement))
@@ -170,7 +171,7 @@ static int retire_some(struct gossip_bucket *bucket, struct check *check)
         rv = bucket_call_commit(bucket, &check->volume->id, &list, bucket_check_on_done, check);
     }
     replica_op_list_close(&list);
-    return rv == 0 && (check->calls_n > 0 || check->retired_slot < check->bad_objects.capacity)
+    return rv == 0 && (check->calls_n > 0 || check->retired_slot < check->bad_objects.set.capacity)
                ? REPLICA_E_AGAIN
                : rv;
 }
@@ -272,7 +273,7 @@ static void enter_next_stage(struct gossip_bucket *bucket, struct check *check)
     close_stages(bucket, check);
     check->stage++;
     check->has_called = false;
-    if (check->stage == CHECK_RECORDING && check->reread.n > 0 && !check->is_second_run) {
+    if (check->stage == CHECK_RECORDING && check->reread.set.n > 0 && !check->is_second_run) {
         check->stage = CHECK_READING;
         check->is_second_run = true;
         check->retired_slot = 0;

@@ -1,6 +1,5 @@
 #include "bucket/gc/bucket_census.h"
 
-#include "bucket/bucket_id_set.h"
 #include "bucket/write/bucket_register.h"
 #include "replica/hlc.h"
 
@@ -16,21 +15,14 @@
 
 void bucket_census_clear(struct bucket_census *census)
 {
-    free(census->tallies);
-    *census = (struct bucket_census){.digits = census->digits, .shard = census->shard};
+    replica_set_close(&census->tallies);
 }
 
 /* The table */
 
-static struct bucket_tally *find_slot(const struct bucket_census *census, const struct replica_id *id)
-{
-    return bucket_id_set_slot(census->tallies, census->capacity, sizeof *census->tallies, id);
-}
-
 struct bucket_tally *bucket_census_find(const struct bucket_census *census, const struct replica_id *id)
 {
-    struct bucket_tally *tally = census->n == 0 ? NULL : find_slot(census, id);
-    return tally == NULL || replica_id_is_zero(&tally->id) ? NULL : tally;
+    return replica_set_find(&census->tallies, id);
 }
 
 int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
@@ -40,13 +32,11 @@ int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
         census->digits == 0 ? 0 : replica_u64_decode(id->bytes) >> (64 - 4 * census->digits);
     struct bucket_tally *tally = bucket_census_find(census, id);
     if (tally == NULL && shard == census->shard && !replica_id_is_zero(id)) {
-        if (census->n == BUCKET_CENSUS_MAX)
+        if (census->tallies.n == BUCKET_CENSUS_MAX)
             return REPLICA_E_TOOBIG;
-        if (bucket_id_set_grow(&census->tallies, census->n, &census->capacity, sizeof *tally) != 0)
+        tally = REPLICA_SET_ADD(&census->tallies, struct bucket_tally, id);
+        if (tally == NULL)
             return REPLICA_E_NOMEM;
-        tally = find_slot(census, id);
-        tally->id = *id;
-        census->n++;
     }
     *ret_tally = tally;
     return 0;
@@ -206,17 +196,13 @@ void bucket_census_decide(struct bucket_census *census, uint64_t object_bytes,
                           struct bucket_census_times times)
 {
     uint64_t used = 0, waste = 0, small_n = 0;
-    for (size_t i = 0; i < census->capacity; i++) {
-        struct bucket_tally *tally = &census->tallies[i];
-        if (replica_id_is_zero(&tally->id))
-            continue;
+    REPLICA_SET_EACH (struct bucket_tally, tally, &census->tallies) {
         tally->fate = first_fate(tally, times);
         used += tally->used_bytes < tally->size ? tally->used_bytes : tally->size;
         waste += may_repack(tally, times) && is_sparse(tally) ? tally->size - tally->used_bytes : 0;
         small_n += may_repack(tally, times) && is_small(tally, object_bytes);
     }
-    for (size_t i = 0; i < census->capacity; i++) {
-        struct bucket_tally *tally = &census->tallies[i];
+    REPLICA_SET_EACH (struct bucket_tally, tally, &census->tallies) {
         if (may_repack(tally, times) && ((waste * 100 > used * WASTE_PERCENT && is_sparse(tally)) ||
                                          (small_n >= SMALL_MIN && is_small(tally, object_bytes))))
             tally->fate = BUCKET_FATE_REPACK;

@@ -3,6 +3,7 @@
 #define GOSSIP_SRC_BUCKET_CENSUS_H
 
 #include "bucket/gc/bucket_usage.h"
+#include "replica/set.h"
 
 #define BUCKET_CENSUS_MAX        (1u << 19) /* objects; 80 MiB of memory. More are counted in several shards. */
 #define BUCKET_CENSUS_DIGITS_MAX 4          /* of a shard's prefix */
@@ -19,7 +20,7 @@ enum bucket_fate {
 
 /* Of an object, or of a content that is retired or should be (replica_catalog_content_id). */
 struct bucket_tally {
-    struct replica_id id; /* zero: the slot is free */
+    struct replica_id id;
     uint64_t size, index_size, used_bytes;
     uint64_t covered_bytes; /* bucket_ranges.h */
     uint64_t retired_hlc;   /* 0: it is not retired */
@@ -31,8 +32,7 @@ struct bucket_tally {
 
 /* Caller-owned; a zeroed struct is empty. It covers the objects whose ids start with `digits` hex digits equal to `shard`. */
 struct bucket_census {
-    struct bucket_tally *tallies; /* a hash table */
-    size_t n, capacity;
+    struct replica_set tallies;
     uint32_t digits, shard;
 };
 /* Frees the table, and keeps the shard. */

@@ -78,8 +78,7 @@ void bucket_ranges_decide(struct bucket_ranges *ranges, struct bucket_census *ce
     for (size_t i = 0; i < ranges->n; i++)
         bucket_census_find(census, &ranges->items[i].object)->covered_bytes +=
             ranges->items[i].end - ranges->items[i].offset;
-    for (size_t i = 0; i < census->capacity; i++) {
-        struct bucket_tally *tally = &census->tallies[i];
+    REPLICA_SET_EACH (struct bucket_tally, tally, &census->tallies) {
         if (tally->is_listed && tally->fate == BUCKET_FATE_STAYS &&
             tally->covered_bytes != tally->size - tally->index_size)
             tally->fate = BUCKET_FATE_REPACK;

@@ -103,10 +103,12 @@ static int edit_object(struct bucket_round *round, const struct bucket_tally *ta
 static int edit_objects(struct bucket_round *round)
 {
     int rv = 0;
-    for (; rv == 0 && round->next < round->census.capacity && round->edits.op_count < ROUND_EDITS_MAX;
+    for (struct bucket_tally *tally;
+         rv == 0 && (tally = replica_set_seek(&round->census.tallies, &round->next)) != NULL &&
+         round->edits.op_count < ROUND_EDITS_MAX;
          round->next++)
-        rv = edit_object(round, &round->census.tallies[round->next]);
-    return rv != 0 ? rv : flush_edits(round, round->next == round->census.capacity);
+        rv = edit_object(round, tally);
+    return rv != 0 ? rv : flush_edits(round, round->next == round->census.tallies.capacity);
 }
 
 static bool is_deleted(const struct bucket_tally *tally)

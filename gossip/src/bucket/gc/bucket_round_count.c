@@ -84,7 +84,7 @@ static int list_objects(struct bucket_round *round)
 {
     char prefix[sizeof REPLICA_CATALOG_DATA + 2 * sizeof round->census.shard];
     struct gossip_bucket_order *order;
-    if (round->census.n == BUCKET_CENSUS_MAX)
+    if (round->census.tallies.n == BUCKET_CENSUS_MAX)
         return REPLICA_E_TOOBIG;
     if (round->is_scanned) {
         bucket_round_enter(round, ROUND_COUNTING);
@@ -135,8 +135,8 @@ static uint64_t find_grace_hlc(const struct bucket_round *round)
 
 static void restrict_evacuation(struct bucket_round *round)
 {
-    for (size_t i = 0; i < round->census.capacity; i++)
-        round->census.tallies[i].fate = BUCKET_FATE_STAYS;
+    REPLICA_SET_EACH (struct bucket_tally, tally, &round->census.tallies)
+        tally->fate = BUCKET_FATE_STAYS;
     for (size_t i = 0; i < round->only_n; i++) {
         struct bucket_tally *tally = bucket_census_find(&round->census, &round->only[i]);
         if (tally != NULL && tally->retired_hlc != 0)

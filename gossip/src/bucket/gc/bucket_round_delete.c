@@ -190,12 +190,15 @@ int bucket_round_delete(struct bucket_round *round)
     free(poll->objects);
     poll->objects = NULL;
     poll->n = round->deleted_n = round->evacuated_n = 0;
-    for (; round->next < round->census.capacity && poll->n < BUCKET_AUDIT_OBJECTS_MAX; round->next++) {
-        if (round->census.tallies[round->next].fate != BUCKET_FATE_AUDIT)
+    for (const struct bucket_tally *tally;
+         (tally = replica_set_seek(&round->census.tallies, &round->next)) != NULL &&
+         poll->n < BUCKET_AUDIT_OBJECTS_MAX;
+         round->next++) {
+        if (tally->fate != BUCKET_FATE_AUDIT)
             continue;
         if (replica_grow(&poll->objects, poll->n, &capacity, sizeof *poll->objects) != 0)
             return REPLICA_E_NOMEM;
-        poll->objects[poll->n++] = round->census.tallies[round->next].id;
+        poll->objects[poll->n++] = tally->id;
     }
     if (poll->n == 0) {
         bucket_round_enter(round, ROUND_UNLOCATING);

@@ -189,8 +189,8 @@ static int upload_moving(struct bucket_round *round)
 
 static bool has_work(const struct bucket_census *census)
 {
-    for (size_t i = 0; i < census->capacity; i++)
-        if (is_leaving(&census->tallies[i]) && census->tallies[i].has_locations)
+    REPLICA_SET_EACH (const struct bucket_tally, tally, &census->tallies)
+        if (is_leaving(tally) && tally->has_locations)
             return true;
     return false;
 }

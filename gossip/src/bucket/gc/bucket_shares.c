@@ -1,6 +1,5 @@
 #include "bucket/gc/bucket_shares.h"
 
-#include "bucket/bucket_id_set.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
@@ -16,37 +15,32 @@ struct bucket_share {
 
 void bucket_shares_clear(struct bucket_shares *shares)
 {
-    free(shares->items);
-    *shares = (struct bucket_shares){.n = 0};
+    replica_set_close(&shares->set);
+    shares->has_repeats = false;
 }
 
-/* Finds the entry of a slot, or a free one. NULL: the slot is no stored chunk of a large file. */
+/* Sets the key of a slot, and finds its entry. The key is zero if the slot is no stored chunk of a large file. */
 static struct bucket_share *find_share(const struct bucket_shares *shares,
                                        const struct replica_location *location, uint32_t slot,
                                        struct replica_id *ret_place)
 {
     const struct replica_extent *extent = &location->extent;
-    if (shares->capacity == 0 || extent->is_hole || extent->content.length <= REPLICA_CHUNK_SIZE ||
+    *ret_place = (struct replica_id){{0}};
+    if (extent->is_hole || extent->content.length <= REPLICA_CHUNK_SIZE ||
         replica_extent_piece(extent->content.length, slot).kind != REPLICA_PIECE_CHUNK)
         return NULL;
     *ret_place = location->object;
     replica_u64_encode(replica_extent_part(extent, slot, 1).offset, ret_place->bytes + 8);
-    return bucket_id_set_slot(shares->items, shares->capacity, sizeof *shares->items, ret_place);
+    return replica_set_find(&shares->set, ret_place);
 }
 
 bool bucket_shares_repeats(struct bucket_shares *shares, const struct replica_location *location,
                            uint32_t slot)
 {
-    const bool has_space =
-        shares->n < SHARES_MAX &&
-        bucket_id_set_grow(&shares->items, shares->n, &shares->capacity, sizeof *shares->items) == 0;
     struct replica_id place;
-    struct bucket_share *share = find_share(shares, location, slot, &place);
-    const bool repeats = share != NULL && !replica_id_is_zero(&share->old_place);
-    if (share != NULL && !repeats && has_space) {
-        share->old_place = place;
-        shares->n++;
-    }
+    const bool repeats = find_share(shares, location, slot, &place) != NULL;
+    if (!repeats && !replica_id_is_zero(&place) && shares->set.n < SHARES_MAX)
+        (void)REPLICA_SET_ADD(&shares->set, struct bucket_share, &place);
     shares->has_repeats |= repeats;
     return repeats;
 }
@@ -129,7 +123,7 @@ static int walk_location(struct walk *walk, struct bucket_shares *shares,
          rv == 0 && slot < location->extent.first + location->extent.count; slot++) {
         struct replica_id place;
         struct bucket_share *share = find_share(shares, location, slot, &place);
-        if (share == NULL || replica_id_is_zero(&share->old_place))
+        if (share == NULL)
             continue;
         if (walk->edits == NULL)
             trace_chunk(walk, share, slot);

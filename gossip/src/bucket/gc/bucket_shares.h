@@ -13,8 +13,7 @@
 
 /* Caller-owned; a zeroed struct is empty. */
 struct bucket_shares {
-    struct bucket_share *items; /* a hash table */
-    size_t n, capacity;
+    struct replica_set set;
     bool has_repeats; /* Otherwise there is nothing to trace or link. */
 };
 void bucket_shares_clear(struct bucket_shares *shares);

@@ -8,9 +8,9 @@
 #ifndef GOSSIP_SRC_BUCKET_CONFIRM_H
 #define GOSSIP_SRC_BUCKET_CONFIRM_H
 
-#include "bucket/bucket_id_set.h"
 #include "bucket/bucket_job.h"
 #include "bucket/format/bucket_wire.h"
+#include "replica/set.h"
 
 /* Checks the objects (copied; they may repeat) on this voter. The answer is 0 if all exist with their sizes, or:
  *   STALE  Some are retired, perhaps by this check.
@@ -23,8 +23,8 @@ bucket_method_fn bucket_confirm_method;
 
 /* What a writer wants to have confirmed. Caller-owned; a zeroed struct is empty. */
 struct bucket_confirm {
-    struct bucket_id_set objects; /* Those beyond the set's limit are not checked. */
-    bool is_stalled;              /* The voters do not answer, or cannot commit. */
+    struct replica_set objects; /* of ids */
+    bool is_stalled;            /* The voters do not answer, or cannot commit. */
 };
 /* Adds the objects of a content's usable locations. Errors: CORRUPT, IO, NOMEM. */
 int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_volume *volume,

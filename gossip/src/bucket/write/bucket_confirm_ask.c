@@ -1,7 +1,8 @@
 /* A writer's side of a confirmation. It asks about one batch of objects at a time, and reloads after a retirement. */
 #include "bucket/write/bucket_confirm.h"
 
-#define RETRY_MS 500
+#define RETRY_MS    500
+#define OBJECTS_MAX ((size_t)1 << 21) /* in 68 MiB of memory; further ones are not checked */
 
 struct asking {
     struct bucket_job job;
@@ -11,9 +12,10 @@ struct asking {
 
 static int add_object(void *context, const struct replica_location *location)
 {
-    if (location->is_retired || location->extent.is_hole)
+    struct replica_set *objects = context;
+    if (location->is_retired || location->extent.is_hole || objects->n == OBJECTS_MAX)
         return 0;
-    return bucket_id_set_add(context, &location->object) == REPLICA_E_NOMEM ? REPLICA_E_NOMEM : 0;
+    return REPLICA_SET_ADD(objects, struct replica_id, &location->object) == NULL ? REPLICA_E_NOMEM : 0;
 }
 
 int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_volume *volume,
@@ -27,12 +29,13 @@ int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_vol
 /* Fills the batch from the slot `first` on, and sets `end`. False: no object is left. */
 static bool fill_batch(struct asking *asking, struct bucket_objects *batch)
 {
-    const struct bucket_id_set *objects = &asking->confirm->objects;
+    const struct replica_id *id;
     batch->n = 0;
     for (asking->end = asking->first;
-         asking->end < objects->capacity && batch->n < BUCKET_CONFIRM_OBJECTS_MAX; asking->end++)
-        if (!replica_id_is_zero(&objects->slots[asking->end]))
-            batch->ids[batch->n++] = objects->slots[asking->end];
+         batch->n < BUCKET_CONFIRM_OBJECTS_MAX &&
+         (id = replica_set_seek(&asking->confirm->objects, &asking->end)) != NULL;
+         asking->end++)
+        batch->ids[batch->n++] = *id;
     return batch->n > 0;
 }
 

@@ -6,15 +6,15 @@
 #define GOSSIP_SRC_BUCKET_QUOTA_H
 
 #include "bucket/bucket.h"
-#include "bucket/bucket_id_set.h"
+#include "replica/set.h"
 
 #define BUCKET_QUOTA_LOCATIONS_MAX 65536 /* three times those of the largest content */
 
 /* Caller-owned. The caller sets locations_max, zeroes the rest, and finally clears `full`. */
 struct bucket_quota {
     size_t locations_max;
-    struct bucket_id_set full;
-    uint64_t full_until_ms; /* By then the collector may have removed duplicates. */
+    struct replica_set full; /* of content ids */
+    uint64_t full_until_ms;  /* By then the collector may have removed duplicates. */
 };
 
 /* Whether the location may be added. A verified one always may, because it replaces claims. Errors: TOOBIG (it may not),

@@ -419,7 +419,7 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
         bucket_job_cancel(bucket, at);
         bucket_register_batch_fail(bucket, at, REPLICA_E_DELETED, "the volume was deleted");
     }
-    bucket_id_set_clear(&volume->registrar->quota.full);
+    replica_set_close(&volume->registrar->quota.full);
     free(volume->registrar);
     volume->registrar = NULL;
 }

@@ -248,7 +248,7 @@ static void remove_stage(struct gossip_bucket *bucket, struct stage *stage)
     bucket_upload_cancel(bucket, stage->volume, stage);
     bucket_call_forget(bucket, stage);
     bucket_job_cancel(bucket, stage);
-    bucket_id_set_clear(&stage->confirm.objects);
+    replica_set_close(&stage->confirm.objects);
     bucket_upload_close_plan(&stage->plan);
     bucket_stage_plan_close(&stage->planner);
     free(stage->items);

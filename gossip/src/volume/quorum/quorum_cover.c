@@ -216,7 +216,7 @@ static int continue_pass(const struct gossip_quorum *quorum, struct attached_vol
         int rv = 0;
         if (!replica_closure_next_missing(closure, &pass->slot, &content)) {
             pass->is_running = false;
-            pass->at_ms = quorum->time.now_ms + closure->missing_n / PASS_CONTENTS_PER_MS;
+            pass->at_ms = quorum->time.now_ms + closure->missing.n / PASS_CONTENTS_PER_MS;
             return 0;
         }
         if (!replica_content_id_equal(&content, &closure->delta.ops_content))
@@ -237,7 +237,7 @@ static int continue_closure(const struct gossip_quorum *quorum, struct attached_
                             struct gossip_update *update)
 {
     const uint64_t seq = replica_volume_state(attached->volume)->applied_seq;
-    const bool is_due = closure->missing_n > 0 && (pass->is_running || pass->seq != seq);
+    const bool is_due = closure->missing.n > 0 && (pass->is_running || pass->seq != seq);
     if ((!closure->is_paused && !is_due) || !knows_locations(quorum, attached, &closure->delta))
         return 0;
     closure->is_paused = false;

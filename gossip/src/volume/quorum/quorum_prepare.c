@@ -404,7 +404,7 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
                                      : 0;
         answer_prepare(attached, volume, prepare,
                        (struct verdict){.verdict = QUORUM_VERDICT_PENDING,
-                                        .missing = prepare->closure.missing_n,
+                                        .missing = prepare->closure.missing.n,
                                         .arrived = prepare->arrived,
                                         .lacking = lacking,
                                         .lacking_n = lacking_n},

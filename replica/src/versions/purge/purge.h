@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/op_list.h"
 #include "replica/purge_pass.h"
+#include "replica/set.h"
 
 #define PURGE_KEY_HEAD     (1 + REPLICA_ID_SIZE) /* a prefix, and the id of a volume or view */
 #define PURGE_STEP_RECORDS 500 /* Each costs a few hashes, so a step takes about a millisecond. */
@@ -13,13 +14,12 @@
 /* purge_digest.c */
 
 struct purge_digest {
-    struct replica_id id; /* zero: a free slot */
-    uint64_t hlc, seq;    /* the stamp and the place of the newest record that lists it */
+    struct replica_id id;
+    uint64_t hlc, seq; /* the stamp and the place of the newest record that lists it */
 };
-/* A hash set. A zeroed struct is empty; the owner frees `slots`. */
+/* A zeroed struct is empty; the owner closes the set. */
 struct purge_digests {
-    struct purge_digest *slots;
-    size_t n, capacity;
+    struct replica_set set; /* of struct purge_digest */
 };
 /* Errors: NOMEM. */
 int purge_digest_add(struct purge_digests *digests, struct purge_digest digest);

@@ -9,31 +9,8 @@
 
 #define RECORD_XATTR   "user.digests"
 #define RECORD_DIGESTS (REPLICA_XATTR_VALUE_MAX / REPLICA_ID_SIZE)
-#define SLOTS_MIN      16
 
 /* The set */
-
-static struct purge_digest *slot_of(const struct purge_digests *digests, const struct replica_id *id)
-{
-    size_t at = (size_t)replica_u64_decode(id->bytes) % digests->capacity;
-    while (!replica_id_is_zero(&digests->slots[at].id) && !replica_id_equal(&digests->slots[at].id, id))
-        at = (at + 1) % digests->capacity;
-    return &digests->slots[at];
-}
-
-static int double_slots(struct purge_digests *digests)
-{
-    struct purge_digests larger = {.n = digests->n, .capacity = 2 * digests->capacity + SLOTS_MIN};
-    larger.slots = calloc(larger.capacity, sizeof *larger.slots);
-    if (larger.slots == NULL)
-        return REPLICA_E_NOMEM;
-    for (size_t i = 0; i < digests->capacity; i++)
-        if (!replica_id_is_zero(&digests->slots[i].id))
-            *slot_of(&larger, &digests->slots[i].id) = digests->slots[i];
-    free(digests->slots);
-    *digests = larger;
-    return 0;
-}
 
 static void raise_digest(struct purge_digest *digest, const struct purge_digest *other)
 {
@@ -48,19 +25,16 @@ int purge_digest_add(struct purge_digests *digests, struct purge_digest digest)
     struct purge_digest *slot;
     if (replica_id_is_zero(&digest.id))
         return 0;
-    if (2 * digests->n >= digests->capacity && double_slots(digests) != 0)
+    slot = REPLICA_SET_ADD(&digests->set, struct purge_digest, &digest.id);
+    if (slot == NULL)
         return REPLICA_E_NOMEM;
-    slot = slot_of(digests, &digest.id);
-    digests->n += replica_id_is_zero(&slot->id);
-    slot->id = digest.id;
     raise_digest(slot, &digest);
     return 0;
 }
 
 const struct purge_digest *purge_digest_find(const struct purge_digests *digests, struct replica_id id)
 {
-    const struct purge_digest *slot = digests->n == 0 ? NULL : slot_of(digests, &id);
-    return slot == NULL || replica_id_is_zero(&slot->id) ? NULL : slot;
+    return replica_set_find(&digests->set, &id);
 }
 
 /* Hashing */
@@ -174,16 +148,16 @@ int purge_digest_write(const struct purge_digests *digests, const struct replica
 {
     struct replica_id batch[RECORD_DIGESTS];
     size_t n = 0, records_n = 0;
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < digests->capacity; i++) {
-        if (!replica_id_is_zero(&digests->slots[i].id))
-            batch[n++] = digests->slots[i].id;
-        if (n == RECORD_DIGESTS || (n > 0 && i + 1 == digests->capacity)) {
-            rv = add_record(id, records_n++, batch, n, ops);
+    REPLICA_SET_EACH (const struct purge_digest, digest, &digests->set) {
+        batch[n++] = digest->id;
+        if (n == RECORD_DIGESTS || records_n * RECORD_DIGESTS + n == digests->set.n) {
+            const int rv = add_record(id, records_n++, batch, n, ops);
+            if (rv != 0)
+                return rv;
             n = 0;
         }
     }
-    return rv;
+    return 0;
 }
 
 struct record_reading {

@@ -24,7 +24,7 @@ void replica_purge_pass_destroy(struct replica_purge_pass **pass)
         return;
     replica_buffer_close(&(*pass)->ops.record);
     replica_buffer_close(&(*pass)->ops.list);
-    free((*pass)->digests.slots);
+    replica_set_close(&(*pass)->digests.set);
     free(*pass);
     *pass = NULL;
 }

@@ -23,7 +23,7 @@ static bool contains(const struct purge_digests *digests, struct replica_id id)
 
 static int insert(struct purge_digests *digests, struct replica_id id)
 {
-    return digests->n >= REPLICA_PURGE_DIGESTS_MAX
+    return digests->set.n >= REPLICA_PURGE_DIGESTS_MAX
                ? REPLICA_E_TOOBIG
                : purge_digest_add(digests, (struct purge_digest){.id = id});
 }
@@ -120,7 +120,7 @@ int replica_purge_plan_new(struct replica_view *view, struct replica_path path, 
 void replica_purge_plan_destroy(struct replica_purge_plan **plan)
 {
     if (*plan != NULL)
-        free((*plan)->found.slots);
+        replica_set_close(&(*plan)->found.set);
     free(*plan);
     *plan = NULL;
 }
@@ -318,13 +318,14 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
         rv = each_version(&build.map, REPLICA_TARGET_PATH, build_path, &build);
     if (rv == 0 && build.is_home)
         rv = add_path(&build);
-    if (rv == 0 && build.recorded.n > 0 && build.earlier_n + build.recorded.n > REPLICA_PURGE_DIGESTS_MAX)
+    if (rv == 0 && build.recorded.set.n > 0 &&
+        build.earlier_n + build.recorded.set.n > REPLICA_PURGE_DIGESTS_MAX)
         rv = REPLICA_E_LIMIT;
     if (rv == 0)
         rv = purge_digest_write(&build.recorded, id, ops);
-    free(build.recorded.slots);
-    free(build.affected.slots);
-    free(build.equal.slots);
-    free(build.removed.slots);
+    replica_set_close(&build.recorded.set);
+    replica_set_close(&build.affected.set);
+    replica_set_close(&build.equal.set);
+    replica_set_close(&build.removed.set);
     return rv;
 }

@@ -100,7 +100,7 @@ static void everything_missing_is_found_and_crossed_off(void **state)
     assert_int_equal(scan_all(fixture, &closure, 7), 0);
     assert_int_equal(fixture->visited, 500);
     assert_int_equal(fixture->missing, 75); /* each once, though five files name it */
-    assert_int_equal(closure.missing_n, 75);
+    assert_int_equal(closure.missing.n, 75);
     assert_int_equal(replica_closure_scan(&closure, fixture->contents, 7, visit, fixture),
                      0); /* once is enough */
     assert_false(replica_closure_arrived(&closure, &unknown));
@@ -135,7 +135,7 @@ static void an_op_list_that_is_a_content_comes_first(void **state)
     assert_true(replica_closure_arrived(&closure, &list));
     assert_false(replica_closure_is_filled(&closure)); /* to be scanned again */
     assert_int_equal(scan_all(fixture, &closure, 5), 0);
-    assert_int_equal(closure.missing_n, 20);
+    assert_int_equal(closure.missing.n, 20);
     for (unsigned i = 0; i < 20; i++) {
         list = content_of(fixture->contents, i);
         assert_true(replica_closure_arrived(&closure, &list));
@@ -237,7 +237,7 @@ static void a_long_list_visits_everything_once_and_the_missing_in_order(void **s
     assert_int_equal(rv, 0);
     assert_false(replica_closure_is_scanning(&closure));
     assert_int_equal(fixture->visited, n + 1);
-    assert_int_equal(closure.missing_n, n / MISSING_EVERY);
+    assert_int_equal(closure.missing.n, n / MISSING_EVERY);
     replica_closure_close(&closure);
     replica_contents_destroy(&order.elsewhere);
 }

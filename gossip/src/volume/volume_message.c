@@ -12,8 +12,7 @@ int volume_message_open(const struct gossip_message *message, size_t fields_min,
 
 void volume_message_begin(struct replica_codec *c, struct replica_id *volume)
 {
-    replica_codec_begin(c);
-    replica_codec_require(c, c->levels[c->depth].n <= VOLUME_MESSAGE_FIELDS_MAX);
+    replica_codec_begin_up_to(c, VOLUME_MESSAGE_FIELDS_MAX);
     replica_codec_id(c, volume);
 }
 

@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
+/* Nodes pass these records on as they are, so all releases must refuse the same ones. */
+#define FIELDS_MAX   32
 #define NAME_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 
 bool control_record_name_valid(const char *text, size_t n)
@@ -111,7 +113,7 @@ static void code_voters(struct replica_codec *c, struct replica_id *voters, size
 
 static void code_bucket(struct replica_codec *c, struct gossip_volume_bucket *bucket)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_text(c, bucket->address, sizeof bucket->address);
     replica_codec_uint(c, &bucket->epoch, CONTROL_NUMBER_MAX);
     replica_codec_bool(c, &bucket->is_fenced);
@@ -168,7 +170,7 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
 {
     if (replica_codec_is_decoding(c))
         *volume = (struct gossip_volume){.history_ms = GOSSIP_HISTORY_DEFAULT};
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_id(c, &volume->id);
     code_name(c, volume->name);
     replica_codec_uint(c, &volume->version, 2);
@@ -262,7 +264,7 @@ void control_record_code_proposal(struct replica_codec *c, struct control_propos
     const size_t start = replica_codec_is_decoding(c) ? c->reader->offset : 0;
     if (replica_codec_is_decoding(c))
         *proposal = (struct control_proposal){.kind = CONTROL_NOOP};
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_uint(c, &proposal->kind, CONTROL_KINDS - 1);
     replica_codec_id(c, &proposal->id);
     replica_codec_uint(c, &proposal->base, CONTROL_NUMBER_MAX);
@@ -298,7 +300,7 @@ void control_record_code_outcome(struct replica_codec *c, struct control_outcome
     if (replica_codec_is_decoding(c))
         *outcome = (struct control_outcome){.code = 0};
     int64_t code = outcome->code;
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_id(c, &outcome->id);
     replica_codec_uint(c, &outcome->index, CONTROL_NUMBER_MAX);
     replica_codec_int(c, &code);

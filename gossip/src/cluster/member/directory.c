@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define FIELDS_MAX 32 /* Descriptions are relayed as they are, so all releases must refuse the same ones. */
+
 struct gossip_directory {
     struct replica_table descriptions; /* by store */
     uint32_t slots_n;                  /* ever used */
@@ -108,7 +110,7 @@ static void code_leniently(struct replica_codec *c, struct parsed *parsed, size_
 
 static void code_description(struct replica_codec *c, struct parsed *parsed)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_uint(c, &parsed->generation, GENERATION_MAX);
     replica_codec_uint(c, &parsed->roles, UINT32_MAX);
     code_text(c, &parsed->name, GOSSIP_NAME_MAX);

@@ -38,8 +38,7 @@ void replication_wire_subscribe(struct replica_codec *c, const void *nothing)
 
 void replication_wire_digest(struct replica_codec *c, struct digest *digest)
 {
-    replica_codec_begin(c);
-    replica_codec_require(c, c->levels[c->depth].n <= VOLUME_MESSAGE_FIELDS_MAX);
+    replica_codec_begin_up_to(c, VOLUME_MESSAGE_FIELDS_MAX);
     replica_codec_bool(c, &digest->is_answer);
     record_code_items(c, &digest->volumes, DIGEST_VOLUMES_MAX * DIGEST_VOLUME_ITEMS);
     replica_codec_require(c, digest->volumes.n % DIGEST_VOLUME_ITEMS == 0);

@@ -134,37 +134,31 @@ void node_chain_code_signed(struct replica_codec *c, struct node_signed *record,
     replica_codec_bytes(c, record->signature, sizeof record->signature);
 }
 
-void node_chain_code_end(struct replica_codec *c, size_t max)
-{
-    replica_codec_require(c, c->levels[c->depth].n <= max);
-    replica_codec_end(c);
-}
-
 static void code_grant(struct replica_codec *c, struct grant *grant)
 {
     struct gossip_principal *principal = &grant->rights.principal;
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_bytes(c, grant->subject, sizeof grant->subject);
     replica_codec_uint(c, &principal->role, GOSSIP_ROLE_VOTER);
     replica_codec_require(c, principal->role >= GOSSIP_ROLE_CLIENT);
     replica_codec_bool(c, &principal->every_volume);
     REPLICA_CODEC_EACH (c, i, &principal->volumes_n, GOSSIP_CREDENTIAL_VOLUMES_MAX) {
-        replica_codec_begin(c);
+        replica_codec_begin_up_to(c, FIELDS_MAX);
         replica_codec_id(c, &principal->volumes[i].volume_name_hash);
         replica_codec_bool(c, &principal->volumes[i].read_only);
-        node_chain_code_end(c, FIELDS_MAX);
+        replica_codec_end(c);
     }
     replica_codec_uint(c, &grant->rights.expires_ms, UINT64_MAX);
     if (replica_codec_has_more(c, true))
         node_chain_code_name(c, grant->rights.name);
-    node_chain_code_end(c, FIELDS_MAX);
+    replica_codec_end(c);
 }
 
 static void code_certificate(struct replica_codec *c, struct node_signed *certificate)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     node_chain_code_signed(c, certificate, CERTIFICATE_SIZE_MAX);
-    node_chain_code_end(c, FIELDS_MAX);
+    replica_codec_end(c);
 }
 
 static void code_chain(struct replica_codec *c, struct chain *chain)

@@ -69,8 +69,6 @@ bool node_chain_name_is_valid(const char *text, size_t n);
 void node_chain_code_name(struct replica_codec *c, char name[NODE_CREDENTIAL_NAME_MAX + 1]);
 /* Two fields: a statement of at most max bytes, and its signature. */
 void node_chain_code_signed(struct replica_codec *c, struct node_signed *record, size_t max);
-/* Ends a record to which later versions may append, up to max fields in all. */
-void node_chain_code_end(struct replica_codec *c, size_t max);
 /* Appends a key that has these rights to their lineage. */
 void node_chain_add_key(struct node_rights *rights, const uint8_t public[NODE_PUBLIC_SIZE], const char *name);
 void node_chain_full_rights(struct node_rights *rights);

@@ -23,16 +23,16 @@ struct envelope {
 
 static void code_envelope(struct replica_codec *c, struct envelope *envelope)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_bytes(c, envelope->root, sizeof envelope->root);
     replica_codec_raw(c, &envelope->chain, &envelope->chain_size);
     node_chain_code_signed(c, &envelope->hello, STATEMENT_MAX);
-    node_chain_code_end(c, FIELDS_MAX);
+    replica_codec_end(c);
 }
 
 static void code_hello(struct replica_codec *c, struct node_hello *hello)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, FIELDS_MAX);
     replica_codec_id(c, &hello->store);
     replica_codec_uint(c, &hello->generation, UINT64_MAX);
     replica_codec_id(c, &hello->cluster);
@@ -45,7 +45,7 @@ static void code_hello(struct replica_codec *c, struct node_hello *hello)
         replica_codec_uint(c, &hello->bulk_port, UINT16_MAX);
     replica_codec_require(c,
                           !replica_id_is_zero(&hello->store) && hello->protocol_min <= hello->protocol_max);
-    node_chain_code_end(c, FIELDS_MAX);
+    replica_codec_end(c);
 }
 
 void node_hello_pack(const struct node_keyring *keyring, const struct node_hello *hello,

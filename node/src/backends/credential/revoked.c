@@ -135,7 +135,7 @@ struct replica_id node_revoked_digest(const struct node_revoked *revoked,
 
 static void code_revocation(struct replica_codec *c, struct node_revocation *revocation)
 {
-    replica_codec_begin(c);
+    replica_codec_begin_up_to(c, STATEMENT_MAX); /* Older nodes relay statements with so many fields. */
     replica_codec_id(c, &revocation->id);
     node_chain_code_name(c, revocation->name);
     replica_codec_uint(c, &revocation->time_ms, INT64_MAX);

@@ -1,10 +1,12 @@
-/* The records of buckets keep the bytes that the previous release wrote. */
+/* The records and calls of buckets keep the bytes that the previous release wrote. */
 #include "bucket/format/bucket_record.h"
+#include "bucket/format/bucket_wire.h"
 #include "gossip/bucket_check.h"
 #include "gossip/bucket_status.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdlib.h>
 
 #include <cmocka.h>
 
@@ -62,8 +64,89 @@ static void records_have_their_reference_encodings(void **state)
     expect(&out, "9502c3a170a174a172");
 }
 
+/* Decodes the reference into the value, which must have the same encoding. */
+#define EXPECT_CALL(code, value, reference)                                                                  \
+    do {                                                                                                     \
+        static uint8_t bytes[sizeof(reference) / 2];                                                         \
+        struct replica_buffer again = {0};                                                                   \
+        for (size_t i = 0; i < sizeof bytes; i++)                                                            \
+            bytes[i] =                                                                                       \
+                (uint8_t)strtoul((char[]){(reference)[2 * i], (reference)[2 * i + 1], '\0'}, NULL, 16);      \
+        assert_int_equal(REPLICA_DECODE(bytes, sizeof bytes, code, value), 0);                               \
+        REPLICA_ENCODE(&again, code, value);                                                                 \
+        expect(&again, reference);                                                                           \
+    } while (0)
+
+static void calls_for_urls_have_their_reference_encodings(void **state)
+{
+    struct replica_id ids[BUCKET_CONFIRM_OBJECTS_MAX];
+    struct bucket_objects objects = {.ids = ids};
+    struct bucket_write_url request = {0};
+    struct bucket_signature signature;
+    struct bucket_grant grant;
+    (void)state;
+    EXPECT_CALL(bucket_wire_read_urls, &objects, "91c410c3e0432bdc5983178906018bcfe57baac3");
+    EXPECT_CALL(bucket_wire_confirm, &objects, "91c410e958f252742b48c8c1b9018bcfe5a298");
+    assert_int_equal(objects.n, 1);
+    EXPECT_CALL(
+        bucket_wire_signature, &signature,
+        "9300c46068747470733a2f2f73696d2f353035326137623735373166353731642f303030303030303030303030623132"
+        "642f73333a2f2f706c616e2f76302f646174612f64376533323564656636363964393866326161393031386263666535"
+        "62303032cd07cf");
+    assert_int_equal(signature.valid_ms, 1999);
+    EXPECT_CALL(
+        bucket_wire_write_url, &request,
+        "93ce002000bf3fc430174351dc87ed3e45f1dc6850c49898cc20ffe73a157f51de307e8f4f17ed600a00000000000000"
+        "000000000000000000c3");
+    assert_int_equal(request.object.size, 2097343);
+    assert_int_equal(request.object.index_size, 63);
+    assert_true(request.encrypts);
+    EXPECT_CALL(
+        bucket_wire_grant, &grant,
+        "93c410804b89a47650e4780ef8018bcfe583f9c410b9eaa6b79f8c2165efa00afe310195be92d96068747470733a2f2f"
+        "73696d2f343630363961376364653232643162322f303030303030303030303030323363302f73333a2f2f706c616e2f"
+        "76302f646174612f3830346238396134373635306534373830656638303138626366653538336639cd07c5");
+    assert_int_equal(grant.ticket.object.bytes[0], 0x80);
+}
+
+static void registrations_have_their_reference_encodings(void **state)
+{
+    static struct replica_location locations[BUCKET_REGISTER_LOCATIONS_MAX];
+    struct bucket_register request = {.inherited.items = locations};
+    struct bucket_copy copy = {.locations.items = locations};
+    struct bucket_registered registered;
+    struct gossip_bucket_collected collected;
+    (void)state;
+    EXPECT_CALL(
+        bucket_wire_register, &request,
+        "9400c410804b89a47650e4780ef8018bcfe583f9c410b9eaa6b79f8c2165efa00afe310195bec43f93ad72656d6f7261"
+        "206f626a656374019194c428d938e09ce7aa4ecf74b82a32827da7990facb72627bb33fba20bfc48afeb000700000000"
+        "00011f680001c2");
+    assert_int_equal(request.ticket.object.bytes[0], 0x80);
+    EXPECT_CALL(
+        bucket_wire_register, &request,
+        "92019197c428130e4e1274e021c489f39416204b198b7749ba3485420d1c9ef3e0f45e70230f00000000006000000502"
+        "c2c41070eb5de66a094659afe9018bcfe56f573fc41000000000000000000000000000000000");
+    assert_int_equal(request.inherited.n, 1);
+    EXPECT_CALL(
+        bucket_wire_copy, &copy,
+        "95c410a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5c41070eb5de66a094659afe9018bcfe56f57ce0020003f3f9197c42813"
+        "0e4e1274e021c489f39416204b198b7749ba3485420d1c9ef3e0f45e70230f00000000006000000502c2c41070eb5de6"
+        "6a094659afe9018bcfe56f573fc41000000000000000000000000000000000");
+    assert_int_equal(copy.object.id.bytes[0], 0x70);
+    assert_int_equal(copy.object.size, 2097215);
+    EXPECT_CALL(bucket_wire_registered, &registered,
+                "929300c418a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1000000000000000103c2");
+    EXPECT_CALL(gossip_bucket_collect_code, &collected, "950102030405");
+    assert_memory_equal(&collected, (&(struct gossip_bucket_collected){1, 2, 3, 4, 5}), sizeof collected);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(records_have_their_reference_encodings)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(records_have_their_reference_encodings),
+        cmocka_unit_test(calls_for_urls_have_their_reference_encodings),
+        cmocka_unit_test(registrations_have_their_reference_encodings),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -78,6 +78,14 @@ class Handles(Case):
             api.call("fs.release", handle=handle)
             self.assertEqual(self.free_history()["bytes"], SIZE)
 
+    def test_cat_holds_its_file(self):
+        self.add_cache()
+        with subprocess.Popen([remora.REMORA, "--socket", self.cache.socket, "cat", "v", "model"], stdout=subprocess.PIPE) as cat:
+            begun = cat.stdout.read(1)
+            self.put(b"new")
+            self.assertEqual(self.free_history()["leased"], SIZE)
+            self.assertEqual(begun + cat.stdout.read(), self.data)
+
 
 @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
 class Leases(Case):

@@ -2,6 +2,7 @@
 #include "bucket_support.h"
 #include "change_support.h"
 
+#include "gossip/bucket_wipe.h"
 #include "gossip/open_files.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
@@ -455,6 +456,50 @@ static void the_bucket_keeps_an_open_file_until_it_is_closed(void **state)
     test_bucket_end(&test);
 }
 
+static void a_purge_wipes_an_open_file_from_the_bucket(void **state)
+{
+    const struct world_options options = options_of(13, configure_bucket);
+    struct test_bucket test;
+    (void)state;
+    test_bucket_begin(&test, &options);
+    (void)open_replaced(&test.three, WORLD_SECRET, 1);
+    world_run_for(test.three.world, COLLECTED_MS);
+    test_fill(bytes, sizeof bytes, 1);
+    assert_true(world_purge_finds_in_bucket(test.bucket, TEST_BUCKET, bytes));
+    assert_int_equal(world_call_wait(test.three.world, world_purge_start(test.three.world, 0,
+                                                                         &test.three.views[0], WORLD_SECRET)),
+                     0);
+    world_run_for(test.three.world, 2 * LEASE_RENEW_MS);
+    assert_true(gossip_peer_bucket_is_wiped(world_peer(test.three.world, 0), &test.three.volume,
+                                            &(const char *){NULL}));
+    assert_false(world_purge_finds_in_bucket(test.bucket, TEST_BUCKET, bytes));
+    test_sound(test.three.world);
+    test_bucket_end(&test);
+}
+
+/* The new voter needs no copy, but its collector must spare the object. */
+static void a_new_voter_keeps_an_open_file_in_the_bucket(void **state)
+{
+    struct world_options options = options_of(14, configure_bucket);
+    struct test_bucket test;
+    (void)state;
+    options.candidates = NODES;
+    test_bucket_begin(&test, &options);
+    const struct replica_content_id open = open_replaced(&test.three, "model", 1);
+    world_run_for(test.three.world, COLLECTED_MS);
+    const struct test_roles roles = test_roles_of(&test.three, NODES);
+    size_t next = roles.others[0];
+    for (size_t i = 1; next == SERVER || next == WRITER; i++) /* These have or get a copy. */
+        next = roles.others[i];
+    const uint64_t epoch = test_configuration(&test.three, WRITER)->epoch;
+    test_change_ask(&test.three, WRITER, &next, 1);
+    test_change_await(&test.three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    world_run_for(test.three.world, PATIENCE_MS + LEASE_MARGIN_MS + COLLECTED_MS);
+    assert_false(has(&test.three, next, &open));
+    expect_readable(&test.three, &open);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -470,6 +515,8 @@ int main(void)
         cmocka_unit_test(a_scoped_node_leases_only_what_it_may_read_and_not_without_bounds),
         cmocka_unit_test(an_expired_file_is_read_through_a_smaller_cache),
         cmocka_unit_test(the_bucket_keeps_an_open_file_until_it_is_closed),
+        cmocka_unit_test(a_purge_wipes_an_open_file_from_the_bucket),
+        cmocka_unit_test(a_new_voter_keeps_an_open_file_in_the_bucket),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

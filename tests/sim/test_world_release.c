@@ -104,11 +104,9 @@ static void a_voter_and_a_pin_keep_their_data(void **state)
 static unsigned reasons_of(const struct test_three *three, enum retention_caller caller,
                            const struct replica_content_id *content)
 {
-    const struct gossip_update update = {.reads = 0};
     struct retention_verdict verdict = {.caller = caller,
                                         .content = *content,
                                         .volume = caller == RETENTION_BY_BUCKET ? &three->volume : NULL,
-                                        .update = &update,
                                         .is_complete = true};
     assert_int_equal(retention_reasons_find(&world_peer(three->world, CACHE)->retention, &verdict), 0);
     return verdict.reasons;

@@ -21,7 +21,7 @@ void file_lease_remove(struct node_file *file)
 }
 
 /* Only the loop exchanges a file's version, so this needs no lock of the file. */
-void file_lease_list(void *context, gossip_open_file_fn *visit, void *peer_context)
+static void list_open_files(void *context, gossip_open_file_fn *visit, void *peer_context)
 {
     struct node_files *files = context;
     const uint32_t restart_s = node_get_config(files->node)->mount_timeout_s;
@@ -34,6 +34,13 @@ void file_lease_list(void *context, gossip_open_file_fn *visit, void *peer_conte
             visit(peer_context, &open);
     }
     pthread_mutex_unlock(&files->open_lock);
+}
+
+void file_lease_attach(struct node_files *files, bool attaches)
+{
+    const struct gossip_peer *peer = node_get_peer(files->node);
+    if (peer != NULL)
+        gossip_open_files_set_lister(gossip_open_files_of(peer), attaches ? list_open_files : NULL, files);
 }
 
 void file_lease_log(struct node_files *files)

@@ -261,7 +261,7 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         pthread_mutex_init(&files->lock, NULL);
         pthread_mutex_init(&files->uses.lock, NULL);
         pthread_mutex_init(&files->open_lock, NULL);
-        gossip_open_files_set_lister(gossip_open_files_of(node_get_peer(node)), file_lease_list, files);
+        file_lease_attach(files, true);
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
     if (rv == 0 && !node_get_config(node)->no_prefetch)
@@ -280,7 +280,7 @@ void node_files_destroy(struct node_files **files)
     struct node_files *gone = *files;
     if (gone == NULL)
         return;
-    gossip_open_files_set_lister(gossip_open_files_of(node_get_peer(gone->node)), NULL, NULL);
+    file_lease_attach(gone, false);
     file_backlog_stop(gone);
     prefetch_destroy(&gone->prefetch);
     file_begin_close(gone);

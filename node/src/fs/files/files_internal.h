@@ -134,7 +134,8 @@ void file_use_read(struct node_file *file, const struct replica_content_id *cont
 /* file_lease.c */
 void file_lease_add(struct node_file *file);    /* any thread */
 void file_lease_remove(struct node_file *file); /* any thread */
-gossip_open_files_fn file_lease_list;
+/* Loop only. Starts or stops to list the files for the node's peer, if there is one. */
+void file_lease_attach(struct node_files *files, bool attaches);
 void file_lease_log(struct node_files *files); /* loop only */
 
 /* file_ahead.c */

@@ -27,6 +27,17 @@ static void expect_refusal(const char *text, const char *named)
     assert_non_null(strstr(message, named));
 }
 
+static void a_timeout_is_a_duration_of_at_most_twelve_hours(void **state)
+{
+    (void)state;
+    assert_int_equal(parse("weights:/models").timeout_ms, 0);
+    assert_int_equal(parse("weights:/models:timeout=600:ro").timeout_ms, 600000);
+    assert_int_equal(parse("weights:/models:timeout=12h").timeout_ms, MOUNT_WORDS_TIMEOUT_MS_MAX);
+    expect_refusal("weights:/models:timeout=12h1s", "timeout=12h1s");
+    expect_refusal("weights:/models:timeout=0", "timeout=0");
+    expect_refusal("weights:/models:timeout=", "a duration");
+}
+
 static void a_volume_and_a_directory(void **state)
 {
     struct mount_words words = parse("weights:/models");
@@ -87,6 +98,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_volume_and_a_directory),
+        cmocka_unit_test(a_timeout_is_a_duration_of_at_most_twelve_hours),
         cmocka_unit_test(options_in_any_order),
         cmocka_unit_test(a_home_that_the_shell_has_left_is_found),
         cmocka_unit_test(what_is_wrong_is_named),

@@ -2,6 +2,7 @@
 #include "tools/cli/files/cat.h"
 
 #include "tools/cli/paths/entry.h"
+#include "tools/cli/paths/held.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -30,12 +31,16 @@ static int write_all(const uint8_t *data, size_t n)
 int cli_cat(struct cli *cli, const char *path, uint64_t offset, uint64_t length)
 {
     uint8_t *data = malloc(READ_SIZE);
+    const uint64_t first = offset;
+    uint64_t handle = 0;
     int code = 0;
     if (data == NULL)
         return cli_no_memory();
     while (code == 0 && length > 0) {
         size_t n = 0, wanted = length < READ_SIZE ? (size_t)length : READ_SIZE;
         int error = remora_read(cli->remora, &cli->view, path, offset, data, wanted, &n);
+        if (error == 0 && offset == first && n == wanted && length > n)
+            handle = cli_held_open(cli, path);
         if (error != 0)
             code = cli_call_fail(cli, error, cli_path_shown(path));
         else
@@ -45,6 +50,8 @@ int cli_cat(struct cli *cli, const char *path, uint64_t offset, uint64_t length)
         offset += n;
         length -= n;
     }
+    if (code == 0) /* Otherwise the command ends, and its node may not answer. */
+        cli_held_close(cli, handle);
     free(data);
     return code;
 }

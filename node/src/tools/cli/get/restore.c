@@ -4,6 +4,7 @@
 #include "replica/contents_files.h"
 #include "tools/cli/get/copy.h"
 #include "tools/cli/get/metadata.h"
+#include "tools/cli/paths/held.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -154,6 +155,7 @@ static int write_pieces(struct cli_restore *restore, int to, const char *path,
         return cli_no_memory();
     if (ftruncate(to, (off_t)entry->size) != 0)
         code = failed(shown);
+    const uint64_t handle = entry->size > most ? cli_held_open(restore->cli, path) : 0;
     for (uint64_t at = 0; at < entry->size && code == 0; at += most) {
         const size_t wanted = entry->size - at < most ? (size_t)(entry->size - at) : most;
         size_t n = 0;
@@ -168,6 +170,8 @@ static int write_pieces(struct cli_restore *restore, int to, const char *path,
         else if (on_copied(restore->cli, at + n) != 0)
             code = cli_fail(CLI_INTERRUPTED, "interrupted");
     }
+    if (code == 0)
+        cli_held_close(restore->cli, handle);
     free(bytes);
     return code;
 }

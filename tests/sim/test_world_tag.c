@@ -1,5 +1,5 @@
 /* Tags in a cluster: exclusive creation (gossip/src/volume/quorum/quorum_tag.c), views of tags, and pins of versions. */
-#include "world_support.h"
+#include "tag_support.h"
 
 #include "peer/peer.h"
 #include "replica/error.h"
@@ -15,54 +15,10 @@
 
 enum { PASS, DROP, HOLD };
 
-struct tagging {
-    struct replica_id view;
-    struct replica_op_list ops;
-};
-
 static void begin_cluster(struct test_three *three, uint64_t seed)
 {
     test_three_default(three, seed, 5 /* nodes */);
     test_publish(three, 0, "file", "first");
-}
-
-/* Builds the op list of a tag "t" on the latest state. */
-static void prepare_tag(struct test_three *three, size_t node, enum replica_tag_action action,
-                        struct tagging *ret_tagging)
-{
-    struct replica_tag_edit_options options = {
-        .action = action, .name = "t", .list_size = REPLICA_TAG_LIST_SIZE};
-    struct replica_tag_edit *edit;
-    *ret_tagging = (struct tagging){.ops = {.op_count = 0}};
-    assert_int_equal(world_view_open(three->world, node, &three->volume, &ret_tagging->view), 0);
-    options.base = world_view_find(three->world, node, &ret_tagging->view);
-    options.source = action == REPLICA_TAG_DELETE ? NULL : options.base;
-    options.tree = ret_tagging->view;
-    assert_int_equal(replica_tag_edit_new(&options, &edit), 0);
-    while (replica_tag_edit_step(edit, 100, &ret_tagging->ops) == REPLICA_E_AGAIN)
-        continue;
-    replica_tag_edit_destroy(&edit);
-}
-
-static struct world_call *start_tag(struct test_three *three, size_t node, struct tagging *tagging)
-{
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .view = tagging->view, .ops = &tagging->ops};
-    struct world_call *call = world_call_request(three->world, node, &request);
-    replica_op_list_close(&tagging->ops);
-    return call;
-}
-
-static int commit_tag(struct test_three *three, size_t node, struct tagging *tagging)
-{
-    return world_call_wait(three->world, start_tag(three, node, tagging));
-}
-
-static int change_tag(struct test_three *three, size_t node, enum replica_tag_action action)
-{
-    struct tagging tagging;
-    prepare_tag(three, node, action, &tagging);
-    return commit_tag(three, node, &tagging);
 }
 
 static void at_most_one_of_concurrent_creations_succeeds(void **state)
@@ -71,7 +27,7 @@ static void at_most_one_of_concurrent_creations_succeeds(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct world_call *calls[2];
-        struct tagging taggings[2];
+        struct test_tagging taggings[2];
         struct test_three three;
         size_t succeeded = 0;
         begin_cluster(&three, seed);
@@ -79,9 +35,9 @@ static void at_most_one_of_concurrent_creations_succeeds(void **state)
             0) /* The two others may be split between the rivals, which must not wait for the deadline. */
             world_node_crash(three.world, 2, false);
         for (size_t i = 0; i < 2; i++)
-            prepare_tag(&three, WRITER + i, REPLICA_TAG_CREATE, &taggings[i]);
+            test_tag_prepare(&three, WRITER + i, REPLICA_TAG_CREATE, &taggings[i]);
         for (size_t i = 0; i < 2; i++)
-            calls[i] = start_tag(&three, WRITER + i, &taggings[i]);
+            calls[i] = test_tag_start(&three, WRITER + i, &taggings[i]);
         for (size_t i = 0; i < 2; i++) {
             const int code = world_call_wait(three.world, calls[i]);
             assert_true(code == 0 || code == REPLICA_E_EXISTS);
@@ -111,16 +67,16 @@ static int drop_mint_of_writer(void *context, size_t from, size_t to, enum gossi
 /* The voters lose power in between, so that they must read the proposal from their logs, and prepare it again. */
 static void a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit(void **state)
 {
-    struct tagging first, second;
+    struct test_tagging first, second;
     struct world_call *stamped;
     struct test_three three;
     (void)state;
     begin_cluster(&three, 1);
-    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &first);
-    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &second);
+    test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
+    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
     world_network_set_filter(three.world, drop_mint_of_writer, NULL);
     world_link_cut(three.world, WRITER, 2);
-    stamped = start_tag(&three, WRITER, &first);
+    stamped = test_tag_start(&three, WRITER, &first);
     while (replica_view_info(world_view_find(three.world, WRITER, &first.view))->commit !=
            REPLICA_COMMIT_STAMPED)
         world_run_for(three.world, 1);
@@ -128,8 +84,8 @@ static void a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit(
         world_node_crash(three.world, voter, false);
         world_node_boot(three.world, voter);
     }
-    assert_int_equal(commit_tag(&three, RIVAL, &second), REPLICA_E_EXISTS);
-    assert_int_equal(change_tag(&three, RIVAL, REPLICA_TAG_MOVE), 0);
+    assert_int_equal(test_tag_commit(&three, RIVAL, &second), REPLICA_E_EXISTS);
+    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_MOVE), 0);
     world_link_mend(three.world, WRITER, 2);
     world_link_cut(three.world, WRITER,
                    0); /* It now needs the voter that has the tag, and has never seen the proposal. */
@@ -153,53 +109,53 @@ static bool is_stored_everywhere(void *context)
 static void a_stored_creation_blocks_another_before_and_after_it_is_applied(void **state)
 {
     uint8_t acks = QUORUM_HELD;
-    struct tagging first, second, third;
+    struct test_tagging first, second, third;
     struct world_call *call;
     struct test_three three;
     (void)state;
     begin_cluster(&three, 1);
-    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &first);
-    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &second);
-    prepare_tag(&three, RIVAL, REPLICA_TAG_CREATE, &third);
+    test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
+    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
+    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &third);
     world_run_for(three.world, 1000);
     world_network_set_filter(three.world, drop_type, &acks);
-    call = start_tag(&three, WRITER, &first);
+    call = test_tag_start(&three, WRITER, &first);
     assert_true(world_run_until(three.world, is_stored_everywhere, &three, 1000));
-    assert_int_equal(commit_tag(&three, RIVAL, &second), REPLICA_E_EXISTS);
+    assert_int_equal(test_tag_commit(&three, RIVAL, &second), REPLICA_E_EXISTS);
     world_network_set_filter(three.world, NULL, NULL);
     assert_int_equal(world_call_wait(three.world, call), 0);
     world_run_for(three.world, 2000);
-    assert_int_equal(commit_tag(&three, RIVAL, &third), REPLICA_E_EXISTS);
+    assert_int_equal(test_tag_commit(&three, RIVAL, &third), REPLICA_E_EXISTS);
     test_three_end(&three);
 }
 
 static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state)
 {
-    struct tagging again;
+    struct test_tagging again;
     struct test_three three;
     (void)state;
     begin_cluster(&three, 1);
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
     world_run_for(three.world, 2000);
     world_link_isolate(three.world, 2);
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_DELETE), 0);
-    prepare_tag(&three, WRITER, REPLICA_TAG_CREATE, &again);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_DELETE), 0);
+    test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &again);
     world_link_isolate(three.world, 1);
     world_link_rejoin(three.world, 2);
-    assert_int_equal(commit_tag(&three, WRITER, &again), 0);
+    assert_int_equal(test_tag_commit(&three, WRITER, &again), 0);
     test_three_end(&three);
 }
 
 /* This is what a node of an earlier release would send if its user wrote below the reserved name. */
 static void voters_refuse_an_ordinary_commit_of_reserved_paths(void **state)
 {
-    struct tagging disguised;
+    struct test_tagging disguised;
     struct test_three three;
     (void)state;
     begin_cluster(&three, 1);
-    prepare_tag(&three, WRITER, REPLICA_TAG_MOVE, &disguised);
+    test_tag_prepare(&three, WRITER, REPLICA_TAG_MOVE, &disguised);
     disguised.ops.tag.action = REPLICA_TAG_NONE;
-    assert_int_equal(commit_tag(&three, WRITER, &disguised), REPLICA_E_READONLY);
+    assert_int_equal(test_tag_commit(&three, WRITER, &disguised), REPLICA_E_READONLY);
     test_three_end(&three);
 }
 
@@ -253,16 +209,16 @@ static void a_reload_resolves_the_tag_again(void **state)
     (void)state;
     begin_cluster(&three, 1);
     assert_int_equal(open_version(&three, REPLICA_VIEW_TAG, "t", "reader", &view), REPLICA_E_NOTFOUND);
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
     assert_int_equal(open_version(&three, REPLICA_VIEW_TAG, "t", "reader", &view), 0);
     test_publish(&three, 0, "file", "the second");
     assert_int_equal(reload_view(&three, &view), 0);
     assert_int_equal(entry_in(&three, &view, NULL).size, strlen("first"));
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_MOVE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_MOVE), 0);
     assert_int_equal(reload_view(&three, &view), 0);
     world_node_crash(three.world, RIVAL, false);
     world_node_boot(three.world, RIVAL);
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_DELETE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_DELETE), 0);
     assert_int_equal(reload_view(&three, &view), REPLICA_E_NOTFOUND);
     assert_int_equal(entry_in(&three, &view, NULL).size, strlen("the second"));
     test_three_end(&three);
@@ -304,7 +260,7 @@ static void a_pin_keeps_the_data_of_its_own_version_only(void **state)
     (void)state;
     begin_cluster(&three, 1);
     first = publish_large(&three, 1, &stamp);
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
     second = publish_large(&three, 2, NULL);
     pin_path(&three, "");
     pin_path(&three, REPLICA_TAG_POINTERS "/t/other");
@@ -312,7 +268,7 @@ static void a_pin_keeps_the_data_of_its_own_version_only(void **state)
     assert_false(is_pinned(&three, &first));
     pin_path(&three, REPLICA_TAG_POINTERS "/t/file");
     assert_true(is_pinned(&three, &first));
-    assert_int_equal(change_tag(&three, WRITER, REPLICA_TAG_MOVE), 0);
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_MOVE), 0);
     publish_large(&three, 3, NULL);
     assert_true(is_pinned(&three, &second));
     assert_false(is_pinned(&three, &first));

@@ -152,7 +152,8 @@ static void a_commit_below_the_floor_is_refused(void **state)
         replica_version_close(&version);
     }
     world_link_rejoin(three.world, CACHE);
-    assert_int_equal(world_call_wait(three.world, call), REPLICA_E_EXPIRED);
+    assert_int_equal(world_call_wait(three.world, call),
+                     REPLICA_E_INDETERMINATE); /* Its id would be forgotten. */
     test_expect_text(three.world, CACHE, &three.views[CACHE], "d0/f0", "old");
     assert_int_equal(world_view_commit(three.world, CACHE, &three.views[CACHE]), 0);
     test_see(&three, 1, "d0/f0", "old");

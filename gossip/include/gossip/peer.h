@@ -110,6 +110,9 @@ const struct gossip_swarm *gossip_peer_swarm(const struct gossip_peer *peer);
 struct replica_views *gossip_peer_views(const struct gossip_peer *peer);
 /* The volume's replica here; NULL if it is not attached (yet). */
 struct replica_volume *gossip_peer_volume(const struct gossip_peer *peer, const struct replica_id *id);
+/* None unless this node is a voter of the volume. */
+struct gossip_proposals gossip_peer_proposals(const struct gossip_peer *peer,
+                                              const struct replica_id *volume);
 /* Whether anything here names that content: a version that is kept, a view, a commit on its way. Else it is
  * past, and may be nowhere. */
 bool gossip_peer_names(const struct gossip_peer *peer, const struct replica_content_id *content);

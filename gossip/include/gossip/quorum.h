@@ -50,7 +50,16 @@ struct gossip_group_call {
     uint32_t size, rank;
 };
 
+/* The proposals of one volume that a voter keeps for writers, and that have no dot yet. */
+struct gossip_proposals {
+    size_t n;
+    size_t orphans_n; /* Their writers are not known to be alive. */
+};
+
+#define GOSSIP_LEASE_MS (10 * 60 * 1000)
+
 struct gossip_quorum_options {
+    uint32_t lease_ms; /* for which a voter keeps the proposal of a silent writer; GOSSIP_LEASE_MS */
     /* Before an unanswered request is repeated, elsewhere if need be; 500, growing to 4000 */
     uint32_t retry_ms;
     uint32_t deadline_ms; /* without progress: UNAVAILABLE or INDETERMINATE; 30000 */
@@ -87,6 +96,11 @@ struct gossip_reloaded {
     size_t changed_n;
     bool is_complete; /* No other path has changed. */
 };
+
+/* The reason for INDETERMINATE, once, for a view with REPLICA_VIEW_IN_DOUBT. */
+#define GOSSIP_COMMIT_IN_DOUBT                                                                               \
+    "an earlier commit was interrupted too long ago to tell whether it was published; its changes are "      \
+    "kept: compare them with the volume, then commit again or discard them"
 
 /* A COMMIT is answered with struct gossip_committed, and a RELOAD with struct gossip_reloaded (gossip/answer.h).
  * Both send progress answers meanwhile. A failure has a code, and the reason as text.

@@ -38,6 +38,13 @@ static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct go
     return retention_evict_for_fetch(&peer->retention, bytes, is_prefetch, update);
 }
 
+static void note_lapsed(void *context, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_update *update)
+{
+    struct gossip_peer *peer = context;
+    retention_reclaim_note_lapsed(&peer->retention, volume, content, update);
+}
+
 static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_update *update)
 {
     struct gossip_peer *peer = context;
@@ -245,6 +252,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->swarm->bucket_ops = &bucket_interfaces_swarm;
     peer->swarm->control = peer->control;
     peer->quorum.make_space = make_space_for_commit;
+    peer->quorum.note_lapsed = note_lapsed;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : make_retention(peer, options);
@@ -339,6 +347,11 @@ const struct gossip_swarm *gossip_peer_swarm(const struct gossip_peer *peer)
 struct replica_views *gossip_peer_views(const struct gossip_peer *peer)
 {
     return peer->views;
+}
+
+struct gossip_proposals gossip_peer_proposals(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    return quorum_proposals_count(&peer->quorum, volume);
 }
 
 struct replica_volume *gossip_peer_volume(const struct gossip_peer *peer, const struct replica_id *id)

@@ -235,6 +235,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
             NULL, false);
         return 0;
     case GOSSIP_PEER_RELEASE:
+        if (!event->request->dry_run && event->request->offered_n == 0)
+            (void)quorum_lease_press(&peer->quorum, update);
         return retention_release_begin(&peer->retention, event->request, update);
     case GOSSIP_PEER_HORIZON:
     case GOSSIP_PEER_FREE_HISTORY:

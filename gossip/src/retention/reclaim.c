@@ -114,6 +114,16 @@ void retention_reclaim_note_expired(struct gossip_retention *retention, struct g
     replica_reclaim_each_unreferenced(&update->map, note_unreferenced, &(struct expiry){retention, update});
 }
 
+void retention_reclaim_note_lapsed(struct gossip_retention *retention, const struct replica_id *volume,
+                                   const struct replica_content_id *content, struct gossip_update *update)
+{
+    if (replica_contents_state(retention->contents, content) == REPLICA_CONTENTS_ABSENT)
+        return;
+    add_leftover(&retention->reclaim, &(struct reclaim_leftover){*content, *volume, false});
+    retention->reclaim.refusal.until_ms = 0;
+    retention_collect_soon(retention, update);
+}
+
 static void count_freed(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
                         uint64_t bytes)
 {
@@ -290,7 +300,11 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
     rv = is_fetch ? retention_evict_for_fetch(retention, bytes, false, update)
                   : retention_evict_for(retention, bytes, false, update);
     if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !retention->evict.is_exhausted)) ||
-        retention->running->failed != 0 || is_refused(retention, bytes))
+        retention->running->failed != 0)
+        return rv;
+    if (quorum_lease_press(retention->quorum, update))
+        return REPLICA_E_BUSY;
+    if (is_refused(retention, bytes))
         return rv;
     if (run->phase == RECLAIM_IDLE && retention->reclaim.leftovers_n == 0 && !has_eligible(retention)) {
         retention->quorum->space_holders = (struct gossip_space_holders){0};

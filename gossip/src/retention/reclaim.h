@@ -117,6 +117,9 @@ void retention_reclaim_note_expired(struct gossip_retention *retention, struct g
 /* The same for a content that has lost its last lease. */
 void retention_reclaim_note_leftover(struct gossip_retention *retention, const struct replica_id *volume,
                                      const struct replica_content_id *content);
+/* A lease that kept the content has ended: it is deleted for the next commit that needs space, or by collection soon. */
+void retention_reclaim_note_lapsed(struct gossip_retention *retention, const struct replica_id *volume,
+                                   const struct replica_content_id *content, struct gossip_update *update);
 void retention_reclaim_close(struct retention_reclaim *reclaim);
 /* As gossip_space_status. */
 struct gossip_space_status retention_reclaim_status(const struct gossip_retention *retention);

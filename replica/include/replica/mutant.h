@@ -62,6 +62,13 @@
     X(GROUP_ABORT_AFTER_PROPOSING, "after it has proposed the verdict, the gatherer cannot abort")           \
     X(GROUP_ABANDON_DECIDED, "a voter ignores ABANDON for a commit that has a verdict")                      \
     X(GROUP_MINT_BY_NEW_VOTERS, "an attempt is minted only by the voters that it began with")                \
+    X(PROPOSAL_FOR_EVER, "the proposal of a silent writer is released")                                      \
+    X(PROPOSAL_WITHOUT_RENEWAL, "a live writer renews the lease of its proposal")                            \
+    X(PROPOSAL_IGNORE_PRESSURE, "a commit that needs space ends the leases of dead writers")                 \
+    X(PROPOSAL_END_WITHOUT_VERDICT, "the creation of a tag and a merged commit end only by a verdict")       \
+    X(TAG_MINT_WITHOUT_VERDICT, "the creation of a tag is minted only as its verdict says")                  \
+    X(TAG_TRUST_OLD_STAMP, "a creation whose verdict may be forgotten is checked for rivals again")          \
+    X(REPEAT_FORGOTTEN_COMMIT, "a commit whose id may be forgotten is not reported as unpublished")          \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \

@@ -37,6 +37,8 @@ enum replica_view_flags {
     REPLICA_VIEW_VERIFIES = 1u << 14, /* Its mount checks every read against the file's hash. */
     REPLICA_VIEW_FRAGMENT =
         1u << 15, /* Its changes belong to an unpublished group commit: replica/view_group.h. */
+    /* Its changes may have been published by a commit that the voters have forgotten, and no caller knows that yet. */
+    REPLICA_VIEW_IN_DOUBT = 1u << 9,
 };
 /* The upper half of the flags is the read timeout of the view's mount, in seconds; 0: the default. */
 #define REPLICA_VIEW_TIMEOUT_SHIFT 16
@@ -102,6 +104,9 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
 
 /* Sets or clears REPLICA_VIEW_HELD. */
 void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_batch *log);
+
+/* Sets or clears REPLICA_VIEW_IN_DOUBT. */
+void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv_batch *log);
 
 /* Replaces REPLICA_VIEW_FOLLOWS, REPLICA_VIEW_WARMS and REPLICA_VIEW_VERIFIES by those in `flags`. */
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log);

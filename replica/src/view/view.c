@@ -304,19 +304,28 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     return 0;
 }
 
+static void replace_flags(struct replica_view *view, uint32_t mask, uint32_t flags,
+                          struct replica_kv_batch *log)
+{
+    view->info.options.flags = (view->info.options.flags & ~mask) | (flags & mask);
+    view_save(view, log);
+}
+
 void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_batch *log)
 {
-    uint32_t others = view->info.options.flags & ~(uint32_t)REPLICA_VIEW_HELD;
-    view->info.options.flags = others | (hold ? REPLICA_VIEW_HELD : 0u);
-    view_save(view, log);
+    replace_flags(view, REPLICA_VIEW_HELD, hold ? REPLICA_VIEW_HELD : 0, log);
+}
+
+void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv_batch *log)
+{
+    replace_flags(view, REPLICA_VIEW_IN_DOUBT, doubt ? REPLICA_VIEW_IN_DOUBT : 0, log);
 }
 
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log)
 {
-    const uint32_t mask =
-        REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT;
-    view->info.options.flags = (view->info.options.flags & ~mask) | (flags & mask);
-    view_save(view, log);
+    replace_flags(view,
+                  REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT,
+                  flags, log);
 }
 
 int replica_view_reload(struct replica_view *view, uint64_t snapshot, const struct replica_vector *vector,

@@ -20,6 +20,13 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_GROUP_ABANDON_DECIDED] = "test_world_group_faults/voters_finish_a_decided_commit_alone",
     [REPLICA_MUTANT_GROUP_MINT_BY_NEW_VOTERS] =
         "test_world_group_faults/a_decided_attempt_ends_with_its_voters",
+    [REPLICA_MUTANT_PROPOSAL_FOR_EVER] = "test_world_lease/the_proposal_of_a_lost_writer_expires",
+    [REPLICA_MUTANT_PROPOSAL_WITHOUT_RENEWAL] = "test_world_lease/a_live_writer_renews_its_lease",
+    [REPLICA_MUTANT_PROPOSAL_IGNORE_PRESSURE] = "test_world_lease/a_commit_gets_the_space_of_a_dead_writer",
+    [REPLICA_MUTANT_PROPOSAL_END_WITHOUT_VERDICT] = "test_world_lease/a_dead_rival_loses_its_tag_for_good",
+    [REPLICA_MUTANT_TAG_MINT_WITHOUT_VERDICT] = "test_world_lease/a_dead_rival_loses_its_tag_for_good",
+    [REPLICA_MUTANT_TAG_TRUST_OLD_STAMP] = "test_world_lease/a_rival_returns_after_its_verdict_is_forgotten",
+    [REPLICA_MUTANT_REPEAT_FORGOTTEN_COMMIT] = "test_world_lease/a_forgotten_commit_is_not_published_again",
     [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
     [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",

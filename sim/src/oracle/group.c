@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TIDY_MS 200000 /* A voter that has restarted asks about a proposal after two minutes. */
+#define TIDY_MS 200000 /* beyond a lease */
 
 struct attempt_seen {
     uint32_t size, ready;      /* in ranks */
@@ -369,22 +369,19 @@ struct search {
     bool found;
 };
 
-static bool is_running(const struct world *world, const struct replica_id *store)
+/* With the shipped lease, waiting for all proposals would take ten minutes in every test that loses a writer. */
+static bool has_short_lease(const struct world *world)
 {
-    for (size_t i = 0; i < world->options.nodes; i++)
-        if (replica_id_equal(&world->nodes[i].disk.store, store))
-            return true;
-    return false;
+    return world_node_is_up(world, 0) && world->nodes[0].peer->quorum.options.lease_ms < GOSSIP_LEASE_MS;
 }
 
-/* A voter may keep the proposal of a store that is gone for good, as it does for any commit. */
 static int look_at_proposal(void *context, const uint8_t *record, size_t n)
 {
     struct search *search = context;
     struct replica_delta delta;
     search->found = replica_delta_decode(record, n, &delta) == 0 &&
-                    hash_table_get(&search->world->oracle->groups->ids, &delta.commit) != NULL &&
-                    is_running(search->world, &delta.node);
+                    (has_short_lease(search->world) ||
+                     hash_table_get(&search->world->oracle->groups->ids, &delta.commit) != NULL);
     return search->found;
 }
 
@@ -444,14 +441,15 @@ static const char *find_remains(const struct world *world, size_t node)
 
 void oracle_group_end(struct world *world)
 {
-    const uint64_t until_ms = world_now(world) + TIDY_MS;
-    for (size_t i = 0; i < world->options.nodes && world->oracle->groups->ids.set.n > 0 && !world->failed;) {
+    const uint64_t until_ms = world_now(world) + GOSSIP_LEASE_MS + TIDY_MS;
+    const bool is_due = world->oracle->groups->ids.set.n > 0 || has_short_lease(world);
+    for (size_t i = 0; i < world->options.nodes && is_due && !world->failed;) {
         const char *remains = world_node_is_up(world, i) ? find_remains(world, i) : NULL;
         if (remains == NULL)
             i++;
         else if (world_now(world) < until_ms)
             world_run_for(world, 1000);
         else
-            world_fail(world, "node %zu keeps %s of a group commit for ever", i, remains);
+            world_fail(world, "node %zu keeps %s for ever", i, remains);
     }
 }

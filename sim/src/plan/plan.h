@@ -43,6 +43,8 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(LOG, "log", 0, INT64_MAX, 0, "bytes of a volume's log before images take its place; 0: as shipped")    \
     X(FLOOR, "floor", 0, PLAN_MS_MAX, 0, "ms after which a stamp is too old to be minted; 0: as shipped")    \
     X(HISTORY, "history", 0, PLAN_MS_MAX, 0, "ms that superseded versions are kept; 0: as shipped")          \
+    X(LEASE, "lease", 0, PLAN_MS_MAX, 0,                                                                     \
+      "ms that voters keep the proposal of a silent writer; 0: as shipped")                                  \
     X(GROUP, "group", 0, 1, 0, "all nodes form a cache group")                                               \
     X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \

@@ -155,6 +155,8 @@ void plan_run_configure(void *context, size_t node, struct gossip_peer_options *
         options->self.group = "all";
     if (settings[SETTING_LOG] != 0)
         options->replication.log_bytes = (uint64_t)settings[SETTING_LOG];
+    if (settings[SETTING_LEASE] != 0)
+        options->quorum.lease_ms = (uint32_t)settings[SETTING_LEASE];
     if (settings[SETTING_FLOOR] != 0)
         options->replication.floor_ms = (uint32_t)settings[SETTING_FLOOR];
     if (settings[SETTING_HISTORY] != 0) {

@@ -18,6 +18,7 @@ void gossip_quorum_options_default(struct gossip_quorum_options *options)
     options->retry_ms = 500;
     options->deadline_ms = 30000;
     options->away_ms = 2000;
+    options->lease_ms = GOSSIP_LEASE_MS;
     options->learn_bytes_per_s = (uint64_t)64
                                  << 20; /* half of what 1 Gbit/s carries: readers want the rest */
 }
@@ -84,6 +85,18 @@ bool quorum_decides(const struct gossip_quorum *quorum, const struct gossip_conf
                 seats |= (gossip_seat_set)1 << i;
     return (configuration->phase != GOSSIP_PHASE_SEALED || REPLICA_MUTANT(COUNT_WHILE_SEALED)) &&
            gossip_configuration_decides(configuration, seats);
+}
+
+bool quorum_has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
+                            uint32_t feature)
+{
+    struct gossip_member_record record;
+    struct gossip_seats seats;
+    gossip_configuration_seats(&volume->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (gossip_member_find(quorum->member, &seats.stores[i], &record) && (record.features & feature) == 0)
+            return true;
+    return false;
 }
 
 bool quorum_heard_of(const struct gossip_volume *volume, uint64_t epoch, uint64_t phase,

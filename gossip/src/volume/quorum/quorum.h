@@ -185,6 +185,9 @@ struct gossip_quorum {
     struct gossip_space_holders space_holders;
     /* As make_space_for_commit of gossip_swarm_directory. */
     int (*make_space)(void *context, uint64_t bytes, struct gossip_update *update);
+    /* The lease that kept a content has ended. It has the same context. */
+    void (*note_lapsed)(void *context, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_update *update);
     void *make_space_context;
     struct offer *offers;
     size_t offers_n, offers_capacity;
@@ -201,6 +204,12 @@ void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum
                         struct replica_views *views, const struct gossip_principal *self, uint64_t seed);
 void gossip_quorum_close(struct gossip_quorum *quorum);
 void quorum_voter_close(struct attached_voting *voting);
+/* A commit or an operator needs space, so the leases of dead writers end now. Returns whether proposals are about to be
+ * released. */
+bool quorum_lease_press(struct gossip_quorum *quorum, struct gossip_update *update);
+/* As gossip_peer_proposals. */
+struct gossip_proposals quorum_proposals_count(const struct gossip_quorum *quorum,
+                                               const struct replica_id *volume);
 /* quorum_space.c: the refusals, and the history of all volumes that this node votes for. */
 struct gossip_space_status quorum_space_status(const struct gossip_quorum *quorum);
 
@@ -273,6 +282,9 @@ int quorum_seat(const struct gossip_configuration *configuration,
 /* Those who are asked now, the first so many seats: the voters; in the joint phase the next members, too;
  * nobody while it is sealed. */
 size_t quorum_asked(const struct gossip_configuration *configuration, struct gossip_seats *ret_seats);
+/* Whether a seat of the volume is known to lack the feature. */
+bool quorum_has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
+                            uint32_t feature);
 /* Whether these seats are enough for anything to count. */
 bool quorum_decides(const struct gossip_quorum *quorum, const struct gossip_configuration *configuration,
                     gossip_seat_set seats);

@@ -274,8 +274,8 @@ void quorum_group_roster_describe(const struct gossip_member *member, const stru
 
 /* quorum_group_gather.c */
 int quorum_group_gather_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                                struct replica_pack_reader *reader, const struct gossip_volume *volume,
-                                struct gossip_update *update);
+                                struct replica_pack_reader *reader, struct attached_volume *attached,
+                                const struct gossip_volume *volume, struct gossip_update *update);
 void quorum_group_gather_check(struct gossip_quorum *quorum, struct group *group,
                                struct gossip_update *update);
 

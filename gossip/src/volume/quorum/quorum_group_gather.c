@@ -7,6 +7,7 @@
 
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "volume/quorum/quorum_voter.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -198,8 +199,8 @@ static int show(struct gossip_quorum *quorum, struct group *group, const struct 
 }
 
 int quorum_group_gather_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                                struct replica_pack_reader *reader, const struct gossip_volume *volume,
-                                struct gossip_update *update)
+                                struct replica_pack_reader *reader, struct attached_volume *attached,
+                                const struct gossip_volume *volume, struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store;
     struct group_join join = {.volume = volume->id};
@@ -207,6 +208,8 @@ int quorum_group_gather_receive(struct gossip_quorum *quorum, const struct gossi
     int rv = REPLICA_READ(reader, quorum_group_wire_join, &join);
     if (rv == 0 && !gossip_scope_allows(event->message.from, volume, true))
         rv = REPLICA_E_DENIED;
+    if (rv == 0 && join.standing == GROUP_READY)
+        quorum_lease_renew(quorum, attached->voting, &join.part, from, update);
     for (size_t i = 0; i < quorum->groups_n && rv == 0; i++)
         rv = show(quorum, quorum->groups[i], from, &join, update, &is_answered);
     if (rv != 0 || is_answered || join.standing == GROUP_LEFT ||

@@ -3,7 +3,7 @@
  * Invariant: a commit id is minted here at most once, and only if this voter could ack the dot at once. A
  * writer that hears nothing asks another voter, which may mint the id again: replicas know that both dots
  * mean one commit. */
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/quorum_proposals.h"
 
 #include "replica/error.h"
 
@@ -11,6 +11,7 @@
 #include "replica/history.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
+#include "volume/replication/trim.h"
 
 #include <assert.h>
 
@@ -27,6 +28,12 @@ static void send_outcome(const struct attached_volume *attached, const struct re
         quorum_count_all_held(attached, &outcome.held);
     }
     QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, code == 0);
+}
+
+void quorum_mint_tell_aborted(const struct attached_volume *attached, const struct replica_id *commit,
+                              const struct replica_id *writer, struct gossip_update *update)
+{
+    send_outcome(attached, commit, writer, REPLICA_E_EXPIRED, NULL, update);
 }
 
 static void replicate(struct gossip_quorum *quorum, const struct attached_volume *attached,
@@ -139,13 +146,13 @@ static bool has_causes(const struct attached_volume *attached,
 }
 
 /* Gives a proposal the next dot of this store, unless its closure or what it builds on is not all here. */
-static int mint(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                struct attached_volume *attached, const struct gossip_configuration *configuration,
-                const struct replica_id *commit, uint64_t hlc, struct gossip_update *update)
+static int mint(struct gossip_quorum *quorum, struct attached_volume *attached,
+                const struct gossip_configuration *configuration, const struct replica_id *writer,
+                const struct quorum_mint *asked, struct gossip_update *update)
 {
     const struct replica_actor actor = {.store = quorum->table->self,
                                         .epoch = REPLICA_MUTANT(MINT_AS_BEFORE) ? 1 : configuration->minting};
-    const struct replica_id *writer = &event->message.from->store;
+    const struct replica_id *commit = &asked->commit;
     struct replica_buffer proposal, record;
     struct replica_delta delta;
     struct replica_dot dot;
@@ -162,20 +169,24 @@ static int mint(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         quorum_count_want(attached, &delta.deps, NULL, update);
         rv = REPLICA_E_AGAIN;
     }
-    if (rv == REPLICA_E_STALE || rv == REPLICA_E_AGAIN) {
-        send_outcome(attached, commit, writer, rv, NULL, update);
+    if (rv == 0 && delta.tag.action == REPLICA_TAG_CREATE)
+        rv = quorum_tag_decide(quorum, attached->voting, asked, update);
+    if (rv == REPLICA_E_STALE || rv == REPLICA_E_AGAIN || rv == REPLICA_E_EXPIRED ||
+        rv == REPLICA_E_REFUSED || rv == REPLICA_E_BUSY) {
+        if (rv != REPLICA_E_BUSY)
+            send_outcome(attached, commit, writer, rv, NULL, update);
         rv = 0;
         goto out;
     }
     if (rv == 0)
-        rv = replica_volume_mint(attached->volume, &actor, proposal.data, proposal.size, hlc, &update->log,
-                                 &dot, &record);
+        rv = replica_volume_mint(attached->volume, &actor, proposal.data, proposal.size, asked->hlc,
+                                 &update->log, &dot, &record);
     if (rv == 0)
         rv = replica_volume_hold(attached->volume, &dot);
     if (rv != 0)
         goto out;
     quorum_proposals_minted(attached->voting, commit);
-    attached_volume_mark(attached, event->batch, update);
+    attached_volume_mark(attached, quorum->batch, update);
     add_waiter(attached->voting, commit, writer, &dot);
     replicate(quorum, attached, configuration, record.data, record.size, update);
     gossip_update_note(update, GOSSIP_NOTE_STORED, &attached->id, NULL, NULL);
@@ -207,37 +218,64 @@ static int refusal(const struct gossip_quorum *quorum, const struct attached_vol
                : 0;
 }
 
-int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                        struct replica_pack_reader *reader, struct attached_volume *attached,
-                        const struct gossip_volume *volume, struct gossip_update *update)
+static int serve(struct gossip_quorum *quorum, struct attached_volume *attached,
+                 const struct gossip_configuration *configuration, const struct replica_id *writer,
+                 const struct quorum_mint *asked, struct gossip_update *update)
 {
-    const struct gossip_configuration *configuration = &volume->configuration;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const struct replica_id *writer = &event->message.from->store;
-    struct quorum_mint asked;
+    struct quorum_outcome refused = {.commit = asked->commit};
     struct replica_dot dot;
-    int rv;
-    if (REPLICA_READ(reader, quorum_wire_mint, &asked) != 0)
-        return REPLICA_E_MALFORMED;
-    if (!gossip_scope_allows(event->message.from, volume, true))
-        return REPLICA_E_DENIED;
-    rv = replica_volume_find(attached->volume, &asked.commit,
-                             REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);
+    int rv = replica_volume_find(attached->volume, &asked->commit,
+                                 REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);
     if (rv == 0 && !REPLICA_MUTANT(MINT_KNOWN_AGAIN)) { /* known: driven on, never minted again */
         if (replica_vector_covers_dot(&state->committed, &dot) || REPLICA_MUTANT(OUTCOME_BEFORE_MAJORITY)) {
-            send_outcome(attached, &asked.commit, writer, 0, &dot, update);
+            send_outcome(attached, &asked->commit, writer, 0, &dot, update);
             return 0;
         }
-        add_waiter(attached->voting, &asked.commit, writer, &dot);
+        add_waiter(attached->voting, &asked->commit, writer, &dot);
         return replicate_again(quorum, attached, configuration, &dot, update);
     }
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
-    rv = refusal(quorum, attached, configuration, asked.epoch, asked.phase, asked.hlc, event->time);
-    if (rv == 0)
-        return mint(quorum, event, attached, configuration, &asked.commit, asked.hlc, update);
-    send_outcome(attached, &asked.commit, writer, rv, NULL, update);
+    refused.code =
+        refusal(quorum, attached, configuration, asked->epoch, asked->phase, asked->hlc, quorum->time);
+    if (refused.code == 0)
+        return mint(quorum, attached, configuration, writer, asked, update);
+    refused.may_be_forgotten = refused.code == REPLICA_E_EXPIRED &&
+                               trim_may_have_forgotten(quorum->replication, attached, asked->hlc) &&
+                               !REPLICA_MUTANT(REPEAT_FORGOTTEN_COMMIT);
+    QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &refused, false);
     return 0;
+}
+
+int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                        struct replica_pack_reader *reader, struct attached_volume *attached,
+                        const struct gossip_volume *volume, struct gossip_update *update)
+{
+    const struct replica_id *writer = &event->message.from->store;
+    struct quorum_mint asked;
+    if (REPLICA_READ(reader, quorum_wire_mint, &asked) != 0)
+        return REPLICA_E_MALFORMED;
+    if (!gossip_scope_allows(event->message.from, volume, true))
+        return REPLICA_E_DENIED;
+    quorum_lease_renew(quorum, attached->voting, &asked.commit, writer, update);
+    return serve(quorum, attached, &volume->configuration, writer, &asked, update);
+}
+
+int quorum_mint_hear_verdicts(struct gossip_quorum *quorum, struct attached_volume *attached,
+                              const struct gossip_volume *volume, struct gossip_update *update)
+{
+    struct attached_voting *voting = attached->voting;
+    int rv = 0;
+    for (size_t i = voting->kept_n; i > 0 && rv == 0 && !voting->is_checking; i--) {
+        struct kept *kept = &voting->kept[i - 1];
+        const struct quorum_mint asked = kept->mint;
+        const struct replica_id writer = kept->writer; /* Minting removes the entry. */
+        kept->mint.hlc = 0;
+        if (asked.hlc != 0)
+            rv = serve(quorum, attached, &volume->configuration, &writer, &asked, update);
+    }
+    return rv;
 }
 
 /* A delta from a coordinator was not stored. Depending on why, its actor is told, the ack is repeated, or

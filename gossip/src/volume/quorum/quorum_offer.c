@@ -4,7 +4,8 @@
  *
  * A put may be given up, and its session end. So the writer looks now and then whether its views still name
  * what it has offered, and takes back what none does, unless it was committed. If the writer itself has died,
- * or begun another life, its voters forget what it offered; and they forget everything after OFFER_MS.
+ * or begun another life, its voters forget what it offered; and they forget an offer of which no data has arrived
+ * for OFFER_MS.
  *
  * An offer lets the volume's readers get the content, so it is ignored if the writer needs an admission (quorum_admission.h). */
 #include "volume/quorum/quorum_admission.h"
@@ -245,8 +246,13 @@ int quorum_offer_event(struct gossip_quorum *quorum, const struct gossip_quorum_
         if (event->kind == GOSSIP_QUORUM_EVENT_HAVE &&
             replica_content_id_equal(&offer->content, &event->content))
             offer->wanted = false; /* kept: nothing else may name it yet */
-        if (looks && (now_ms >= offer->until_ms || is_orphaned(quorum, offer)))
+        if (event->kind == GOSSIP_QUORUM_EVENT_PIECE &&
+            replica_content_id_equal(&offer->content, &event->content))
+            offer->until_ms = now_ms + OFFER_MS;
+        if (looks && (now_ms >= offer->until_ms || is_orphaned(quorum, offer))) {
+            quorum->note_lapsed(quorum->make_space_context, &offer->volume, &offer->content, update);
             forget_offer(quorum, offer, update);
+        }
     }
     if (looks) {
         rv = take_back(quorum, now_ms, update, &more);

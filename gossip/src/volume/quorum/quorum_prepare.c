@@ -190,7 +190,7 @@ bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct rep
              prepare->closure.list != NULL));
 }
 
-static void forget_prepared(struct attached_voting *voting, const struct replica_id *commit)
+void quorum_prepare_forget(struct attached_voting *voting, const struct replica_id *commit)
 {
     for (size_t i = 0; i < voting->prepared_n; i++)
         if (replica_id_equal(&voting->prepared[i], commit))
@@ -208,7 +208,7 @@ static int lose_for(void *context, const struct replica_id *commit)
 {
     struct lose_context *c = context;
     struct prepare *prepare = find_prepare(c->voting, commit);
-    forget_prepared(c->voting, commit);
+    quorum_prepare_forget(c->voting, commit);
     if (prepare != NULL)
         replica_closure_went(&prepare->closure, c->content);
     for (size_t i = 0; i < c->voting->aheads_n; i++)
@@ -230,7 +230,7 @@ void quorum_prepare_take(struct attached_voting *voting, const struct replica_id
                          struct replica_closure *ret_closure)
 {
     struct prepare *prepare = find_prepare(voting, commit);
-    forget_prepared(voting, commit);
+    quorum_prepare_forget(voting, commit);
     if (prepare == NULL)
         return;
     *ret_closure = prepare->closure;
@@ -240,10 +240,10 @@ void quorum_prepare_take(struct attached_voting *voting, const struct replica_id
 
 void quorum_prepare_tell_writer(struct attached_volume *attached, const struct gossip_volume *volume,
                                 const struct replica_id *commit, const struct replica_id *writer,
-                                struct gossip_time time, struct gossip_update *update)
+                                bool wants_renewal, struct gossip_time time, struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
-    bool prepared = quorum_prepare_is_done(voting, volume->configuration.epoch, commit);
+    bool prepared = !wants_renewal && quorum_prepare_is_done(voting, volume->configuration.epoch, commit);
     if (find_prepare(voting, commit) == NULL)
         send_prepared(attached, &volume->configuration, commit, writer,
                       (struct verdict){.verdict = prepared ? QUORUM_VERDICT_READY : QUORUM_VERDICT_STALE},
@@ -441,6 +441,18 @@ static int ingest_carried(struct gossip_quorum *quorum, const struct replica_del
     return 0;
 }
 
+static int keep_proposal(struct gossip_quorum *quorum, struct attached_volume *attached,
+                         const struct replica_delta *delta, const uint8_t *record, size_t n,
+                         enum commit_role role, struct gossip_update *update)
+{
+    const int rv = quorum_proposals_keep(attached, delta, record, n, role, update);
+    if (rv == 0)
+        quorum_lease_renew(quorum, attached->voting, &delta->commit, &delta->node, update);
+    else if (rv == REPLICA_E_BUSY)
+        (void)quorum_lease_press(quorum, update);
+    return rv;
+}
+
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
                          const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
@@ -455,26 +467,31 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         rv = refusal(volume, delta);
         if (rv == 0)
             rv = quorum_cover_refusal(volume, delta, event->message.from, has_stamp, time);
-        if (rv == 0 && !has_stamp)
-            rv = quorum_tag_check(attached, delta, update);
+        if (rv == 0) {
+            rv = quorum_tag_check(quorum, attached, volume, delta, has_stamp, update);
+            if (rv == REPLICA_E_EXPIRED && has_stamp)
+                quorum_mint_tell_aborted(attached, &delta->commit, &delta->node, update);
+        }
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
         if (rv == 0)
-            rv = quorum_proposals_keep(attached, delta, record, n, role, time, update);
+            rv = keep_proposal(quorum, attached, delta, record, n, role, update);
         if (rv == 0)
             rv = ingest_carried(quorum, delta, update);
         if (rv == 0 && delta->ops == NULL &&
             quorum_prepare_is_done(voting, volume->configuration.epoch, &delta->commit)) {
             /* The writer repeated its request while a long list was being scanned. */
-            quorum_prepare_tell_writer(attached, volume, &delta->commit, &delta->node, time, update);
+            quorum_prepare_tell_writer(attached, volume, &delta->commit, &delta->node, false, time, update);
             return 0;
         }
         if (rv == 0)
             rv = add_prepare(voting, delta, record, n, &prepare);
         if (rv == 0)
             rv = start_limit_check(attached, volume, prepare);
-    } else
+    } else {
         prepare->writer = delta->node; /* it may have become another store */
+        quorum_lease_renew(quorum, voting, &delta->commit, &delta->node, update);
+    }
     if (rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM || rv == REPLICA_E_CORRUPT)
         return rv;
     if (rv == REPLICA_E_STALE || rv == REPLICA_E_AGAIN)

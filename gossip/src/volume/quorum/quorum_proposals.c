@@ -4,18 +4,11 @@
  *   kept ──▶ minted       its id has a dot here: now the delta needs the contents
  *     └────▶ releasing    given up: its records go, a bounded piece in each step
  *
- * A writer gives an id up only if it never asked anybody to mint it; nothing else lets go of a proposal,
- * however old, as a long upload or a writer that is down for a week needs it still. That the writer gave it
- * up may be lost on the way. So a writer whose proposal has lain here for a while is told again how it
- * stands, and answers that it gave the id up if it does not drive it any more. Each writer has a bounded
- * share.
- *
- * Proposals of group commits do not depend on their writers in this way. A merged commit follows its verdict, and a
- * part, which is never minted, goes when its writer is dead. */
-#include "volume/quorum/quorum_voter.h"
+ * A proposal is released when its writer gives the id up, or when its lease ends (quorum_lease.c). Each writer has a
+ * bounded share of the table. */
+#include "volume/quorum/quorum_proposals.h"
 
 #include "replica/error.h"
-#include "replica/mutant.h"
 #include "volume/quorum/quorum_admission.h"
 #include "volume/quorum/quorum_group.h"
 
@@ -27,29 +20,19 @@
 #define PROPOSAL_BYTES_MAX      ((uint64_t)512 << 20) /* records and op lists, of one volume */
 /* Two of the largest op lists: one goes while the next comes */
 #define PROPOSAL_BYTES_OF_WRITER_MAX ((uint64_t)128 << 20)
-#define ASK_MS                       60000 /* from the last word with its writer to the next */
-#define LOOK_MS                      5000  /* between looks whose turn it is */
-
-struct kept {
-    struct replica_id commit, writer;
-    uint64_t bytes;
-    uint64_t ask_at_ms; /* 0: not set yet */
-    bool releasing;
-    bool is_part; /* A restart forgets this. */
-    struct replica_tag_change tag;
-};
 
 /* A proposal that was given up, being taken out in bounded pieces. */
 struct release {
     struct replica_closure closure; /* walked again */
     struct replica_closure wanted;  /* of the prepare that went on: what of it is being fetched */
+    bool has_lapsed;
     bool keeps_list; /* The commit's delta may be in the log, and needs the op list until it is truncated. */
     struct replica_link link;
 };
 
 /* Bookkeeping */
 
-static struct kept *find_kept(const struct attached_voting *voting, const struct replica_id *commit)
+struct kept *quorum_proposals_find(const struct attached_voting *voting, const struct replica_id *commit)
 {
     for (size_t i = 0; i < voting->kept_n; i++)
         if (replica_id_equal(&voting->kept[i].commit, commit))
@@ -68,7 +51,7 @@ static int add_kept(struct attached_voting *voting, const struct replica_delta *
 
 bool quorum_proposals_is_kept(const struct attached_voting *voting, const struct replica_id *commit)
 {
-    return find_kept(voting, commit) != NULL;
+    return quorum_proposals_find(voting, commit) != NULL;
 }
 
 bool quorum_proposals_has_rival(const struct attached_voting *voting,
@@ -86,11 +69,11 @@ static uint64_t bytes_of(const struct replica_delta *delta, size_t n)
 }
 
 int quorum_proposals_keep(struct attached_volume *attached, const struct replica_delta *delta,
-                          const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
+                          const uint8_t *record, size_t n, enum commit_role role,
                           struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
-    struct kept *kept = find_kept(voting, &delta->commit);
+    struct kept *kept = quorum_proposals_find(voting, &delta->commit);
     uint64_t bytes = bytes_of(delta, n), all_bytes = bytes, its_bytes = bytes;
     size_t its = 0;
     int rv;
@@ -106,7 +89,7 @@ int quorum_proposals_keep(struct attached_volume *attached, const struct replica
             all_bytes > PROPOSAL_BYTES_MAX || its_bytes > PROPOSAL_BYTES_OF_WRITER_MAX)
             return REPLICA_E_BUSY;
     } else if (kept->releasing) {
-        return REPLICA_E_STALE; /* a late copy of what its writer gave up */
+        return REPLICA_E_STALE; /* A live writer repeats its request. */
     }
     rv = replica_volume_proposal_add(attached->volume, record, n, &update->log);
     if (rv == 0 && kept == NULL)
@@ -116,9 +99,8 @@ int quorum_proposals_keep(struct attached_volume *attached, const struct replica
     if (kept == NULL)
         kept = &voting->kept[voting->kept_n - 1];
     kept->writer = delta->node; /* it may have become another store */
-    kept->is_part = role == COMMIT_PART;
-    kept->ask_at_ms = time.now_ms + ASK_MS;
-    gossip_update_wake(update, kept->ask_at_ms);
+    kept->has_role = true;
+    kept->role = role;
     return 0;
 }
 
@@ -127,12 +109,14 @@ int quorum_proposals_keep_again(struct attached_voting *voting, const uint8_t *p
     struct replica_delta delta;
     if (replica_delta_decode(proposal, n, &delta) != 0)
         return REPLICA_E_CORRUPT;
-    return find_kept(voting, &delta.commit) != NULL ? 0 : add_kept(voting, &delta, bytes_of(&delta, n));
+    return quorum_proposals_find(voting, &delta.commit) != NULL
+               ? 0
+               : add_kept(voting, &delta, bytes_of(&delta, n));
 }
 
 static void drop_kept(struct attached_voting *voting, const struct replica_id *commit)
 {
-    struct kept *kept = find_kept(voting, commit);
+    struct kept *kept = quorum_proposals_find(voting, commit);
     if (kept != NULL)
         *kept = voting->kept[--voting->kept_n];
 }
@@ -166,7 +150,7 @@ static int load_one(void *context, const uint8_t *record, size_t n)
     struct replica_dot dot;
     if (replica_delta_decode(record, n, &delta) != 0)
         return REPLICA_E_CORRUPT;
-    if (voting->kept_n >= PROPOSALS_MAX || find_kept(voting, &delta.commit) != NULL ||
+    if (quorum_proposals_find(voting, &delta.commit) != NULL ||
         (replica_volume_find(attached->volume, &delta.commit, &state->stored, &dot) == 0 &&
          !replica_vector_covers_dot(&state->applied, &dot)))
         return 0;
@@ -213,6 +197,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, bo
         return rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
     kept->releasing = true;
     release->keeps_list = keeps_list;
+    release->has_lapsed = kept->has_lapsed;
     quorum_prepare_take(voting, &kept->commit, &release->wanted);
     replica_list_prepend(&voting->releases, &release->link);
     voting->busy = update->again = true;
@@ -223,7 +208,7 @@ int quorum_proposals_release(struct attached_volume *attached, const struct repl
                              struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    struct kept *kept = find_kept(attached->voting, commit);
+    struct kept *kept = quorum_proposals_find(attached->voting, commit);
     struct replica_dot dot;
     int rv;
     if (kept == NULL || kept->releasing)
@@ -250,7 +235,7 @@ int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct 
     if (REPLICA_READ(reader, replica_codec_id, &commit) != 0)
         return REPLICA_E_MALFORMED;
     quorum_admission_abandon(quorum, &event->message.from->store, &commit, update);
-    kept = find_kept(attached->voting, &commit);
+    kept = quorum_proposals_find(attached->voting, &commit);
     /* A gatherer that has restarted does not remember that it had proposed to commit this. */
     if (kept == NULL || kept->releasing || quorum_group_attempt_adopt(quorum, attached, &commit, update))
         return 0;
@@ -260,6 +245,7 @@ int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct 
 }
 
 struct forget_context {
+    const struct gossip_quorum *quorum;
     struct attached_volume *attached;
     struct release *release;
     struct gossip_update *update;
@@ -274,32 +260,52 @@ static void forget_need(void *context, const struct replica_content_id *content,
                                    &c->update->log);
     if (replica_closure_arrived(&c->release->wanted, content))
         gossip_update_note(c->update, GOSSIP_NOTE_UNWANT, &c->attached->id, NULL, content);
+    if (c->release->has_lapsed)
+        c->quorum->note_lapsed(c->quorum->make_space_context, &c->attached->id, content, c->update);
+}
+
+/* A bounded piece of one release. */
+static int continue_release(const struct gossip_quorum *quorum, struct attached_volume *attached,
+                            struct release *release, struct gossip_update *update)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    const struct replica_id commit = release->closure.delta.commit;
+    const uint64_t ops = release->closure.delta.op_count;
+    struct forget_context context = {
+        .quorum = quorum, .attached = attached, .release = release, .update = update};
+    struct replica_dot dot;
+    int rv = replica_volume_find(attached->volume, &commit, &state->stored, &dot);
+    update->reads += SCAN_OPS_MAX / 16 + (size_t)(ops < SCAN_OPS_MAX ? ops : SCAN_OPS_MAX);
+    if (rv == 0 && !replica_vector_covers_dot(&state->applied, &dot)) { /* Its delta has arrived meanwhile. */
+        quorum_proposals_minted(attached->voting, &commit);
+        return 0;
+    }
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        rv = replica_closure_scan(&release->closure, quorum->table->contents, SCAN_OPS_MAX, forget_need,
+                                  &context);
+    if (rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM || rv == REPLICA_E_CORRUPT)
+        return rv;
+    if (rv != REPLICA_E_AGAIN) {
+        /* Nothing is needed for it any more. Where the op list is missing or malformed, nothing beyond this
+         * point ever was. */
+        replica_volume_proposal_remove(attached->volume, &commit, &update->log);
+        drop_kept(attached->voting, &commit);
+        free_release(attached->voting, release);
+    }
+    return 0;
 }
 
 int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_volume *attached,
                                   struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
-    struct release *release = REPLICA_ITEM(voting->releases.first, struct release, link);
-    struct forget_context context = {.attached = attached, .release = release, .update = update};
-    int rv;
-    if (release == NULL)
-        return 0;
-    rv =
-        replica_closure_scan(&release->closure, quorum->table->contents, SCAN_OPS_MAX, forget_need, &context);
-    update->reads += SCAN_OPS_MAX / 4;
-    if (rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM || rv == REPLICA_E_CORRUPT)
-        return rv;
-    if (rv != REPLICA_E_AGAIN) {
-        /* Nothing is needed for it any more. Where the op list is missing or malformed, nothing beyond this
-         * point ever was. */
-        replica_volume_proposal_remove(attached->volume, &release->closure.delta.commit, &update->log);
-        drop_kept(voting, &release->closure.delta.commit);
-        free_release(voting, release);
-    }
+    int rv = 0;
+    while (rv == 0 && voting->releases.n > 0 && update->reads < GOSSIP_STEP_READS_MAX / 2)
+        rv = continue_release(quorum, attached, REPLICA_ITEM(voting->releases.first, struct release, link),
+                              update);
     if (voting->releases.n > 0)
         voting->busy = update->again = true;
-    return 0;
+    return rv;
 }
 
 int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -320,56 +326,13 @@ int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume
     return rv;
 }
 
-/* Asking */
-
-/* Tells the writer how its proposal stands, so that it says if it gave the id up. */
-static int ask_one(struct gossip_quorum *quorum, struct attached_volume *attached,
-                   const struct gossip_volume *volume, struct kept *kept, struct gossip_time time,
-                   struct gossip_update *update)
+struct gossip_proposals quorum_proposals_count(const struct gossip_quorum *quorum,
+                                               const struct replica_id *volume)
 {
-    const struct replica_id commit = kept->commit;
-    bool first = kept->ask_at_ms == 0; /* an earlier life's: its writer may be about to ask itself */
-    struct replica_dot dot;
-    int rv;
-    kept->ask_at_ms = time.now_ms + ASK_MS;
-    if (first || kept->releasing)
-        return 0;
-    rv = replica_volume_find(attached->volume, &kept->commit, &replica_volume_state(attached->volume)->stored,
-                             &dot);
-    update->reads++;
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv == 0 ? quorum_proposals_release(attached, &commit, update) : rv;
-    if (kept->is_part && !gossip_member_is_alive(quorum->member, &kept->writer) &&
-        !REPLICA_MUTANT(GROUP_KEEP_PARTS))
-        return start_release(attached, kept, false, update);
-    if (!quorum_group_attempt_adopt(quorum, attached, &kept->commit, update))
-        quorum_prepare_tell_writer(attached, volume, &kept->commit, &kept->writer, time, update);
-    return 0;
-}
-
-int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_volume *attached,
-                                 const struct gossip_volume *volume, struct gossip_time time,
-                                 struct gossip_update *update)
-{
-    struct attached_voting *voting = attached->voting;
-    if (attached->took_image) {
-        const int rv = quorum_proposals_load(attached);
-        if (rv != 0)
-            return rv;
-        attached->took_image = false;
-    }
-    if (time.now_ms < voting->ask_at_ms) {
-        gossip_update_wake(update, voting->ask_at_ms);
-        return 0;
-    }
-    for (size_t i = voting->kept_n; i > 0 && update->reads < GOSSIP_STEP_READS_MAX; i--) {
-        struct kept *kept = &voting->kept[i - 1];
-        int rv = time.now_ms >= kept->ask_at_ms ? ask_one(quorum, attached, volume, kept, time, update) : 0;
-        if (rv != 0)
-            return rv;
-    }
-    voting->ask_at_ms = voting->kept_n == 0 ? 0 : time.now_ms + LOOK_MS;
-    if (voting->kept_n > 0)
-        gossip_update_wake(update, voting->ask_at_ms);
-    return 0;
+    const struct attached_volume *attached = attached_volume_find(quorum->table, volume);
+    const struct attached_voting *voting = attached == NULL ? NULL : attached->voting;
+    struct gossip_proposals proposals = {.n = voting == NULL ? 0 : voting->kept_n};
+    for (size_t i = 0; i < proposals.n; i++)
+        proposals.orphans_n += !gossip_member_is_alive(quorum->member, &voting->kept[i].writer);
+    return proposals;
 }

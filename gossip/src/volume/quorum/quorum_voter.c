@@ -175,7 +175,7 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     case QUORUM_ABANDON:
         return quorum_proposals_receive_abandon(quorum, event, &reader, attached, update);
     case QUORUM_GROUP_JOIN:
-        return quorum_group_gather_receive(quorum, event, &reader, volume, update);
+        return quorum_group_gather_receive(quorum, event, &reader, attached, volume, update);
     case QUORUM_OFFER:
         return quorum_offer_receive(quorum, event, &reader, volume, update);
     default:
@@ -246,7 +246,7 @@ static bool concerns_all(enum gossip_quorum_event_kind kind)
     return kind == GOSSIP_QUORUM_EVENT_TIMER || kind == GOSSIP_QUORUM_EVENT_START ||
            kind == GOSSIP_QUORUM_EVENT_SYNCED || kind == GOSSIP_QUORUM_EVENT_HAVE ||
            kind == GOSSIP_QUORUM_EVENT_PIECE || kind == GOSSIP_QUORUM_EVENT_NO_SPACE ||
-           kind == GOSSIP_QUORUM_EVENT_DAMAGED;
+           kind == GOSSIP_QUORUM_EVENT_DAMAGED || kind == GOSSIP_QUORUM_EVENT_VERDICT;
 }
 
 /* Something has happened that closures, proposals or a check may have waited for: each part goes on as far as
@@ -271,7 +271,7 @@ static int go_on(struct gossip_quorum *quorum, struct attached_volume *attached,
     if (rv == 0)
         rv = quorum_hold_more(quorum, attached, volume, event->batch, update);
     if (rv == 0 && timer && !silent)
-        rv = quorum_proposals_ask_writers(quorum, attached, volume, event->time, update);
+        rv = quorum_lease_scan(quorum, attached, volume, update);
     if (rv != 0)
         return rv;
     if (timer)
@@ -296,6 +296,8 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
         return 0;
     case GOSSIP_QUORUM_EVENT_DAMAGED:
         return quorum_prepare_lose(attached, &event->content, update);
+    case GOSSIP_QUORUM_EVENT_VERDICT:
+        return quorum_mint_hear_verdicts(quorum, attached, volume, update);
     case GOSSIP_QUORUM_EVENT_SYNCED:
         return quorum_count(quorum, attached, volume, update);
     case GOSSIP_QUORUM_EVENT_COMMITTED:

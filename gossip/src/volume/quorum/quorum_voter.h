@@ -1,6 +1,7 @@
 /* What a voter keeps for one volume, and what its parts share. quorum_voter.c routes to them:
  *   quorum_count.c     what a majority holds
  *   quorum_proposals.c what is kept for writers until it is minted or given up
+ *   quorum_lease.c     how long it is kept
  *   quorum_prepare.c   proposals whose closures are being brought here
  *   quorum_mint.c      minting, replicating, outcomes
  *   quorum_learn.c     a new voter brings the contents of what there is
@@ -13,7 +14,7 @@
  *
  *   PREPARE ─▶ kept ─▶ prepared ─▶ stored ─▶ held ─▶ committed
  *               │          │
- *               └──────────┴─▶ released: its writer gave the id up (ABANDON), or the voter lost its seat
+ *               └──────────┴─▶ released: its writer gave the id up, its lease ended, or the voter lost its seat
  *
  *   kept       the proposal is in the log, and its closure is being fetched
  *   prepared   the closure is complete here: the writer is told "ready"
@@ -76,17 +77,25 @@ struct follower {
     struct replica_vector target;
 };
 
-struct kept;     /* quorum_proposals.c */
+struct kept;     /* quorum_proposals.h */
 struct release;  /* quorum_proposals.c */
 struct learning; /* quorum_learn.c */
 
+/* The periodic scan of the leases: quorum_lease.c. */
+struct voting_leases {
+    uint64_t scan_at_ms;
+    size_t left_n;             /* entries that the running scan has not reached */
+    size_t orphans_n;          /* leases of dead writers that pressure would end, as of the last scan */
+    bool is_pressed;           /* The running or next scan ends them. */
+    uint64_t freeing_until_ms; /* Until then, a commit that needs space waits for the releases. */
+};
+
 struct attached_voting {
-    /* Proposals that nobody has minted yet; those that were given up, and are being taken out of the log; and
-     * when writers are next asked whether they still want theirs */
+    /* Proposals that nobody has minted yet; those that were given up, and are being taken out of the log */
     struct kept *kept;
     size_t kept_n, kept_capacity;
     struct replica_list releases;
-    uint64_t ask_at_ms;
+    struct voting_leases leases;
 
     /* Closures that are being fetched; a ring of commit ids whose closure was complete here in that epoch */
     struct prepare *prepares;
@@ -144,7 +153,7 @@ void quorum_count_want(struct attached_volume *attached, const struct replica_ve
 /* quorum_proposals.c: keeps a proposal in the log, within its writer's bounds. Errors: BUSY (beyond them),
  * STALE (given up by its writer), MALFORMED, MISMATCH, IO, NOMEM. */
 int quorum_proposals_keep(struct attached_volume *attached, const struct replica_delta *delta,
-                          const uint8_t *record, size_t n, enum commit_role role, struct gossip_time time,
+                          const uint8_t *record, size_t n, enum commit_role role,
                           struct gossip_update *update);
 /* Gives up a proposal, if it is kept and no stored delta needs it. Errors: CORRUPT, IO, NOMEM. */
 int quorum_proposals_release(struct attached_volume *attached, const struct replica_id *commit,
@@ -168,13 +177,25 @@ int quorum_proposals_release_some(struct gossip_quorum *quorum, struct attached_
 /* This store has no seat any more: what it keeps is let go of, in pieces. *ret_done: nothing is left. */
 int quorum_proposals_resign(struct gossip_quorum *quorum, struct attached_volume *attached,
                             struct gossip_update *update, bool *ret_done);
-int quorum_proposals_ask_writers(struct gossip_quorum *quorum, struct attached_volume *attached,
-                                 const struct gossip_volume *volume, struct gossip_time time,
-                                 struct gossip_update *update);
-/* quorum_tag.c: whether a proposal without a stamp may create its tag. Errors: EXISTS (it may not), BUSY (this voter
- * cannot tell yet), IO, CORRUPT, NOMEM. */
-int quorum_tag_check(const struct attached_volume *attached, const struct replica_delta *proposal,
+/* quorum_lease.c: begins or renews the lease of a proposal, if it is kept for that writer. */
+void quorum_lease_renew(const struct gossip_quorum *quorum, struct attached_voting *voting,
+                        const struct replica_id *commit, const struct replica_id *writer,
+                        struct gossip_update *update);
+/* Ends the leases that are due, and asks silent writers. Errors: CORRUPT, IO, NOMEM. */
+int quorum_lease_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
+                      const struct gossip_volume *volume, struct gossip_update *update);
+/* As gossip_control_verdict, from the proposal's base, which it advances. */
+int quorum_lease_verdict(const struct gossip_quorum *quorum, struct attached_voting *voting,
+                         struct kept *kept, uint64_t *ret_verdict);
+/* quorum_tag.c: whether a proposal may create its tag. Errors: EXISTS (it may not), EXPIRED (a verdict has aborted it),
+ * BUSY (this voter cannot tell yet), IO, CORRUPT, NOMEM. */
+int quorum_tag_check(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                     const struct gossip_volume *volume, const struct replica_delta *proposal, bool has_stamp,
                      struct gossip_update *update);
+/* Whether the creation of a tag may be minted now. Errors: BUSY (the request waits for the verdict), EXPIRED (aborted),
+ * REFUSED (the verdict has another stamp), STALE (it must be prepared again). */
+int quorum_tag_decide(const struct gossip_quorum *quorum, struct attached_voting *voting,
+                      const struct quorum_mint *asked, struct gossip_update *update);
 bool quorum_tag_is_rival(const struct replica_tag_change *kept, const struct replica_tag_change *creation);
 /* quorum_prepare.c */
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -192,10 +213,12 @@ void quorum_prepare_take(struct attached_voting *voting, const struct replica_id
 int quorum_prepare_lose(struct attached_volume *attached, const struct replica_content_id *content,
                         struct gossip_update *update);
 /* Tells a writer how its proposal stands, unless its closure is still being fetched: then it is told once a
- * second anyway. */
+ * second anyway. wants_renewal: the answer is STALE, so that the writer repeats its PREPARE. */
 void quorum_prepare_tell_writer(struct attached_volume *attached, const struct gossip_volume *volume,
                                 const struct replica_id *commit, const struct replica_id *writer,
-                                struct gossip_time time, struct gossip_update *update);
+                                bool wants_renewal, struct gossip_time time, struct gossip_update *update);
+/* The commit must be prepared again before it is minted here. */
+void quorum_prepare_forget(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether a prepare of that commit is in the middle of its op list, and goes on in the next step. */
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether the closure of that commit was complete here in that epoch. */
@@ -213,6 +236,12 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
 int quorum_mint_receive_replicate(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                   struct replica_pack_reader *reader, struct attached_volume *attached,
                                   const struct gossip_volume *volume, struct gossip_update *update);
+/* Serves the requests to mint that have waited for a verdict. */
+int quorum_mint_hear_verdicts(struct gossip_quorum *quorum, struct attached_volume *attached,
+                              const struct gossip_volume *volume, struct gossip_update *update);
+/* Tells a writer that its stamped commit will never be minted. */
+void quorum_mint_tell_aborted(const struct attached_volume *attached, const struct replica_id *commit,
+                              const struct replica_id *writer, struct gossip_update *update);
 /* Tells writers whose dots a change of voters has cut off. They prepare again under the same commit id. */
 void quorum_mint_tell_ended(struct attached_volume *attached,
                             const struct gossip_configuration *configuration, struct gossip_update *update);

@@ -79,6 +79,8 @@ void quorum_wire_outcome(struct replica_codec *c, struct quorum_outcome *outcome
     replica_codec_require(c, outcome->code != 0 || outcome->dot.seq != 0);
     if (replica_codec_has_more(c, true))
         replica_codec_vector(c, &outcome->held);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, outcome->may_be_forgotten))
+        replica_codec_bool(c, &outcome->may_be_forgotten);
 }
 
 void quorum_wire_replicate(struct replica_codec *c, struct quorum_replicate *replicate)

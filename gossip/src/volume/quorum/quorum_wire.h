@@ -54,6 +54,7 @@ struct quorum_outcome {
     int64_t code;
     struct replica_dot dot;
     struct replica_vector held;
+    bool may_be_forgotten; /* With EXPIRED: the voter may have known the id, and forgotten it. */
 };
 void quorum_wire_outcome(struct replica_codec *c, struct quorum_outcome *outcome);
 

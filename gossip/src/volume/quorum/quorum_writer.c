@@ -517,6 +517,11 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
     if (!quorum_may(quorum, &info->options.volume, true, event->token, update) ||
         quorum_writer_given_refuses(quorum, event, info, update))
         return 0;
+    if (info->options.flags & REPLICA_VIEW_IN_DOUBT) {
+        replica_view_doubt(view, false, &update->log);
+        quorum_answer_code(update, event->token, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true);
+        return 0;
+    }
     if (event->group != NULL)
         return quorum_group_member_request(quorum, event, update);
     if (quorum_group_member_is_waiting(quorum, &event->view) && !REPLICA_MUTANT(GROUP_COMMIT_ALONE)) {

@@ -163,19 +163,6 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
     return commit->proposal.failed ? REPLICA_E_NOMEM : 0;
 }
 
-/* An older voter drops the items that it does not know when it mints, and then does not recognize the proposal in the delta. */
-static bool has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                            uint32_t feature)
-{
-    struct gossip_member_record record;
-    struct gossip_seats seats;
-    gossip_configuration_seats(&volume->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (gossip_member_find(quorum->member, &seats.stores[i], &record) && (record.features & feature) == 0)
-            return true;
-    return false;
-}
-
 static int propose(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                    struct gossip_update *update)
 {
@@ -193,10 +180,11 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->node = quorum->table->self;
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;
+    /* An older voter drops the items that it does not know when it mints, and then does not recognize the proposal in the delta. */
     if (entry == NULL || entry->features & GOSSIP_FEATURE_VERSIONS ||
-        !has_older_voter(quorum, entry, GOSSIP_FEATURE_VERSIONS))
+        !quorum_has_older_voter(quorum, entry, GOSSIP_FEATURE_VERSIONS))
         delta->message_size = strlen(commit->message.text);
-    if (entry != NULL && !has_older_voter(quorum, entry, GOSSIP_FEATURE_SAFEGUARDS))
+    if (entry != NULL && !quorum_has_older_voter(quorum, entry, GOSSIP_FEATURE_SAFEGUARDS))
         delta->user = commit->message.user;
     if (commit->is_given)
         delta->tag = commit->tag;

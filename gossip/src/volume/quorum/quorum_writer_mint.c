@@ -122,6 +122,27 @@ int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *comm
                : quorum_writer_prepare_start(quorum, commit, event, update);
 }
 
+/* The commit may have been published, and replaced since. Publishing its changes again could undo later commits, so only a
+ * user who has been told may do that. If nobody waits for this commit, the view's next commit reports it. */
+static int end_forgotten(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
+{
+    struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    bool is_told = false;
+    for (size_t i = 0; i < commit->callers_n; i++)
+        is_told |= commit->callers[i].token != 0;
+    for (; commit->later_n > 0; commit->later_n--) {
+        const uint64_t token = commit->later[commit->later_n - 1].token;
+        is_told |= token != 0;
+        quorum_answer_code(update, token, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true);
+    }
+    quorum_writer_answer_code(commit, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true, update);
+    if (view != NULL && !is_told)
+        replica_view_doubt(view, true, &update->log);
+    if (view != NULL && (replica_view_info(view)->options.flags & REPLICA_VIEW_AUTO) != 0)
+        replica_view_hold(view, true, &update->log);
+    return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED, GOSSIP_COMMIT_IN_DOUBT, update);
+}
+
 int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                        struct replica_pack_reader *reader, struct commit *commit,
                                        const struct gossip_volume *volume, struct gossip_update *update)
@@ -138,6 +159,9 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
         return quorum_writer_end_succeed(quorum, commit, &outcome.dot, &outcome.held, event->time, update);
     if (outcome.code == REPLICA_E_STALE)
         return quorum_writer_prepare_start(quorum, commit, event, update);
+    if (outcome.code == REPLICA_E_EXPIRED && outcome.may_be_forgotten &&
+        !replica_stamp_is_zero(&commit->stamp))
+        return end_forgotten(quorum, commit, update);
     if (outcome.code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
                                       "the commit took so long that the volume's voters no longer accept it; "

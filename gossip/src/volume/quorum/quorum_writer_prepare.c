@@ -313,10 +313,12 @@ static void note_answer(struct commit *commit, int seat, const struct quorum_pre
 {
     struct commit_answer *answer = &commit->answers[seat];
     *ret_again = answer->any;
-    if (rises(commit, answer, prepared->arrived) || !answer->any || prepared->verdict == QUORUM_VERDICT_READY)
+    if (rises(commit, answer, prepared->arrived) || !answer->any ||
+        (prepared->verdict == QUORUM_VERDICT_READY && !answer->was_ready))
         commit->progress_at_ms = time.now_ms;
     answer->any = true;
     answer->ready = prepared->verdict == QUORUM_VERDICT_READY;
+    answer->was_ready |= answer->ready;
     answer->refused = prepared->verdict == QUORUM_VERDICT_REFUSED;
     answer->code = prepared->code;
     answer->hlc = prepared->hlc;

@@ -60,6 +60,13 @@ static uint64_t find_past(const struct gossip_replication_options *options,
     return by_size > by_age ? by_size : by_age;
 }
 
+bool trim_may_have_forgotten(const struct gossip_replication *replication,
+                             const struct attached_volume *attached, uint64_t hlc)
+{
+    const uint64_t floor = replica_volume_state(attached->volume)->floor;
+    return hlc <= floor && floor - hlc >= replica_hlc_from_ms(retention_of(replication, attached).history_ms);
+}
+
 static int sweep_some(struct gossip_replication *replication, struct attached_volume *attached,
                       uint64_t past_seq, uint64_t views_seq, const struct gossip_replication_event *event,
                       struct gossip_update *update)

@@ -58,6 +58,8 @@ static void forget_published(struct node_api *api)
 const char *background_problem(const struct node_api *api, const struct replica_view_info *info)
 {
     const struct api_unpublished *at = find_unpublished(api, &info->options.id);
+    if (info->options.flags & REPLICA_VIEW_IN_DOUBT)
+        return GOSSIP_COMMIT_IN_DOUBT;
     return at == NULL || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE) ? NULL : at->reason;
 }
 

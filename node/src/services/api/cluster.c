@@ -127,6 +127,7 @@ static void pack_volume_status(struct api_pack *out, const struct gossip_peer *p
 {
     const struct replica_volume *replica = gossip_peer_volume(peer, &volume->id);
     const struct replica_volume_state *state = replica == NULL ? NULL : replica_volume_state(replica);
+    const struct gossip_proposals proposals = gossip_peer_proposals(peer, &volume->id);
     uint64_t stored = state == NULL ? 0 : replica_vector_count(&state->stored),
              committed = state == NULL ? 0 : replica_vector_count(&state->committed),
              applied = state == NULL ? 0 : replica_vector_count(&state->applied),
@@ -139,6 +140,8 @@ static void pack_volume_status(struct api_pack *out, const struct gossip_peer *p
     api_pack_uint(out, "applied", all);
     api_pack_uint(out, "committed", all + (committed > applied ? committed - applied : 0));
     api_pack_uint(out, "pending", stored > committed ? stored - committed : 0);
+    api_pack_uint(out, "proposals", proposals.n);
+    api_pack_uint(out, "orphaned_proposals", proposals.orphans_n);
     api_pack_uint(out, "log_size", state == NULL ? 0 : state->log_bytes);
     api_pack_uint(out, "history_size", state == NULL ? 0 : state->totals.history_bytes);
     api_pack_uint_or_nil(out, "files", state != NULL, state == NULL ? 0 : state->totals.files);

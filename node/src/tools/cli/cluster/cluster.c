@@ -112,9 +112,12 @@ static void print_volume(const struct cli_value *volume)
                              applied = cli_value_number(volume, "applied"),
                              behind = committed > applied ? committed - applied : 0;
     const char *phase = cli_value_label(volume, "phase");
-    printf("volume %s: %llu %s to apply here, %llu pending; log %s, history %s; voters",
-           cli_value_label(volume, "name"), behind, replica_plural(behind, "commit", "commits"),
-           cli_value_number(volume, "pending"), CLI_SIZE(cli_value_number(volume, "log_size")),
+    printf("volume %s: %llu %s to apply here, %llu pending", cli_value_label(volume, "name"), behind,
+           replica_plural(behind, "commit", "commits"), cli_value_number(volume, "pending"));
+    if (cli_value_number(volume, "proposals") > 0)
+        printf(", %llu proposed (%llu by dead writers)", cli_value_number(volume, "proposals"),
+               cli_value_number(volume, "orphaned_proposals"));
+    printf("; log %s, history %s; voters", CLI_SIZE(cli_value_number(volume, "log_size")),
            CLI_SIZE(cli_value_number(volume, "history_size")));
     CLI_EACH (voter, volume, "voters")
         printf(" %s (%s)", cli_value_label(voter, "name"), cli_value_label(voter, "state"));

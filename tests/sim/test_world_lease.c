@@ -1,0 +1,420 @@
+/* What voters keep for a writer is a lease (gossip/src/volume/quorum/quorum_lease.c). */
+#include "group_support.h"
+#include "tag_support.h"
+
+#include "replica/merkle.h"
+
+#define VOTERS 3
+#define WRITER 3 /* the two caches */
+#define RIVAL  4
+#define SIZE   300000 /* too large to travel in the delta */
+
+#define MINUTE_MS      ((uint64_t)60000)
+#define SHORT_LEASE_MS 40000
+
+enum { PASS, DROP };
+
+static uint8_t bytes[SIZE];
+
+static void shorten_lease(void *context, size_t node, struct gossip_peer_options *options)
+{
+    (void)context;
+    (void)node;
+    options->quorum.lease_ms = SHORT_LEASE_MS;
+}
+
+static void shorten_lease_and_history(void *context, size_t node, struct gossip_peer_options *options)
+{
+    shorten_lease(context, node, options);
+    test_forget_soon(context, node, options);
+}
+
+static void begin(struct test_three *three, void (*configure)(void *, size_t, struct gossip_peer_options *))
+{
+    struct world_options options;
+    world_options_default(&options);
+    options.nodes = 5;
+    options.configure = configure;
+    test_three_begin(three, &options);
+    test_publish(three, 0, "file", "first");
+}
+
+static void end(struct test_three *three)
+{
+    test_converge(three->world, 2 * MINUTE_MS);
+    test_three_end(three);
+}
+
+static int drop_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)to;
+    return from == WRITER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT ? DROP : PASS;
+}
+
+static size_t count_proposals(const struct test_three *three, size_t voter)
+{
+    return gossip_peer_proposals(world_peer(three->world, voter), &three->volume).n;
+}
+
+static void expect_proposals(const struct test_three *three, size_t n)
+{
+    for (size_t voter = 0; voter < VOTERS; voter++)
+        assert_int_equal(count_proposals(three, voter), n);
+}
+
+static bool has(const struct test_three *three, size_t node, const struct replica_content_id *content)
+{
+    return replica_contents_state(world_peer(three->world, node)->contents, content) !=
+           REPLICA_CONTENTS_ABSENT;
+}
+
+static struct replica_content_id put(struct test_three *three, size_t node, const char *path, uint64_t fill)
+{
+    struct replica_content_id content;
+    test_fill(bytes, sizeof bytes, fill);
+    replica_merkle_content(bytes, sizeof bytes, &content);
+    assert_int_equal(world_edit_put(three->world, node, &three->views[node], path, bytes, sizeof bytes), 0);
+    return content;
+}
+
+static void expect_file(struct test_three *three, size_t node, const char *path, uint64_t fill)
+{
+    struct replica_buffer read = {0};
+    test_fill(bytes, sizeof bytes, fill);
+    assert_int_equal(world_view_reload(three->world, node, &three->views[node]), 0);
+    assert_int_equal(world_view_read(three->world, node, &three->views[node], path, &read), 0);
+    assert_int_equal(read.size, sizeof bytes);
+    assert_memory_equal(read.data, bytes, sizeof bytes);
+    replica_buffer_close(&read);
+}
+
+static enum replica_commit_state state_of(const struct test_three *three, const struct replica_id *view)
+{
+    return replica_view_info(world_view_find(three->world, WRITER, view))->commit;
+}
+
+/* The writer's commit is prepared everywhere and has its stamp, but no voter hears of that. */
+static void stamp_in_private(struct test_three *three, const struct replica_id *view)
+{
+    world_network_set_filter(three->world, drop_mints, NULL);
+    world_run_for(three->world, 2000);
+    assert_int_equal(state_of(three, view), REPLICA_COMMIT_STAMPED);
+    expect_proposals(three, 1);
+}
+
+static struct replica_content_id die_in_commit(struct test_three *three)
+{
+    const struct replica_content_id content = put(three, WRITER, "shard", 1);
+    (void)world_view_commit_start(three->world, WRITER, &three->views[WRITER]);
+    stamp_in_private(three, &three->views[WRITER]);
+    world_node_crash(three->world, WRITER, false);
+    world_network_set_filter(three->world, NULL, NULL);
+    return content;
+}
+
+/* With the shipped lease. One voter restarts meanwhile, and the writer returns in the end. */
+static void the_proposal_of_a_lost_writer_expires(void **state)
+{
+    struct replica_content_id content;
+    struct test_three three;
+    (void)state;
+    begin(&three, NULL);
+    content = die_in_commit(&three);
+    world_run_for(three.world, MINUTE_MS);
+    world_node_crash(three.world, 0, false);
+    world_node_boot(three.world, 0);
+    world_run_for(three.world, 8 * MINUTE_MS);
+    expect_proposals(&three, 1);
+    assert_int_equal(gossip_peer_proposals(world_peer(three.world, 0), &three.volume).orphans_n, 1);
+    assert_true(has(&three, 0, &content));
+    world_run_for(three.world, 3 * MINUTE_MS);
+    expect_proposals(&three, 0);
+    for (size_t voter = 0; voter < VOTERS; voter++)
+        assert_false(has(&three, voter, &content));
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    expect_file(&three, RIVAL, "shard", 1);
+    end(&three);
+}
+
+/* One voter is ready at once, and the writer cannot reach the others for three leases. */
+static void a_live_writer_renews_its_lease(void **state)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .timeout_ms = 10 * SHORT_LEASE_MS};
+    struct test_three three;
+    struct world_call *call;
+    (void)state;
+    begin(&three, shorten_lease);
+    (void)put(&three, WRITER, "shard", 1);
+    world_link_cut(three.world, WRITER, 1);
+    world_link_cut(three.world, WRITER, 2);
+    request.view = three.views[WRITER];
+    call = world_call_request(three.world, WRITER, &request);
+    for (uint64_t ms = 0; ms < 3 * SHORT_LEASE_MS; ms += 200) {
+        world_run_for(three.world, 200);
+        assert_int_equal(count_proposals(&three, 0), 1);
+    }
+    world_link_heal(three.world);
+    assert_int_equal(world_call_wait(three.world, call), 0);
+    expect_file(&three, RIVAL, "shard", 1);
+    end(&three);
+}
+
+static void a_commit_gets_the_space_of_a_dead_writer(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, NULL);
+    for (size_t voter = 0; voter < VOTERS; voter++)
+        world_disk_set_cache_size(three.world, voter, 3 * SIZE / 2);
+    (void)die_in_commit(&three);
+    world_disk_wipe(three.world, WRITER);
+    world_run_for(three.world, MINUTE_MS / 2);
+    expect_proposals(&three, 1);
+    (void)put(&three, RIVAL, "other", 2);
+    assert_int_equal(world_view_commit(three.world, RIVAL, &three.views[RIVAL]), 0);
+    expect_file(&three, 0, "other", 2);
+    end(&three);
+}
+
+static int drop_replication(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    if (module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT)
+        return to == 0 ? PASS : DROP;
+    return from == 0 && (module == GOSSIP_MODULE_REPLICATION ||
+                         (module == GOSSIP_MODULE_QUORUM && type == QUORUM_REPLICATE))
+               ? DROP
+               : PASS;
+}
+
+/* Only the coordinator has the delta when the lease ends, so the other voters release the data and fetch it again. */
+static void a_stored_delta_keeps_its_data(void **state)
+{
+    struct replica_content_id content;
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease);
+    world_run_for(three.world, 2000);
+    content = put(&three, WRITER, "shard", 1);
+    world_network_set_filter(three.world, drop_replication, NULL);
+    (void)world_view_commit_start(three.world, WRITER, &three.views[WRITER]);
+    while (count_proposals(&three, 1) == 0 || count_proposals(&three, 0) > 0 ||
+           state_of(&three, &three.views[WRITER]) != REPLICA_COMMIT_STAMPED)
+        world_run_for(three.world, 100);
+    world_node_crash(three.world, WRITER, false);
+    world_disk_wipe(three.world, WRITER);
+    world_run_for(three.world, SHORT_LEASE_MS + MINUTE_MS);
+    assert_true(has(&three, 0, &content));
+    assert_false(has(&three, 1, &content));
+    test_converge(three.world, MINUTE_MS);
+    expect_file(&three, RIVAL, "shard", 1);
+    end(&three);
+}
+
+static int drop_outcomes(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)from;
+    return to == WRITER && (module == GOSSIP_MODULE_REPLICATION ||
+                            (module == GOSSIP_MODULE_QUORUM && type == QUORUM_OUTCOME))
+               ? DROP
+               : PASS;
+}
+
+/* The commit is published and its file removed, but the writer has heard of neither. Its view commits in the background. */
+static void a_forgotten_commit_is_not_published_again(void **state)
+{
+    struct gossip_peer_request open = {
+        .kind = GOSSIP_PEER_VIEW_OPEN,
+        .view_options = {.sub = {"", 0}, .flags = REPLICA_VIEW_AUTO, .label = "auto"}};
+    struct test_three three;
+    struct replica_buffer read = {0};
+    struct replica_id view;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    open.view_options.volume = three.volume;
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &open)), 0);
+    view = replica_view_info(replica_view_find_label(gossip_peer_views(world_peer(three.world, WRITER)),
+                                                     &three.volume, "auto"))
+               ->options.id;
+    test_put_text(three.world, WRITER, &view, "old", "kept");
+    world_network_set_filter(three.world, drop_outcomes, NULL);
+    (void)world_view_commit_start(three.world, WRITER, &view);
+    world_run_for(three.world, 400);
+    world_node_crash(three.world, WRITER, false);
+    world_network_set_filter(three.world, NULL, NULL);
+    test_see(&three, 0, "old", "kept");
+    assert_int_equal(world_edit_remove(three.world, 0, &three.views[0], "old"), 0);
+    for (unsigned round = 0; round < 4; round++) {
+        test_publish(&three, 0, "file", round % 2 == 0 ? "even" : "odd");
+        for (size_t node = 0; node < VOTERS; node++)
+            assert_int_equal(world_view_reload(three.world, node, &three.views[node]), 0);
+        world_run_for(three.world, 5 * TEST_SHORT_MS);
+    }
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    assert_true(replica_view_info(world_view_find(three.world, WRITER, &view))->options.flags &
+                REPLICA_VIEW_HELD);
+    test_expect_text(three.world, WRITER, &view, "old", "kept");
+    assert_int_equal(world_view_commit(three.world, WRITER, &view), REPLICA_E_INDETERMINATE);
+    world_run_for(three.world, 2000);
+    assert_int_equal(world_view_reload(three.world, 0, &three.views[0]), 0);
+    assert_int_equal(world_view_read(three.world, 0, &three.views[0], "old", &read), REPLICA_E_NOTFOUND);
+    assert_int_equal(world_view_commit(three.world, WRITER, &view), 0); /* The user has been told. */
+    test_see(&three, 0, "old", "kept");
+    end(&three);
+}
+
+/* Tags */
+
+static struct world_call *vanish_while_tagging(struct test_three *three)
+{
+    struct test_tagging tagging;
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .ops = &tagging.ops, .timeout_ms = UINT32_MAX};
+    struct world_call *call;
+    test_tag_prepare(three, WRITER, REPLICA_TAG_CREATE, &tagging);
+    request.view = tagging.view;
+    call = world_call_request(three->world, WRITER, &request);
+    replica_op_list_close(&tagging.ops);
+    stamp_in_private(three, &tagging.view);
+    world_link_isolate(three->world, WRITER);
+    world_network_set_filter(three->world, NULL, NULL);
+    return call;
+}
+
+static void a_dead_rival_loses_its_tag_for_good(void **state)
+{
+    struct test_three three;
+    struct world_call *lost;
+    (void)state;
+    begin(&three, NULL);
+    lost = vanish_while_tagging(&three);
+    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), REPLICA_E_EXISTS);
+    world_run_for(three.world, MINUTE_MS);
+    expect_proposals(&three, 0);
+    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), 0);
+    world_link_rejoin(three.world, WRITER);
+    assert_int_equal(world_call_wait(three.world, lost), REPLICA_E_EXPIRED);
+    end(&three);
+}
+
+static void a_rival_returns_after_its_verdict_is_forgotten(void **state)
+{
+    struct gossip_control_request filler = {.kind = GOSSIP_CONTROL_DECIDE, .attempt = {{0xf1}}};
+    const struct gossip_control *control;
+    struct test_three three;
+    struct world_call *lost;
+    (void)state;
+    begin(&three, NULL);
+    lost = vanish_while_tagging(&three);
+    world_run_for(three.world, MINUTE_MS);
+    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), 0);
+    control = gossip_peer_control(world_peer(three.world, 0));
+    for (uint64_t i = 0; i < 1100 /* more outcomes than the log remembers */; i++) {
+        replica_u64_encode(i, &filler.attempt.bytes[8]);
+        filler.base = gossip_control_index(control);
+        assert_int_equal(world_call_wait(three.world, world_cluster_control(three.world, 0, &filler)), 0);
+    }
+    world_link_rejoin(three.world, WRITER);
+    assert_int_equal(world_call_wait(three.world, lost), REPLICA_E_EXPIRED);
+    end(&three);
+}
+
+/* The verdict to commit is recorded, and the writer is lost before any voter mints. */
+static void voters_finish_a_decided_tag(void **state)
+{
+    struct gossip_control_request decide = {.kind = GOSSIP_CONTROL_DECIDE};
+    const struct commit *commit;
+    struct test_tagging rival;
+    struct test_three three;
+    struct world_call *lost;
+    (void)state;
+    begin(&three, NULL);
+    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &rival);
+    lost = vanish_while_tagging(&three);
+    commit = world_peer(three.world, WRITER)->quorum.commits[0];
+    decide.attempt = commit->id;
+    decide.verdict = commit->stamp.hlc;
+    assert_int_equal(world_call_wait(three.world, world_cluster_control(three.world, 0, &decide)), 0);
+    world_run_for(three.world, MINUTE_MS);
+    expect_proposals(&three, 0);
+    assert_int_equal(test_tag_commit(&three, RIVAL, &rival), REPLICA_E_EXISTS);
+    world_link_rejoin(three.world, WRITER);
+    assert_int_equal(world_call_wait(three.world, lost), 0);
+    end(&three);
+}
+
+static void make_one_voter_older(void *context, size_t node, struct gossip_peer_options *options)
+{
+    shorten_lease(context, node, options);
+    if (node == 2)
+        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
+}
+
+/* An older voter would mint the tag whatever the verdict. */
+static void a_tag_is_not_aborted_while_a_voter_is_older(void **state)
+{
+    struct test_three three;
+    struct world_call *lost;
+    (void)state;
+    begin(&three, make_one_voter_older);
+    lost = vanish_while_tagging(&three);
+    world_run_for(three.world, 2 * SHORT_LEASE_MS);
+    expect_proposals(&three, 1);
+    world_link_rejoin(three.world, WRITER);
+    assert_int_equal(world_call_wait(three.world, lost), 0);
+    end(&three);
+}
+
+/* Groups */
+
+/* No node is left to ask for a verdict, and a restart has made one voter forget the roles of its proposals. */
+static void a_whole_job_is_lost_with_its_gatherer(void **state)
+{
+    struct world_options options;
+    struct test_job job;
+    size_t gatherer, restarted;
+    (void)state;
+    test_job_options(&options, 1);
+    options.configure = shorten_lease;
+    test_job_begin_with(&job, &options);
+    test_job_start(&job);
+    gatherer = test_job_await_phase(&job, GROUP_PHASE_PREPARING);
+    restarted = gatherer == JOB_VOTER ? JOB_VOTER + 1 : JOB_VOTER;
+    for (size_t node = 0; node < JOB_VOTER; node++)
+        world_link_cut(job.world, gatherer, node);
+    while (test_job_proposals(&job, restarted) <= JOB_RANKS)
+        world_run_for(job.world, 1);
+    world_node_crash(job.world, gatherer, false);
+    for (size_t node = JOB_MEMBER; node < JOB_NODES; node++) {
+        world_node_crash(job.world, node, false);
+        world_disk_wipe(job.world, node);
+    }
+    world_node_crash(job.world, restarted, true);
+    world_node_boot(job.world, restarted);
+    world_run_for(job.world, 2 * SHORT_LEASE_MS);
+    for (size_t node = JOB_VOTER; node < JOB_MEMBER; node++)
+        assert_true(node == gatherer || test_job_proposals(&job, node) == 0);
+    assert_false(test_job_is_published(&job));
+    test_job_end(&job);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_proposal_of_a_lost_writer_expires),
+        cmocka_unit_test(a_live_writer_renews_its_lease),
+        cmocka_unit_test(a_commit_gets_the_space_of_a_dead_writer),
+        cmocka_unit_test(a_stored_delta_keeps_its_data),
+        cmocka_unit_test(a_forgotten_commit_is_not_published_again),
+        cmocka_unit_test(a_dead_rival_loses_its_tag_for_good),
+        cmocka_unit_test(a_rival_returns_after_its_verdict_is_forgotten),
+        cmocka_unit_test(voters_finish_a_decided_tag),
+        cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_older),
+        cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

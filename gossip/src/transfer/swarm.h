@@ -50,6 +50,9 @@
 #define SWARM_PROGRESS_MS   1000  /* between progress answers */
 #define SWARM_SEARCH_LEVELS 5     /* search_ms × 1, 2, 4, 8, 10 */
 
+/* Unused peers are forgotten after this time, which outlasts SWARM_BAD_MS. So are ledgers that name no live receiver. */
+#define SWARM_IDLE_MS 900000
+
 /* Bounds of one step: items taken from one queue, and chunks looked up in contents when a fetch resumes (a
  * third of a millisecond). */
 #define SWARM_WORK_MAX 1024
@@ -120,6 +123,7 @@ struct swarm_peer {
     struct replica_id store;
     uint32_t refs;              /* holders, requests, uploads */
     struct replica_link unused; /* refs is 0 */
+    uint64_t unused_ms;         /* since when */
     bool dead;                  /* as membership says, or did not answer; until it is heard of again */
     uint64_t dead_ms;           /* since when */
     uint32_t bad;
@@ -628,6 +632,7 @@ struct swarm_peer *swarm_peer_take(struct gossip_swarm *swarm,
                                    const struct replica_id *store);        /* a reference; NULL: no place */
 void swarm_peer_hold(struct gossip_swarm *swarm, struct swarm_peer *peer); /* a further reference */
 void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer);
+void swarm_peer_expire(struct gossip_swarm *swarm);
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store); /* it answered */
@@ -820,6 +825,7 @@ void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_
 /* Whether that receiver is given ids of chunks now. If not, others have them soon, and pass them on. */
 bool swarm_ledger_gives_ids(struct gossip_swarm *swarm, const struct replica_content_id *content,
                             const struct replica_id *store);
+void swarm_ledger_expire(struct gossip_swarm *swarm);
 void swarm_ledger_close_all(struct gossip_swarm *swarm);
 
 /* swarm_serve.c: giving */

@@ -89,6 +89,8 @@ void swarm_deadline_tick(struct gossip_swarm *swarm, struct gossip_update *updat
         return;
     swarm->tick_at_ms = swarm->now_ms + SWARM_TICK_MS;
     swarm_turn_pass_slow(swarm);
+    swarm_peer_expire(swarm);
+    swarm_ledger_expire(swarm);
     while (swarm->active.n > 0) {
         struct swarm_peer *peer = REPLICA_ITEM(swarm->active.first, struct swarm_peer, active);
         SWARM_MOVE(peer, active, &looked);

@@ -4,6 +4,8 @@
  * receivers pass them on. Other zones have rounds of their own, as what one of them gets it passes on to the next. */
 #include "transfer/swarm.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +19,8 @@
 
 /* A content that has waited this long for others is given a run, so that its fetch makes progress. */
 #define STARVED_MS 2000
+
+#define EXPIRED_AT_ONCE 16 /* Each ledger costs a read, and a lookup for each of its receivers. */
 
 struct round {
     uint64_t
@@ -36,6 +40,7 @@ struct swarm_ledger {
     size_t n;
     uint64_t asked; /* how many asked in this wave: each has the same chance to be among the stores */
     uint64_t asked_ms;
+    uint64_t renewed_ms;                   /* when it went to the end of ledgers_used */
     struct replica_id ids_to[IDS_AT_ONCE]; /* who was given ids since ids_ms */
     size_t ids_n;
     uint64_t ids_ms;
@@ -77,6 +82,37 @@ static struct swarm_ledger *make_ledger(struct gossip_swarm *swarm, const struct
     return ledger;
 }
 
+static void renew(struct gossip_swarm *swarm, struct swarm_ledger *ledger)
+{
+    ledger->renewed_ms = swarm->now_ms;
+    replica_list_remove(&swarm->ledgers_used, &ledger->used);
+    replica_list_append(&swarm->ledgers_used, &ledger->used);
+}
+
+/* Whether a later reader of the content could still be referred to a receiver. */
+static bool is_useful(const struct gossip_swarm *swarm, const struct swarm_ledger *ledger)
+{
+    if (replica_contents_state(swarm->contents, &ledger->content) == REPLICA_CONTENTS_ABSENT)
+        return false;
+    for (size_t i = 0; i < ledger->n; i++)
+        if (swarm_holder_is_alive(swarm, &ledger->stores[i]))
+            return true;
+    return false;
+}
+
+void swarm_ledger_expire(struct gossip_swarm *swarm)
+{
+    for (size_t i = 0; i < EXPIRED_AT_ONCE && swarm->ledgers_used.n > 0; i++) {
+        struct swarm_ledger *ledger = REPLICA_ITEM(swarm->ledgers_used.first, struct swarm_ledger, used);
+        if (swarm->now_ms < ledger->renewed_ms + SWARM_IDLE_MS)
+            return;
+        if (is_useful(swarm, ledger))
+            renew(swarm, ledger);
+        else
+            free_ledger(swarm, ledger);
+    }
+}
+
 static bool is_named(const struct replica_id *named, size_t n, const struct replica_id *store)
 {
     for (size_t i = 0; i < n; i++)
@@ -110,8 +146,7 @@ void swarm_ledger_remember(struct gossip_swarm *swarm, const struct replica_cont
         ledger = make_ledger(swarm, content);
     if (ledger == NULL)
         return;
-    replica_list_remove(&swarm->ledgers_used, &ledger->used);
-    replica_list_append(&swarm->ledgers_used, &ledger->used);
+    renew(swarm, ledger);
     if (swarm->now_ms >= ledger->asked_ms + WAVE_MS) {
         ledger->asked = 0;
         ledger->rounds[0].repeats = ledger->rounds[1].repeats = false;

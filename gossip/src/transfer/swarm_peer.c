@@ -1,6 +1,8 @@
 /* Other stores, and what was asked of them. */
 #include "transfer/swarm.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -63,12 +65,23 @@ void swarm_peer_hold(struct gossip_swarm *swarm, struct swarm_peer *peer)
     replica_list_remove(&swarm->unused, &peer->unused);
 }
 
-/* Kept while there are places: what was measured, and whether it sent bad pieces, stays known. */
+/* An unused peer is kept for a while, so that what was measured, and whether it sent bad pieces, stays known. */
 void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     assert(peer->refs > 0);
-    if (--peer->refs == 0)
-        replica_list_append(&swarm->unused, &peer->unused);
+    if (--peer->refs > 0)
+        return;
+    peer->unused_ms = swarm->now_ms;
+    replica_list_append(&swarm->unused, &peer->unused);
+}
+
+void swarm_peer_expire(struct gossip_swarm *swarm)
+{
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->unused, unused) {
+        if (swarm->now_ms < peer->unused_ms + SWARM_IDLE_MS)
+            return;
+        swarm_peer_destroy(swarm, peer);
+    }
 }
 
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer)

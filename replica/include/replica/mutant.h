@@ -135,6 +135,7 @@
     X(BELIEVE_ADDRESSES, "who is thought to be elsewhere is told so where it says that it is")               \
     X(BELIEVE_GENERATIONS, "no generation that others claim is beyond objection")                            \
     X(REMEMBER_FOR_EVER, "who is gone is forgotten after a time")                                            \
+    X(REMEMBER_SIDECARS, "with turnover, a departed cache is forgotten after a short lease")                 \
     X(REVIVE_THE_FORGOTTEN, "the death of somebody unknown is no news")                                      \
     X(BURY_THE_OTHER_SIDE, "who is dead to one side of a partition is only suspected by the other")          \
     X(BEAR_A_TWIN, "of two that have one identity one gives it up")                                          \

@@ -121,6 +121,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_BELIEVE_ADDRESSES] = "test_member_hostile/an_invented_address_is_refuted",
     [REPLICA_MUTANT_BELIEVE_GENERATIONS] = "test_member_hostile/absurd_generations_are_dropped",
     [REPLICA_MUTANT_REMEMBER_FOR_EVER] = "test_member/the_gone_are_forgotten",
+    [REPLICA_MUTANT_REMEMBER_SIDECARS] = "test_member/many_departed_caches_are_not_probed_and_are_forgotten",
     [REPLICA_MUTANT_REVIVE_THE_FORGOTTEN] = "test_member_hostile/caches_vouch_for_nobody",
     [REPLICA_MUTANT_BURY_THE_OTHER_SIDE] = "test_member_hostile/the_dead_of_a_page_are_suspects",
     [REPLICA_MUTANT_JUDGE_AFTER_A_PAUSE] = "test_member_suspicion/who_was_paused_judges_nobody",

@@ -116,7 +116,7 @@ static uint64_t interval(const struct gossip_control *control)
 {
     uint64_t share;
     assert(control->seats.n > 0); /* a cluster that has begun has members */
-    share = gossip_member_count(control->member) / (control->seats.n * COPIES_SERVED) + 1;
+    share = gossip_member_alive(control->member) / (control->seats.n * COPIES_SERVED) + 1;
     return control->options.copy_ms * share;
 }
 

@@ -52,6 +52,11 @@
 #define MEMBER_HEARD_KEPT 16
 #define MEMBER_HEARD_MS   5000
 #define MEMBER_GROWTH     5 /* a table grows by a fifth: doubling would cost each member twice its size */
+/* With more departed caches than this, the cluster has turnover: its caches are sidecars that never return. A departed cache is
+ * then forgotten after a short lease, and is probed only at first. One that does return knows the storage nodes. */
+#define MEMBER_GONE_CACHES_KEPT 16
+#define MEMBER_CACHE_LEASE_S    900
+#define MEMBER_CACHE_PROBED_S   30
 
 enum member_message {
     MEMBER_PING = 1, /* number: to be repeated by the answer */
@@ -206,6 +211,7 @@ struct gossip_member {
     uint64_t changes;                                              /* of who is up */
     uint64_t exchange_ms; /* between comparisons: short at first, when many have just come */
     bool started;
+    bool has_turnover; /* as of the last member_table_reap */
     /* since the start, the whole table of some member was taken in once */
     bool settled;
     uint64_t born;                                /* the generation that this life began with */
@@ -234,6 +240,9 @@ int member_table_insert(struct gossip_member *member, const struct description *
 /* Puts one that was just inserted, or whose state changed, where it belongs. */
 void member_table_place(struct gossip_member *member, uint32_t slot, bool is_new);
 bool member_table_make_place(struct gossip_member *member); /* false: all are up */
+/* Whether the cluster has turnover, and this is a cache that has been gone for so many seconds. */
+bool member_table_is_turned_over(const struct gossip_member *member, const struct member_entry *entry,
+                                 uint32_t gone_s, uint64_t now_ms);
 void member_table_reap(struct gossip_member *member, uint64_t now_ms);
 /* The next to be probed; NULL: nobody is up. */
 const struct member_entry *member_table_next_target(struct gossip_member *member);

@@ -126,22 +126,30 @@ static void ask_for_unanswered(struct gossip_member *member, uint64_t now_ms, st
             ask_others(member, &batch->probes[i], update);
 }
 
+static const struct member_entry *pick_gone(struct gossip_member *member)
+{
+    const uint32_t gone = member->others_n - member->up_n;
+    assert(gone > 0);
+    return &member->entries[member->order[member->up_n + gossip_random_below(&member->random, gone)]];
+}
+
 void member_probe_try_gone(struct gossip_member *member, struct gossip_update *update)
 {
-    uint32_t gone = member->others_n - member->up_n, which;
-    if (gone == 0)
-        return;
-    which = member->order[member->up_n + gossip_random_below(&member->random, gone)];
-    ping(member, &member->entries[which].about->store, ++member->number, update);
+    if (member->others_n > member->up_n)
+        ping(member, &pick_gone(member)->about->store, ++member->number, update);
 }
 
 /* Now and then: perhaps it is only a partition that has healed, or one was started again and knows nobody's
- * address. Each is tried about once a period, by all together. */
-static void try_now_and_then(struct gossip_member *member, struct gossip_update *update)
+ * address. Each is tried about once a period, by all together. Sidecars are not: each probe makes the transport
+ * try to connect for minutes. */
+static void try_now_and_then(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
 {
-    uint32_t gone = member->others_n - member->up_n;
-    if (gone > 0 && gossip_random_below(&member->random, (uint64_t)member->up_n + 1) < gone)
-        member_probe_try_gone(member, update);
+    const uint32_t gone = member->others_n - member->up_n;
+    if (gone == 0 || gossip_random_below(&member->random, (uint64_t)member->up_n + 1) >= gone)
+        return;
+    const struct member_entry *entry = pick_gone(member);
+    if (!member_table_is_turned_over(member, entry, MEMBER_CACHE_PROBED_S, now_ms))
+        ping(member, &entry->about->store, ++member->number, update);
 }
 
 /* Whether this node was paused itself: then what it did not hear says nothing about others. */
@@ -159,7 +167,7 @@ static void period(struct gossip_member *member, uint64_t now_ms, struct gossip_
     if (!REPLICA_MUTANT(JUDGE_AFTER_A_PAUSE) && late_ms >= member->options.period_ms)
         forgive(member, late_ms, now_ms);
     begin_batch(member, end_batch(member, now_ms, update), now_ms, update);
-    try_now_and_then(member, update);
+    try_now_and_then(member, now_ms, update);
     member->period_ms += patient(member, member->options.period_ms);
 }
 

@@ -180,13 +180,39 @@ bool member_table_make_place(struct gossip_member *member)
     return oldest != DIRECTORY_NONE;
 }
 
+static bool is_cache(const struct member_entry *entry)
+{
+    return (entry->about->roles & GOSSIP_MEMBER_VOTE) == 0;
+}
+
+static bool is_gone_for(const struct member_entry *entry, uint32_t gone_s, uint64_t now_ms)
+{
+    assert(!member_is_up(entry));
+    return now_ms / 1000 >= (uint64_t)entry->gone_s + gone_s;
+}
+
+bool member_table_is_turned_over(const struct gossip_member *member, const struct member_entry *entry,
+                                 uint32_t gone_s, uint64_t now_ms)
+{
+    return member->has_turnover && is_cache(entry) && is_gone_for(entry, gone_s, now_ms);
+}
+
 void member_table_reap(struct gossip_member *member, uint64_t now_ms)
 {
+    uint32_t caches_n = 0;
     if (REPLICA_MUTANT(REMEMBER_FOR_EVER))
         return;
-    for (uint32_t i = member->others_n; i > member->up_n; i--)
-        if (now_ms / 1000 >= (uint64_t)member->entries[member->order[i - 1]].gone_s + member->options.gone_s)
+    for (uint32_t i = member->up_n; i < member->others_n; i++)
+        caches_n += is_cache(&member->entries[member->order[i]]);
+    /* Turnover ends with the last departed cache, so that the remains of a fleet do not stay for a day. */
+    member->has_turnover =
+        caches_n > (member->has_turnover ? 0 : MEMBER_GONE_CACHES_KEPT) && !REPLICA_MUTANT(REMEMBER_SIDECARS);
+    for (uint32_t i = member->others_n; i > member->up_n; i--) {
+        const struct member_entry *entry = &member->entries[member->order[i - 1]];
+        if (is_gone_for(entry, member->options.gone_s, now_ms) ||
+            member_table_is_turned_over(member, entry, MEMBER_CACHE_LEASE_S, now_ms))
             forget(member, member->order[i - 1]);
+    }
 }
 
 /* Sums */

@@ -5,11 +5,14 @@
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/replication/image.h"
 #include "volume/replication/replication_wire.h"
 #include "volume/replication/trim.h"
 
 #include <string.h>
+
+#define FORGET_READERS_MS 60000
 
 void gossip_replication_options_default(struct gossip_replication_options *options)
 {
@@ -114,11 +117,27 @@ bool replication_pick_told(struct gossip_replication *replication, const struct 
     return n > 0;
 }
 
+/* A reader stays as long as membership knows it. One that is dropped too early is noted again at its next digest. */
+static void forget_readers(struct gossip_replication *replication, uint64_t now_ms)
+{
+    struct gossip_member_record record;
+    if (now_ms < replication->forget_readers_at_ms)
+        return;
+    replication->forget_readers_at_ms = now_ms + FORGET_READERS_MS;
+    for (size_t v = 0; v < replication->table->n; v++) {
+        struct attached_volume *attached = replication->table->items[v];
+        for (size_t i = attached->readers_n; i > 0; i--)
+            if (!gossip_member_find(replication->member, &attached->readers[i - 1], &record))
+                attached->readers[i - 1] = attached->readers[--attached->readers_n];
+    }
+}
+
 /* Steps */
 
 static int tick(struct gossip_replication *replication, const struct gossip_replication_event *event,
                 struct gossip_update *update)
 {
+    forget_readers(replication, event->time.now_ms);
     if (event->time.now_ms >= replication->digest_at_ms) {
         digest_send(replication, update);
         replication->digest_at_ms = event->time.now_ms + replication->options.digest_ms / 2 +

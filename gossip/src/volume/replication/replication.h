@@ -16,7 +16,7 @@ struct gossip_replication {
     struct replica_views *views;          /* borrowed: what they show is kept */
     struct replica_id self;
     struct gossip_random random;
-    uint64_t digest_at_ms;
+    uint64_t digest_at_ms, forget_readers_at_ms;
     bool map_syncing; /* one was ordered and has not come back */
     struct subscriptions subscriptions;
     struct subscribers subscribers;

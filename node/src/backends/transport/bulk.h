@@ -213,6 +213,7 @@ void node_bulk_peer_give_back(struct replica_list parcels);
 /* The control link to that address was given a ticket for that port. */
 void node_bulk_peer_on_ticket(struct node_bulk *bulk, const char *endpoint, uint16_t port,
                               const uint8_t ticket[NODE_BULK_TICKET_SIZE]);
+void node_bulk_peer_expire(struct node_bulk *bulk, uint64_t now_ms);
 void node_bulk_peer_stop_all(struct node_bulk *bulk);  /* wakes all that wait for a parcel */
 void node_bulk_peer_close_all(struct node_bulk *bulk); /* there are no streams any more */
 /* Ends all connections to and from the node with that key. */

@@ -131,6 +131,15 @@ void node_bulk_peer_disconnect(struct node_bulk *bulk, const uint8_t key[NODE_CU
     pthread_mutex_unlock(&bulk->lock);
 }
 
+void node_bulk_peer_expire(struct node_bulk *bulk, uint64_t now_ms)
+{
+    pthread_mutex_lock(&bulk->lock);
+    REPLICA_LIST_EACH (struct node_bulk_peer, peer, &bulk->peers, link)
+        if (peer->streams_n == 0 && peer->queue.n == 0 && now_ms >= peer->used_ms + NODE_PEER_IDLE_MS)
+            free_peer(bulk, peer);
+    pthread_mutex_unlock(&bulk->lock);
+}
+
 void node_bulk_peer_stop_all(struct node_bulk *bulk)
 {
     pthread_mutex_lock(&bulk->lock);

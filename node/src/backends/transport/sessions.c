@@ -2,6 +2,8 @@
  * token that this node has given it. Whoever speaks without a hello is not among them. */
 #include "backends/transport/transport_internal.h"
 
+#include "platform/process/loop.h"
+
 #include <assert.h>
 #include <sodium.h>
 
@@ -13,7 +15,8 @@ struct node_session {
     struct node_transport_peer peer;
     struct replica_id cluster; /* zero: not begun */
     uint64_t expires_ms;       /* 0: never */
-    bool outdated;             /* our hello has changed since it heard one */
+    uint64_t used_ms;
+    bool outdated; /* our hello has changed since it heard one */
     struct replica_slot key_slot, token_slot;
     struct replica_link in_use;
 };
@@ -52,6 +55,13 @@ void node_sessions_close(struct node_sessions *sessions)
     replica_table_close(&sessions->by_token);
 }
 
+static void touch(struct node_sessions *sessions, struct node_session *session)
+{
+    session->used_ms = node_now_ms();
+    replica_list_remove(&sessions->by_use, &session->in_use);
+    replica_list_prepend(&sessions->by_use, &session->in_use);
+}
+
 static struct node_session *add(struct node_sessions *sessions, const uint8_t *key)
 {
     struct node_session *session = calloc(1, sizeof *session);
@@ -81,6 +91,7 @@ int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CUR
         session = add(sessions, key);
     if (session == NULL)
         return REPLICA_E_NOMEM;
+    touch(sessions, session);
     session->principal = *principal;
     session->principal.is_encrypted = (hello->features & NODE_FEATURE_ENCRYPTED) != 0;
     session->peer = (struct node_transport_peer){.lineage = hello->lineage, .features = hello->features};
@@ -100,8 +111,7 @@ static int use(struct node_sessions *sessions, struct node_session *session, uin
         forget(sessions, session);
         return REPLICA_E_EXPIRED;
     }
-    replica_list_remove(&sessions->by_use, &session->in_use);
-    replica_list_prepend(&sessions->by_use, &session->in_use);
+    touch(sessions, session);
     *ret_principal = session->principal;
     return 0;
 }
@@ -142,6 +152,14 @@ bool node_sessions_take_revoked(struct node_sessions *sessions, struct node_revo
             return true;
         }
     return false;
+}
+
+void node_sessions_expire(struct node_sessions *sessions, uint64_t now_ms, node_transport_keep_fn *keep,
+                          const void *context)
+{
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
+        if (now_ms >= session->used_ms + NODE_PEER_IDLE_MS && !keep(context, &session->principal.store))
+            forget(sessions, session);
 }
 
 void node_sessions_outdate(struct node_sessions *sessions)

@@ -280,6 +280,18 @@ void node_transport_drop_revoked(struct node_transport *transport)
     }
 }
 
+void node_transport_expire(struct node_transport *transport, uint64_t now_ms, node_transport_keep_fn *keep,
+                           const void *context)
+{
+    if (transport == NULL)
+        return;
+    pthread_mutex_lock(&transport->lock);
+    node_sessions_expire(&transport->sessions, now_ms, keep, context);
+    pthread_mutex_unlock(&transport->lock);
+    if (transport->bulk != NULL)
+        node_bulk_peer_expire(transport->bulk, now_ms);
+}
+
 void node_transport_find_peer(struct node_transport *transport, const struct replica_id *store,
                               const char *endpoint, struct node_transport_peer *ret_peer)
 {

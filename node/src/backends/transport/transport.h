@@ -143,6 +143,13 @@ struct node_transport_peer {
 void node_transport_find_peer(struct node_transport *transport, const struct replica_id *store,
                               const char *endpoint, struct node_transport_peer *ret_peer);
 
+/* Forgets the peers that have been idle for NODE_PEER_IDLE_MS; one that returns says hello again. The hello of a store
+ * stays if `keep` returns true, which must not call the transport. transport may be NULL. */
+#define NODE_PEER_IDLE_MS 900000
+typedef bool node_transport_keep_fn(const void *context, const struct replica_id *store);
+void node_transport_expire(struct node_transport *transport, uint64_t now_ms, node_transport_keep_fn *keep,
+                           const void *context);
+
 /* Queues bytes (taken in any case: free(bytes) is called when they were sent or dropped) for store `to` at
  * control address `endpoint`; to may be zero for whoever answers there. 0 is no promise of delivery: what
  * finds no accepted link within some seconds, or was under way when a connection broke, is dropped. Errors:

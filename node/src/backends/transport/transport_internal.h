@@ -91,6 +91,8 @@ int node_sessions_find_key(struct node_sessions *sessions, const uint8_t key[NOD
                            uint64_t wall_ms, struct gossip_principal *ret_principal);
 int node_sessions_find_token(struct node_sessions *sessions, const uint8_t token[NODE_TOKEN_SIZE],
                              uint64_t wall_ms, struct gossip_principal *ret_principal);
+void node_sessions_expire(struct node_sessions *sessions, uint64_t now_ms, node_transport_keep_fn *keep,
+                          const void *context);
 /* This node's hello has changed: all who have heard it so far know something that is no longer true. */
 void node_sessions_outdate(struct node_sessions *sessions);
 /* Whether whoever has that key has not heard the new hello yet. */

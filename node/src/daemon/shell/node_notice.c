@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define EXPIRE_MS 60000 /* between scans for idle peers of the transport */
+
 struct seen {
     struct replica_id store;
     uint64_t generation;
@@ -15,6 +17,7 @@ struct seen {
 struct node_notice {
     struct seen *seen;
     size_t n, capacity;
+    uint64_t expire_at_ms;
     uint64_t changes; /* the member module's counter of changes at the last look */
 };
 
@@ -78,11 +81,27 @@ static void forget_gone(struct node_notice *notice, const struct gossip_member *
     notice->n = kept;
 }
 
+static bool is_member(const void *member, const struct replica_id *store)
+{
+    struct gossip_member_record record;
+    return gossip_member_find(member, store, &record);
+}
+
+/* The credential of an offline member stays known, because revocation reports it. */
+static void expire_peers(struct node *node, uint64_t now_ms)
+{
+    if (now_ms < node->notice->expire_at_ms)
+        return;
+    node->notice->expire_at_ms = now_ms + EXPIRE_MS;
+    node_transport_expire(node->transport, now_ms, is_member, gossip_peer_member(node->peer));
+}
+
 void node_notice_members(struct node *node)
 {
     const struct gossip_member *member = gossip_peer_member(node->peer);
     struct gossip_member_record record;
     size_t cursor = 0;
+    expire_peers(node, node_now_ms());
     if (gossip_member_changes(member) == node->notice->changes)
         return;
     node->notice->changes = gossip_member_changes(member);

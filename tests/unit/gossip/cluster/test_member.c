@@ -243,6 +243,49 @@ static void the_gone_are_forgotten(void **state)
     member_net_close(&net);
 }
 
+/* Node 0 stays, node 1 is a storage node that dies, and so many caches die with it. Returns 850 s after the deaths. */
+static void lose_caches(struct member_net *net, size_t caches)
+{
+    const char *first = member_net_address(0);
+    member_net_init(net, 37);
+    for (size_t i = 0; i < 2 + caches; i++) {
+        struct gossip_member_record record = member_net_record(i, 1);
+        record.roles = i < 2 ? GOSSIP_MEMBER_VOTE : 0;
+        member_net_boot_as(net, i, &record, &first, 1);
+        assert_int_equal(
+            member_net_step(net, i, &(struct gossip_member_event){.kind = GOSSIP_MEMBER_EVENT_START}), 0);
+    }
+    member_net_run(net, 10000);
+    for (size_t i = 1; i < 2 + caches; i++)
+        member_net_kill(net, i);
+    member_net_run(net, 850000);
+    assert_int_equal(gossip_member_count(net->nodes[0].member), 2 + caches);
+}
+
+static void a_few_departed_caches_are_remembered(void **state)
+{
+    struct member_net net;
+    (void)state;
+    lose_caches(&net, MEMBER_GONE_CACHES_KEPT);
+    member_net_run(&net, 3600000);
+    assert_int_equal(gossip_member_count(net.nodes[0].member), 2 + MEMBER_GONE_CACHES_KEPT);
+    member_net_close(&net);
+}
+
+static void many_departed_caches_are_not_probed_and_are_forgotten(void **state)
+{
+    struct member_net net;
+    (void)state;
+    lose_caches(&net, MEMBER_GONE_CACHES_KEPT + 1);
+    const uint64_t sent = net.sent;
+    member_net_run(&net, 40000);
+    assert_in_range(net.sent - sent, 0, 10 /* of 40 periods; the storage node is still probed */);
+    member_net_run(&net, 600000);
+    assert_int_equal(gossip_member_count(net.nodes[0].member), 2);
+    assert_int_equal(member_net_state(&net, 0, 1), GOSSIP_MEMBER_DEAD);
+    member_net_close(&net);
+}
+
 /* After a partition so long that each side has forgotten the other, they find each other by their --join
  * addresses. */
 static void forgotten_sides_find_each_other(void **state)
@@ -375,6 +418,8 @@ int main(void)
         cmocka_unit_test(one_that_left_and_knows_nobody_is_found),
         cmocka_unit_test(restarted_one_learns_from_the_first_it_hears),
         cmocka_unit_test(the_gone_are_forgotten),
+        cmocka_unit_test(a_few_departed_caches_are_remembered),
+        cmocka_unit_test(many_departed_caches_are_not_probed_and_are_forgotten),
         cmocka_unit_test(forgotten_sides_find_each_other),
         cmocka_unit_test(healing_buries_nobody),
         cmocka_unit_test(nobody_is_asked_without_end),

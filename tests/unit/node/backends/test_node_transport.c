@@ -338,6 +338,41 @@ static void a_recycled_address_gets_nothing_of_its_former_owner(void **state)
 }
 
 /* The same store comes back on the same port, and another one comes in its place. Both directions go on. */
+static bool keep_if(const void *keeps, const struct replica_id *store)
+{
+    (void)store;
+    return *(const bool *)keeps;
+}
+
+static bool knows_after_expiry(struct end *end, const struct replica_id *store, uint64_t now_ms, bool keeps)
+{
+    struct node_transport_peer peer = {.features = 0};
+    node_transport_expire(end->transport, now_ms, keep_if, &keeps);
+    node_transport_find_peer(end->transport, store, "", &peer);
+    return peer.features != 0;
+}
+
+static void an_idle_peer_is_forgotten_and_met_again(void **state)
+{
+    const uint64_t began_ms = node_now_ms();
+    struct end a, b;
+    (void)state;
+    start(&a, key_file("key"));
+    start(&b, key_file("key"));
+    tell(&a, &b, CONTROL, 1, 100);
+    wait_received(&b, CONTROL, 1);
+    assert_true(knows_after_expiry(&b, &a.self.hello.store, began_ms + NODE_PEER_IDLE_MS - 1, false));
+    assert_true(knows_after_expiry(&b, &a.self.hello.store, UINT64_MAX, true /* it is a member */));
+    assert_false(knows_after_expiry(&b, &a.self.hello.store, UINT64_MAX, false));
+    while (received(&b, CONTROL) == 1) {
+        assert_true(node_now_ms() < began_ms + DEADLINE_MS);
+        tell(&a, &b, CONTROL, 2, 100);
+        usleep(20000);
+    }
+    close_end(&a);
+    close_end(&b);
+}
+
 static void a_restarted_peer_is_met_again(void **state)
 {
     struct end a, b;
@@ -536,6 +571,7 @@ int main(void)
         cmocka_unit_test(all_queues_together_have_a_limit),
         cmocka_unit_test(links_have_a_limit),
         cmocka_unit_test(a_recycled_address_gets_nothing_of_its_former_owner),
+        cmocka_unit_test(an_idle_peer_is_forgotten_and_met_again),
         cmocka_unit_test(a_restarted_peer_is_met_again),
         cmocka_unit_test(links_follow_a_change_of_keys),
         cmocka_unit_test(destroy_is_quick_in_any_state),

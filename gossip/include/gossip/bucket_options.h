@@ -16,6 +16,9 @@ struct gossip_bucket_options {
         grace_ms; /* An object is not retired when it is younger, and not deleted sooner after that; 1 h. */
     /* Returns a counter that grows while orders move bytes. NULL: this node cannot tell a slow order from a stalled one. */
     uint64_t (*count_traffic)(void);
+    /* A retirement outlives its object until no registration of the object can be committed any more. Voters refuse an unstamped
+     * one that is an hour old, and the floor ends those with a stamp. So the floor must pass it by this time; a day. */
+    uint32_t final_ms;
 };
 void gossip_bucket_options_default(struct gossip_bucket_options *options);
 

@@ -42,7 +42,8 @@ void gossip_bucket_options_default(struct gossip_bucket_options *options)
                                               .archive_ms = 5000,
                                               .owner_ms = 20000,
                                               .collect_ms = 60 * MINUTE_MS,
-                                              .grace_ms = 60 * MINUTE_MS};
+                                              .grace_ms = 60 * MINUTE_MS,
+                                              .final_ms = 24 * 60 * MINUTE_MS};
 }
 
 int bucket_new(const struct gossip_bucket *wiring, uint64_t seed, struct gossip_bucket **ret_bucket)

@@ -298,6 +298,10 @@ struct world_call *world_view_commit_start(struct world *world, size_t node, con
 struct world_call *world_view_group_commit_start(struct world *world, size_t node,
                                                  const struct replica_id *view,
                                                  const struct gossip_group_call *group, uint32_t timeout_ms);
+/* Moves a tag to the view's tree, or deletes it. `tree` is a number that no other tag of the volume has had. NULL: the view
+ * is missing or has changes, or its tree does not fit into one commit. */
+struct world_call *world_tag_start(struct world *world, size_t node, const struct replica_id *view,
+                                   const char *name, enum replica_tag_action action, uint64_t tree);
 struct world_call *world_view_reload_start(struct world *world, size_t node, const struct replica_id *view);
 
 /* Oracles */

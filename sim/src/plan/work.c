@@ -4,7 +4,6 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
-#include "replica/tag_edit.h"
 #include "sim/purge.h"
 
 #include <assert.h>
@@ -157,39 +156,6 @@ static void ask_bucket(struct run *run, size_t node, const struct replica_id *id
         (void)world_bucket_ask(run->world, node, &replica_view_info(view)->options.volume, kind);
 }
 
-/* Tags */
-
-/* Only a view without changes can be the base of a tag. The plans' trees fit into one list. */
-static void change_tag(struct run *run, size_t at, size_t node, const struct replica_id *id)
-{
-    const struct plan_step *step = &run->plan->steps[at];
-    struct replica_view *view = world_view_find(run->world, node, id);
-    struct replica_op_list ops = {.op_count = 0};
-    struct replica_tag_edit_options options = {.base = view,
-                                               .source = step->kind == STEP_TAG ? view : NULL,
-                                               .action = step->kind == STEP_TAG ? REPLICA_TAG_MOVE
-                                                                                : REPLICA_TAG_DELETE,
-                                               .name = names[step->values[FIELD_NAME]],
-                                               .list_size = REPLICA_TAG_LIST_SIZE};
-    struct replica_tag_edit *edit;
-    int rv = REPLICA_E_AGAIN;
-    replica_u64_encode(at + 1, options.tree.bytes);
-    if (view == NULL || replica_view_info(view)->dirty > 0 ||
-        replica_view_info(view)->commit != REPLICA_COMMIT_NONE || replica_tag_edit_new(&options, &edit) != 0)
-        return;
-    while (rv == REPLICA_E_AGAIN)
-        rv = replica_tag_edit_step(edit, BULK_FILES, &ops);
-    replica_tag_edit_destroy(&edit);
-    if (rv == 0)
-        (void)world_call_request(
-            run->world, node,
-            &(struct gossip_peer_request){.kind = GOSSIP_PEER_COMMIT,
-                                          .view = *id,
-                                          .ops = &ops,
-                                          .timeout_ms = (uint32_t)run->plan->settings[SETTING_PATIENCE]});
-    replica_op_list_close(&ops);
-}
-
 /* Files */
 
 /* Equal fills give equal bytes, also of unequal lengths up to the shorter. */
@@ -317,7 +283,8 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         break;
     case STEP_TAG:
     case STEP_UNTAG:
-        change_tag(run, at, node, view);
+        (void)world_tag_start(run->world, node, view, names[step->values[FIELD_NAME]],
+                              step->kind == STEP_TAG ? REPLICA_TAG_MOVE : REPLICA_TAG_DELETE, at + 1);
         break;
     case STEP_PURGE:
         (void)world_purge_start(run->world, node, view, WORLD_SECRET);

@@ -12,6 +12,7 @@ struct verb {
 };
 extern const struct verb VERBS[]; /* ends with one without name */
 
+int verb_age(int argc, char **argv);
 int verb_check(int argc, char **argv);
 int verb_mutants(int argc, char **argv);
 int verb_run(int argc, char **argv);

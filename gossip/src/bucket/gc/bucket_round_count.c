@@ -7,10 +7,6 @@
 #include <stdio.h>
 
 #define SCAN_RECORDS_MAX 2000
-/* A retirement outlives its object until no registration of the object can be committed any more. Voters refuse an unstamped
- * one that is an hour old, and the floor ends those with a stamp. */
-#define FINAL_MS (24ull * 3600 * 1000)
-
 static int add_object(void *context, const struct replica_object *object)
 {
     struct bucket_tally *tally;
@@ -152,11 +148,11 @@ static int count_use(struct bucket_round *round)
     if (rv != 0)
         return rv;
     round->volume->needs_repair |= round->volume->has_failed_repair;
-    bucket_census_decide(
-        &round->census, bucket->options.object_bytes,
-        (struct bucket_census_times){.young_ms = round->young_ms,
-                                     .grace_hlc = find_grace_hlc(round),
-                                     .final_hlc = before(floor, replica_hlc_from_ms(FINAL_MS))});
+    bucket_census_decide(&round->census, bucket->options.object_bytes,
+                         (struct bucket_census_times){
+                             .young_ms = round->young_ms,
+                             .grace_hlc = find_grace_hlc(round),
+                             .final_hlc = before(floor, replica_hlc_from_ms(bucket->options.final_ms))});
     if (round->mode == BUCKET_COLLECT_RETIRE_ALL)
         bucket_ranges_decide(&round->ranges, &round->census);
     if (round->only != NULL)

@@ -233,6 +233,7 @@ endforeach()
 add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
+set_tests_properties(integration.test_ageing PROPERTIES TIMEOUT 14400) # as does REMORA_AGEING_SECONDS
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
 set_tests_properties(integration.test_commits integration.test_hostile integration.test_mount_restarts PROPERTIES TIMEOUT 5400) # half an hour in full sizes
 # In full sizes, each of these needs 10 to 25 GiB of disk space.

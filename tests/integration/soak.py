@@ -1,12 +1,17 @@
-"""Who works in a soak: writers that know what was acknowledged to them, and readers that look on other nodes whether it is there."""
+"""Who works in a soak: writers that know what was acknowledged to them, and readers that look on other nodes whether it is there.
+Figures records the resources that the nodes use meanwhile."""
+import collections
 import contextlib
+import http.client
 import os
 import random
+import re
 import shutil
 import tempfile
 import threading
 import time
 
+import metrics
 import remora
 
 PATIENCE_S = 120 * remora.SLOW  # without any progress, whatever is killed meanwhile
@@ -18,6 +23,10 @@ UNAVAILABLE = 3  # exit code
 NUMBER = "number"  # the file that says which commit a directory shows
 FILES, DIRECTORIES = 12, 4  # names in each directory, so that what is live, and what was removed, stays bounded
 SPARE_NAME = "d0/spare"  # when all are taken
+MIB = 1 << 20
+SAMPLE_EVERY_S = 10
+# What no node has a reason to say, beyond that others are gone
+ALARMS = re.compile(r"^\S+ (error (?!volumes_stopped |control_stopped )|warning (misbehaves|messages_dropped|sends_dropped|disk_low|api_|clock) )")
 
 
 def tree_of(api, view, top):
@@ -309,3 +318,62 @@ class Reader:
             assert log["commits"] or log["cut"], f"{node.name}: the log of {writer.volume} is empty"
             api.call("volume.history", name=writer.volume, path=f"{writer.name}/{NUMBER}")
         return {}
+
+
+class Figures:
+    """What each node takes, over time."""
+
+    def __init__(self, nodes, growth_max):
+        self.nodes = nodes
+        self.growth_max = growth_max  # what → (factor, as much more)
+        self.began = time.monotonic()
+        self.samples = collections.defaultdict(list)  # (node, what) → [(time, value)]
+
+    def __call__(self, stop):
+        while not stop.wait(SAMPLE_EVERY_S):
+            for i, node in enumerate(self.nodes):
+                with contextlib.suppress(OSError, http.client.HTTPException):  # it was killed just now
+                    self.sample(i, node)
+
+    def sample(self, i, node):
+        said = metrics.parse(metrics.get(node.metrics)[1])
+        values = {
+            # What the databases take fills up for hours, and has a limit
+            "memory": (said["remora_memory_anonymous_bytes"] - said["remora_memory_databases_bytes"]) / MIB,
+            "descriptors": node.descriptors(),
+            "threads": len(os.listdir(f"/proc/{node.process.pid}/task")),
+            "disk": sum(node.taken(part) for part in ("contents", "log", "map")) / MIB,
+        }
+        for what, value in values.items():
+            self.samples[i, what].append((time.monotonic() - self.began, value))
+
+    def highest(self, i, what, half):
+        """Leaving out a twentieth: what was there for a moment."""
+        middle = (time.monotonic() - self.began) / 2
+        values = sorted(value for at, value in self.samples[i, what] if (at >= middle) == (half == 2))
+        return values[-1 - len(values) // 20] if values else 0
+
+    def grown(self):
+        """Prints what each node took at most in the first half and in the second; what is more than it may be."""
+        problems = []
+        for i, node in enumerate(self.nodes):
+            line = []
+            for what, (times, more) in self.growth_max.items():
+                before, after = self.highest(i, what, 1), self.highest(i, what, 2)
+                line.append(f"{what} {before:.0f} → {after:.0f}")
+                judged = "." not in node.name  # else it began anew with an empty store
+                if judged and after > before * times + more:
+                    problems.append(f"{node.name}: {line[-1]}")
+            print(f"{node.name}: {', '.join(line)}", flush=True)
+        return problems
+
+
+def observed(node):
+    node.metrics, = remora.free_ports(1)
+    node.arguments += ["--metrics", f"127.0.0.1:{node.metrics}"]
+    return node
+
+
+def alarms(node):
+    with open(node.log, errors="replace") as log:
+        return [line for line in log if ALARMS.search(line)][:10]

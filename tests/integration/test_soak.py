@@ -4,23 +4,18 @@ REMORA_SOAK_SECONDS says how long, ten minutes in `sh tests/run.sh full`; what g
 a soak that fails leaves the nodes' logs and data there."""
 import collections
 import contextlib
-import http.client
 import os
 import random
-import re
 import shutil
 import time
 import unittest
 
-import metrics
 import remora
 import soak
 
 SECONDS = int(os.environ.get("REMORA_SOAK_SECONDS", 600))
 KEEP = os.environ.get("REMORA_SOAK_KEEP")
 VOLUMES = ("a", "b", "c")
-MIB = 1 << 20
-SAMPLE_EVERY_S = 10
 REPORT_EVERY_S = 60
 REPLACE_S = 15 * remora.SLOW
 WIPE_EVERY_S = max(SECONDS / 12, 20)
@@ -28,61 +23,6 @@ SPARED_S = 150
 FLAT_FROM_S = 1800  # each half that is compared has to see much come and go
 GROWTH_MAX = {"memory": (1.2, 8), "descriptors": (1.1, 8), "threads": (1, 2), "disk": (1.3, 32)}  # times, and as much more (MiB, or how many)
 os.environ.setdefault("ASAN_OPTIONS", "quarantine_size_mb=16")  # freed memory that a sanitizer holds back; by default it fills for hours
-# What no node has a reason to say, beyond that others are gone
-ALARMS = re.compile(r"^\S+ (error (?!volumes_stopped |control_stopped )|warning (misbehaves|messages_dropped|sends_dropped|disk_low|api_|clock) )")
-
-
-class Figures:
-    """What each node takes, over time."""
-
-    def __init__(self, nodes):
-        self.nodes = nodes
-        self.began = time.monotonic()
-        self.samples = collections.defaultdict(list)  # (node, what) → [(time, value)]
-
-    def __call__(self, stop):
-        while not stop.wait(SAMPLE_EVERY_S):
-            for i, node in enumerate(self.nodes):
-                with contextlib.suppress(OSError, http.client.HTTPException):  # it was killed just now
-                    self.sample(i, node)
-
-    def sample(self, i, node):
-        said = metrics.parse(metrics.get(node.metrics)[1])
-        values = {
-            # What the databases take fills up for hours, and has a limit
-            "memory": (said["remora_memory_anonymous_bytes"] - said["remora_memory_databases_bytes"]) / MIB,
-            "descriptors": node.descriptors(),
-            "threads": len(os.listdir(f"/proc/{node.process.pid}/task")),
-            "disk": sum(node.taken(part) for part in ("contents", "log", "map")) / MIB,
-        }
-        for what, value in values.items():
-            self.samples[i, what].append((time.monotonic() - self.began, value))
-
-    def highest(self, i, what, half):
-        """Leaving out a twentieth: what was there for a moment."""
-        middle = (time.monotonic() - self.began) / 2
-        values = sorted(value for at, value in self.samples[i, what] if (at >= middle) == (half == 2))
-        return values[-1 - len(values) // 20] if values else 0
-
-    def grown(self):
-        """Prints what each node took at most in the first half and in the second; what is more than it may be."""
-        problems = []
-        for i, node in enumerate(self.nodes):
-            line = []
-            for what, (times, more) in GROWTH_MAX.items():
-                before, after = self.highest(i, what, 1), self.highest(i, what, 2)
-                line.append(f"{what} {before:.0f} → {after:.0f}")
-                judged = SECONDS >= FLAT_FROM_S and "." not in node.name  # else it began anew with an empty store
-                if judged and after > before * times + more:
-                    problems.append(f"{node.name}: {line[-1]}")
-            print(f"{node.name}: {', '.join(line)}", flush=True)
-        return problems
-
-
-def observed(node):
-    node.metrics, = remora.free_ports(1)
-    node.arguments += ["--metrics", f"127.0.0.1:{node.metrics}"]
-    return node
 
 
 class Hand:
@@ -163,11 +103,11 @@ class Soak(unittest.TestCase):
         options = ["--history", "0", "--replace-after", str(REPLACE_S)]
         founders = remora.Cluster(3, arguments=options)
         for node in founders.nodes:
-            observed(node)
+            soak.observed(node)
         with founders as cluster:
             try:
-                observed(cluster.add("n4", "--vote", *options)).start().wait_cluster()
-                observed(cluster.add("cache", "--cache-size", "32M", *options)).start().wait_cluster()
+                soak.observed(cluster.add("n4", "--vote", *options)).start().wait_cluster()
+                soak.observed(cluster.add("cache", "--cache-size", "32M", *options)).start().wait_cluster()
                 self.soak(cluster)
             except BaseException:
                 if KEEP:
@@ -179,7 +119,7 @@ class Soak(unittest.TestCase):
             cluster[1].cli("volume", "create", volume)
         writers = [soak.Writer(f"w{i}", VOLUMES[i % len(VOLUMES)], node) for i, node in enumerate(cluster.nodes)]
         readers = [soak.Reader(f"r{i}", cluster.nodes, writers, cluster.directory) for i in range(2)]
-        hand, figures = Hand(cluster, writers), Figures(cluster.nodes)
+        hand, figures = Hand(cluster, writers), soak.Figures(cluster.nodes, GROWTH_MAX)
         began = reported = time.monotonic()
         with remora.Threads(*writers, *readers, hand, figures) as threads:
             while time.monotonic() < began + SECONDS and not threads.problems:
@@ -191,7 +131,8 @@ class Soak(unittest.TestCase):
         problems = figures.grown()
         self.everywhere(cluster, writers)
         self.assertGreater(min(writer.acknowledged for writer in writers), SECONDS / 20 / remora.SLOW)
-        self.assertEqual(problems, [])
+        if SECONDS >= FLAT_FROM_S:
+            self.assertEqual(problems, [])
 
     def report(self, seconds, writers, readers, hand):
         done = {"commits": sum(writer.acknowledged for writer in writers), "cut off": sum(writer.cuts for writer in writers),
@@ -205,8 +146,7 @@ class Soak(unittest.TestCase):
                 with node.api() as api:
                     found = soak.tree_of(api, api.view(writer.volume, read_only=True), writer.name)
                 self.assertEqual(soak.differences(writer.tree, found), [], f"{node.name}: {writer.name}")
-            with open(node.log, errors="replace") as log:
-                self.assertEqual([line for line in log if ALARMS.search(line)][:10], [], node.name)
+            self.assertEqual(soak.alarms(node), [], node.name)
         for volume in VOLUMES:
             cluster[1].cli("volume", "fsck", volume)
 

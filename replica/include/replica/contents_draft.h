@@ -46,7 +46,8 @@ int replica_draft_open(struct replica_contents *contents, uint64_t number, struc
 void replica_draft_close(struct replica_draft **draft); /* its file stays */
 
 uint64_t replica_draft_number(const struct replica_draft *draft); /* names it for good */
-void replica_draft_look(struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns);
+/* Errors: IO; both results are 0 then. */
+int replica_draft_look(struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns);
 /* The same of one that is not open. Errors: NOTFOUND, IO. */
 int replica_draft_glance(struct replica_contents *contents, uint64_t number, uint64_t *ret_size,
                          int64_t *ret_mtime_ns);

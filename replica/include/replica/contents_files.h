@@ -9,6 +9,11 @@
 int replica_contents_files_open(const char *path, const struct replica_contents_options *options,
                                 struct replica_contents **ret_contents);
 
+/* The same on any disk, which is borrowed and outlives the contents. Such a store has no descriptors, so do not call
+ * replica_contents_files_ingest_fd, replica_contents_files_is_broken or replica_draft_fd on it. */
+int replica_draft_store_open(struct replica_disk *disk, const struct replica_contents_options *options,
+                             struct replica_contents **ret_contents);
+
 /* Copies (by reflink where the file system can) and hashes what fd holds from offset 0 to its end; FILLED
  * afterwards. Offset, lease and signals of fd stay as they are. What is stored is a state that the file had
  * (replica/contents_files_source.h). progress (may be NULL) is called about every MiB with the bytes read so
@@ -42,9 +47,9 @@ int replica_draft_files_sync(struct replica_contents *contents);
  * the draft all its chunks. The draft stays until draft_remove: to be called once the record that names the
  * content in its place is durable. progress as for ingest_fd. Errors: those of ingest_fd; ABSENT (bytes of
  * what it began with are not here). */
-int replica_contents_files_ingest_draft(struct replica_contents *contents, uint64_t number,
-                                        int (*progress)(void *context, uint64_t bytes), void *context,
-                                        struct replica_content_id *ret_id);
+int replica_draft_settle_content(struct replica_contents *contents, uint64_t number,
+                                 int (*progress)(void *context, uint64_t bytes), void *context,
+                                 struct replica_content_id *ret_id);
 /* Chunks that were hashed for that since the contents were opened: those that were not written since the
  * draft began keep their ids, and those that the backlog hashed (contents_backlog.h) do not count. */
 uint64_t replica_contents_files_hashed(const struct replica_contents *contents);

@@ -10,7 +10,8 @@
 #include <stdbool.h>
 
 struct replica_file_reading {
-    int fd; /* nobody should write to it meanwhile */
+    struct replica_disk *disk; /* whose handle fd is; NULL: fd is a file descriptor */
+    int fd;                    /* nobody should write to it meanwhile */
     uint64_t length;
     const uint8_t *known; /* a bit for each chunk whose id is there already: it is not read; NULL: none is */
     /* Others use the descriptor, too: then holes are read like all else, since to look for them moves its

@@ -9,6 +9,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -31,6 +32,8 @@ int replica_file_write(struct replica_file_writer *writer, int fd, const void *d
 /* pwrite and pread of exactly n bytes. Errors, with errno set: NOSPACE, IO; CORRUPT (the file ends before). */
 int replica_file_write_all(int fd, const void *data, size_t n, uint64_t offset);
 int replica_file_read_all(int fd, void *data, size_t n, uint64_t offset);
+/* lseek with SEEK_HOLE or SEEK_DATA. Errors: NOTFOUND, IO. */
+int replica_file_seek(int fd, uint64_t offset, bool finds_hole, uint64_t *ret_offset);
 /* Starts the writeback of a range, so that the sync of a large file finds little left to do, and a slow disk slows its
  * writers down. Errors are the sync's to find. */
 void replica_file_write_back(int fd, uint64_t offset, size_t n);

@@ -47,7 +47,8 @@ void replica_disk_memory_set_can_punch(struct replica_disk *disk, bool can_punch
 
 /* After `countdown` more operations, the next `count` fail with `code`. A count of 0 cancels the fault. With UINT64_MAX
  * the disk stops changing, which is how a test kills a process in the middle of a call. The first failing operation
- * takes effect in part if it is a write. If it is a sync, it loses some dirty blocks, unless it stands for a kill. */
+ * takes effect in part if it is a write to several sectors. If it is a sync, it loses some dirty blocks, unless it stands
+ * for a kill. */
 void replica_disk_memory_fail(struct replica_disk *disk, uint64_t countdown, uint64_t count, int code);
 /* While the fault is suspended, operations neither trigger it nor count towards it. A test suspends the fault for its own
  * reads, so that only the code under test is affected. */
@@ -58,7 +59,8 @@ void replica_disk_memory_crash(struct replica_disk *disk, enum replica_disk_memo
 
 /* Flips one bit of a file, both cached and durable, and leaves its mtime alone. Errors: NOTFOUND (also in a hole). */
 int replica_disk_memory_flip(struct replica_disk *disk, const char *path, uint64_t offset, unsigned bit);
-/* Flips a bit that the seed picks among the written bytes of all files. Returns false if there are none. */
+/* Flips a bit that the seed picks among the written bytes of all files. Returns false if there are none. This and the
+ * next function spare the files in draft/: uncommitted data has no checksums that could reveal the damage. */
 bool replica_disk_memory_flip_any(struct replica_disk *disk, uint64_t seed);
 /* A misdirected write: one block that the seed picks replaces another one. Returns false if there are not two. */
 bool replica_disk_memory_misdirect(struct replica_disk *disk, uint64_t seed);

@@ -165,6 +165,11 @@
     X(PURGE_SPARES_LEASES, "a purge ends the leases on its files")                                           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
+    X(BELIEVE_UNSYNCED_DRAFTS, "after a power loss, only drafts that were synced are kept")                  \
+    X(BELIEVE_UNSYNCED_CHUNKS, "after a power loss, a draft owns only the chunks that it owned at its sync") \
+    X(SYNC_DRAFT_WITHOUT_NAME, "the sync of a draft covers its directory")                                   \
+    X(SETTLE_BEFORE_CONTENT_SYNCED, "a durable draft is replaced only by a durable content")                 \
+    X(FORGET_FAILED_DRAFTS, "a draft's writeback error outlasts a restart")                                  \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
 #define REPLICA_MUTANT_TABLE_BUCKET(X)                                                                       \

@@ -48,6 +48,8 @@ struct world;
     X(NAME_LOST, "a loss of power undid the creation or removal of a file")                                  \
     X(DIED_IN_STORE, "power was lost in the middle of a call of the store")                                  \
     X(DISK_ERROR, "an operation on a data file failed with EIO or ENOSPC")                                   \
+    X(DRAFT_KEPT, "a start kept a draft")                                                                    \
+    X(WRITE_REPORTED, "a start reported a lost write")                                                       \
     X(DAMAGE_FOUND, "a store found a damaged content")                                                       \
     X(BUCKET_CLAIMED, "a writer's claim became a location")                                                  \
     X(BUCKET_VERIFIED, "a verified location was committed")                                                  \

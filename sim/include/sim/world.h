@@ -291,6 +291,15 @@ struct world_call *world_edit_remove_start(struct world *world, size_t node, con
 /* Parents are made as they are for a put. */
 struct world_call *world_edit_rename_start(struct world *world, size_t node, const struct replica_id *view,
                                            const char *from, const char *to);
+enum world_durability {
+    WORLD_DRAFT_SYNCED, /* The bytes are synced, so the put survives a power loss if its record does. */
+    WORLD_UNSYNCED,     /* like write() and close() */
+    WORLD_FSYNCED,      /* The answer waits until the bytes and the record are durable. */
+};
+struct world_call *world_edit_write_start(struct world *world, size_t node, const struct replica_id *view,
+                                          const char *path, const void *bytes, size_t n,
+                                          enum world_durability durability);
+/* With WORLD_DRAFT_SYNCED. */
 struct world_call *world_edit_put_start(struct world *world, size_t node, const struct replica_id *view,
                                         const char *path, const void *bytes, size_t n);
 struct world_call *world_view_commit_start(struct world *world, size_t node, const struct replica_id *view);

@@ -175,6 +175,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LEASES_NOT_HANDED_OVER] =
         "test_world_open/a_lease_survives_the_replacement_of_all_voters",
     [REPLICA_MUTANT_PURGE_SPARES_LEASES] = "test_world_open/a_purge_takes_its_own_open_file_and_no_other",
+    [REPLICA_MUTANT_BELIEVE_UNSYNCED_DRAFTS] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
+    [REPLICA_MUTANT_BELIEVE_UNSYNCED_CHUNKS] = "test_draft_crash/power_fails_in_the_life_of_a_changed_file",
+    [REPLICA_MUTANT_SYNC_DRAFT_WITHOUT_NAME] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
+    [REPLICA_MUTANT_SETTLE_BEFORE_CONTENT_SYNCED] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
+    [REPLICA_MUTANT_FORGET_FAILED_DRAFTS] = "test_draft_crash/an_operation_fails_before_a_restart",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

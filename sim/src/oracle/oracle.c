@@ -227,13 +227,14 @@ void oracle_node_loaded(struct world *world, size_t node)
         oracle_mark(world, WORLD_MARK_MAP_BEHIND);
 }
 
-void oracle_node_stopped(struct world *world, size_t node, bool power)
+/* Without an fsync, a put's answer promises no more than a draft in the page cache. */
+void oracle_node_stopped(struct world *world, size_t node, enum oracle_loss loss)
 {
     ledger_minter_stopped(world, node);
-    if (!power)
-        return;
-    for (size_t i = 0; i < world->calls_n;
-         i++) /* a put's answer promises no more than a draft in the page cache */
-        if (world->calls[i]->kind == CALL_EDIT && world->calls[i]->node == node)
-            world->calls[i]->oracle.superseded = true;
+    for (size_t i = 0; loss != ORACLE_LOST_NOTHING && i < world->calls_n; i++) {
+        struct world_call *call = world->calls[i];
+        if (call->kind == CALL_EDIT && call->node == node &&
+            (loss == ORACLE_LOST_ANYTHING || call->durability != WORLD_FSYNCED))
+            call->oracle.superseded = true;
+    }
 }

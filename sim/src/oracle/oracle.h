@@ -47,8 +47,20 @@ void oracle_read_range(struct world *world, size_t node, const struct replica_co
 void oracle_call_started(struct world *world, struct world_call *call);
 void oracle_call_answered(struct world *world, struct world_call *call);
 void oracle_node_loaded(struct world *world, size_t node); /* before its first step */
-/* It went down; power: drafts that were not synced may be gone. */
-void oracle_node_stopped(struct world *world, size_t node, bool power);
+enum oracle_loss {
+    ORACLE_LOST_NOTHING,
+    ORACLE_LOST_UNSYNCED, /* a power loss */
+    ORACLE_LOST_ANYTHING, /* The disk has failed, or was replaced. */
+};
+void oracle_node_stopped(struct world *world, size_t node, enum oracle_loss loss);
+
+/* Drafts */
+
+struct replica_blob;
+struct replica_lost_write;
+void oracle_drafts_settled(struct world *world, size_t node, uint64_t draft, const struct replica_blob *blob);
+void oracle_drafts_reported(struct world *world, size_t node, const struct replica_lost_write *lost);
+void oracle_drafts_recovered(struct world *world, size_t node);
 
 /* Buckets */
 

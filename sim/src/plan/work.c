@@ -173,14 +173,15 @@ static uint8_t *fill(int64_t seed, size_t n)
     return bytes;
 }
 
-/* No other step has the fill of a secret. */
+/* No other step has the fill of a secret. The size decides which puts end with an fsync. */
 static void put(struct run *run, const struct plan_step *step, size_t node, const struct replica_id *view)
 {
     const bool is_secret = step->kind == STEP_SECRET;
     size_t n = (size_t)step->values[FIELD_BYTES];
     uint8_t *bytes = fill(is_secret ? -1 - (step - run->plan->steps) : step->values[FIELD_FILL], n);
-    run->written[node] = world_edit_put_start(
-        run->world, node, view, is_secret ? WORLD_SECRET : PLAN_PATHS[step->values[FIELD_PATH]], bytes, n);
+    run->written[node] = world_edit_write_start(
+        run->world, node, view, is_secret ? WORLD_SECRET : PLAN_PATHS[step->values[FIELD_PATH]], bytes, n,
+        n % 3 == 1 ? WORLD_FSYNCED : WORLD_UNSYNCED);
     free(bytes);
 }
 

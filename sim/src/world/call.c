@@ -87,6 +87,8 @@ void call_answer(struct world *world, size_t node, const struct gossip_answer *a
     world_trace(world, "node %zu answers %s %llu: %s", node, call_name(call->kind),
                 (unsigned long long)answer->token,
                 answer->code == 0 ? "ok" : replica_error_symbol(answer->code));
+    if (call->code != 0 && call->draft != 0 && !node_at(world, node)->failed)
+        (void)replica_draft_files_remove(node_at(world, node)->disk.contents, call->draft);
     if (call->hold != NULL)
         range_answered(world, call);
     oracle_call_answered(world, call);

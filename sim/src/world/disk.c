@@ -45,8 +45,6 @@ void disk_rename(struct world *world, size_t at)
 
 static void free_disk(struct disk *disk)
 {
-    for (size_t i = 0; i < disk->drafts_n; i++)
-        free(disk->drafts[i].bytes);
     free(disk->drafts);
     assert(disk->contents == NULL);
     disk->files->ops->destroy(disk->files);
@@ -56,27 +54,20 @@ static void free_disk(struct disk *disk)
 
 static void copy_disk(const struct disk *from, struct disk *ret_copy)
 {
-    *ret_copy = (struct disk){.lies = from->lies, .store = from->store, .generation = from->generation};
+    *ret_copy = (struct disk){.lies = from->lies,
+                              .store = from->store,
+                              .generation = from->generation,
+                              .boot = from->boot + 1,
+                              .has_failed_sync = from->has_failed_sync};
     if (replica_kv_memory_copy(from->log, &ret_copy->log) != 0 ||
         replica_kv_memory_copy(from->map, &ret_copy->map) != 0 ||
         replica_disk_memory_copy(from->files, &ret_copy->files) != 0)
         abort();
     replica_disk_memory_crash(ret_copy->files, REPLICA_DISK_MEMORY_LOSE_ALL, 0);
-    for (size_t i = 0; i < from->drafts_n; i++)
-        disk_add_draft(ret_copy, from->drafts[i].bytes, from->drafts[i].size);
-}
-
-uint64_t disk_add_draft(struct disk *disk, const void *bytes, size_t n)
-{
-    struct draft *draft;
-    disk->drafts = world_grow(disk->drafts, disk->drafts_n, &disk->drafts_capacity, sizeof *disk->drafts);
-    draft = &disk->drafts[disk->drafts_n++];
-    draft->bytes = malloc(n + 1);
-    if (draft->bytes == NULL)
-        abort();
-    memcpy(draft->bytes, bytes, n);
-    draft->size = n;
-    return disk->drafts_n;
+    for (size_t i = 0; i < from->drafts_n; i++) {
+        ret_copy->drafts = world_grow(ret_copy->drafts, i, &ret_copy->drafts_capacity, sizeof *from->drafts);
+        ret_copy->drafts[ret_copy->drafts_n++] = from->drafts[i];
+    }
 }
 
 /* Another store in the place of this one. */
@@ -84,7 +75,7 @@ static void replace(struct world *world, size_t at)
 {
     struct node *node = node_at(world, at);
     assert(node->peer == NULL);
-    oracle_node_stopped(world, at, true);
+    oracle_node_stopped(world, at, ORACLE_LOST_ANYTHING);
     free_disk(&node->disk);
     node->damaged = node->went_back = node->copied = false;
     node->has_lost_store = true;
@@ -161,6 +152,7 @@ void disk_lose_power(struct world *world, size_t at)
     assert(node_at(world, at)->peer == NULL); /* it would go on with what is gone */
     world_trace(world, "node %zu keeps %zu of %zu log and %zu of %zu map batches", at, keep_log, log,
                 keep_map, map);
+    disk->boot++;
     replica_kv_memory_crash(disk->log, keep_log);
     replica_kv_memory_crash(disk->map, keep_map);
     const struct replica_disk_memory_stats *stats = replica_disk_memory_stats(disk->files), before = *stats;

@@ -1,6 +1,7 @@
 /* Changes of a view. The oracle knows what each should leave behind. */
 #include "world/inside.h"
 
+#include "replica/contents_draft_note.h"
 #include "replica/merkle.h"
 
 #include <assert.h>
@@ -61,25 +62,33 @@ static int edit(void *context, struct replica_view *view, struct replica_kv_batc
         entry.blob.data = call->bytes;
         entry.blob.size = call->size;
     }
-    return replica_view_put(view, path, &entry, log);
+    rv = replica_view_put(view, path, &entry, log);
+    if (rv == 0 && call->draft > 0 && call->durability != WORLD_UNSYNCED)
+        replica_draft_note_put(REPLICA_DRAFT_SYNCED, call->draft, log);
+    return rv;
 }
 
 static struct world_call *start_edit(struct world *world, struct world_call *call,
                                      const struct replica_id *view, const char *path)
 {
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_EDIT, .view = *view, .edit = edit, .context = call};
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT,
+                                          .view = *view,
+                                          .edit = edit,
+                                          .context = call,
+                                          .durable = call->durability == WORLD_FSYNCED};
     call->view = *view;
     call->path = copy_text(path);
     world_trace(world, "node %zu %s %s%s%s, %zu bytes (%llu)", call->node, edit_names[call->edit], path,
                 call->to == NULL ? "" : " to ", call->to == NULL ? "" : call->to, call->size,
                 (unsigned long long)call->token);
-    call_ask(world, call, &request);
+    if (call->code == WORLD_PENDING)
+        call_ask(world, call, &request);
     return call;
 }
 
-struct world_call *world_edit_put_start(struct world *world, size_t node, const struct replica_id *view,
-                                        const char *path, const void *bytes, size_t n)
+struct world_call *world_edit_write_start(struct world *world, size_t node, const struct replica_id *view,
+                                          const char *path, const void *bytes, size_t n,
+                                          enum world_durability durability)
 {
     struct world_call *call = call_add(world, CALL_EDIT, node);
     struct gossip_random random = draw_begin(world, DRAW_PUT, node, 0);
@@ -90,9 +99,20 @@ struct world_call *world_edit_put_start(struct world *world, size_t node, const 
     call->size = n;
     call->mtime_ms = clock_wall(&node_at(world, node)->clock, world->now_ms);
     replica_merkle_content(bytes, n, &call->content);
-    if (n > REPLICA_INLINE_MAX || !draw_chance(&random, INLINE_SHARE))
-        call->draft = disk_add_draft(&node_at(world, node)->disk, bytes, n);
+    call->durability = durability;
+    if ((n > REPLICA_INLINE_MAX || !draw_chance(&random, INLINE_SHARE)) &&
+        node_at(world, node)->peer != NULL) {
+        const int rv = drafts_write(node_at(world, node), call);
+        if (rv != 0)
+            call->code = storage_ends_life(world, node, 0) ? WORLD_GONE : rv;
+    }
     return start_edit(world, call, view, path);
+}
+
+struct world_call *world_edit_put_start(struct world *world, size_t node, const struct replica_id *view,
+                                        const char *path, const void *bytes, size_t n)
+{
+    return world_edit_write_start(world, node, view, path, bytes, n, WORLD_DRAFT_SYNCED);
 }
 
 int world_edit_put(struct world *world, size_t node, const struct replica_id *view, const char *path,

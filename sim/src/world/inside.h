@@ -5,6 +5,7 @@
  *   node.c     … by hand, as a scenario wants them
  *   disk.c     what disks do to stores
  *   storage.c  the store of contents of a running node
+ * drafts.c   its drafts: written, settled, removed and recovered
  *   range.c    reads of ranges of contents
  *   open.c     files that stay open
  *   draw.c     chance
@@ -26,7 +27,8 @@
 #include "oracle/oracle.h"
 #include "sim/world.h"
 
-#include "replica/contents_store.h"
+#include "replica/contents_draft_settle.h"
+#include "replica/contents_files.h"
 #include "replica/disk_memory.h"
 #include "replica/kv_memory.h"
 #include "replica/set.h"
@@ -105,9 +107,10 @@ void queue_push(struct queue *queue, struct event *event); /* taken; not before 
 struct event *queue_pop(struct queue *queue, uint64_t limit_ms);
 void queue_close(struct queue *queue);
 
+/* A draft, and the put that wrote it. */
 struct draft {
-    uint8_t *bytes;
-    size_t size;
+    uint64_t number;
+    struct world_call *put;
 };
 
 /* A store: what outlives its process, and can be copied. */
@@ -118,7 +121,9 @@ struct disk {
     struct replica_kv *log, *map;
     struct replica_disk *files;
     struct replica_contents *contents; /* on files and log; NULL while the node is down */
-    struct draft *drafts;              /* by number - 1 */
+    uint64_t boot;                     /* It rises with each power loss. */
+    bool has_failed_sync;              /* since the last start */
+    struct draft *drafts;              /* oldest first; a number can be used again after a power loss */
     size_t drafts_n, drafts_capacity;
 };
 
@@ -179,11 +184,14 @@ struct node {
     uint64_t cache_bytes;        /* 0: no limit */
     uint64_t evictions, punches; /* as last seen, for marks */
     bool is_flush_planned;
-    bool failed;                  /* a write or sync did: nothing is written any more */
-    uint64_t evicted_before_step; /* bytes, since the peer started */
-    bool leaving;                 /* its process is about to end */
-    bool renewing;                /* it is about to become another store */
-    bool damaged;                 /* the log is: it does not start */
+    uint64_t first_draft;             /* of this life */
+    struct replica_buffer lost_names; /* that drafts have lost since the last sync began */
+    struct replica_buffer unnamed;    /* numbers of the drafts that go when that sync ends */
+    bool failed;                      /* a write or sync did: nothing is written any more */
+    uint64_t evicted_before_step;     /* bytes, since the peer started */
+    bool leaving;                     /* its process is about to end */
+    bool renewing;                    /* it is about to become another store */
+    bool damaged;                     /* the log is: it does not start */
     uint64_t last_step_ms, steps_at_once;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */
     struct world_traffic traffic;
@@ -221,6 +229,7 @@ struct world_call {
     uint8_t *bytes;
     size_t size;
     uint64_t draft; /* 0: inline */
+    enum world_durability durability;
     uint64_t mtime_ms;
     struct replica_content_id content;  /* of bytes, also when they are inline */
     struct replica_range range;         /* of a read of a range; otherwise empty */
@@ -319,7 +328,18 @@ void disk_close(struct node *node);
 void disk_lose_power(struct world *world, size_t node);
 /* If it was found damaged: an empty one in its place, which the next life fills from the log. */
 bool disk_rebuild_map(struct world *world, size_t node);
-uint64_t disk_add_draft(struct disk *disk, const void *bytes, size_t n);
+
+int drafts_recover(struct node *node); /* The peer is made, and has not started. */
+void drafts_end(struct node *node);    /* a graceful stop */
+void drafts_close(struct node *node);
+int drafts_write(struct node *node, struct world_call *put); /* sets put->draft */
+/* Appends the draft's bytes. The read is exempt from injected faults. */
+int drafts_read(const struct node *node, uint64_t number, struct replica_buffer *ret_bytes);
+/* The put that wrote a draft. NULL: there was none. */
+struct world_call *drafts_put_of(const struct node *node, uint64_t number);
+int drafts_settle(struct node *node, uint64_t number, struct replica_draft_settling *settling);
+void drafts_sync_begins(struct node *node);
+void drafts_sync_ended(struct node *node);
 
 int storage_open(struct node *node);
 void storage_close(struct node *node);       /* like a kill; it does nothing if the store is not open */
@@ -333,7 +353,6 @@ bool storage_ends_life(struct world *world, size_t node, int code);
 /* replica_delta_ops for oracles: the read is exempt from injected faults, which are meant for the node. */
 int storage_peek_ops(const struct node *node, const struct replica_delta *delta, struct replica_buffer *into,
                      const uint8_t **ret_ops, size_t *ret_n);
-int storage_ingest(struct node *node, const struct draft *draft, struct replica_content_id *ret_content);
 void storage_after_step(struct world *world, size_t node); /* plans a flush if one is needed */
 int storage_flush(struct node *node);
 

@@ -57,8 +57,12 @@ static int load(struct world *world, size_t at)
     rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
     if (rv == REPLICA_E_CORRUPT && disk_rebuild_map(world, at))
         rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
-    if (rv != 0)
+    if (rv == 0)
+        rv = drafts_recover(node);
+    if (rv != 0) {
+        gossip_peer_destroy(&node->peer);
         storage_close(node);
+    }
     return rv;
 }
 
@@ -107,7 +111,11 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
 {
     struct node *node = node_at(world, at);
     assert(node->peer != NULL);
-    bool loses_edits = !lose_nothing || storage_has_lost_data(node);
+    const enum oracle_loss loss = storage_has_lost_data(node) || (node->disk.lies && !lose_nothing)
+                                      ? ORACLE_LOST_ANYTHING
+                                  : lose_nothing ? ORACLE_LOST_NOTHING
+                                                 : ORACLE_LOST_UNSYNCED;
+    node->disk.has_failed_sync = storage_has_lost_data(node);
     world_trace(world, "node %zu dies", at);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
@@ -118,7 +126,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     node->crash_at_write = node->fail_at_write = 0;
     node->failed = node->fail_sync = false;
     call_gone(world, at, false);
-    oracle_node_stopped(world, at, loses_edits);
+    oracle_node_stopped(world, at, loss);
 }
 
 /* Its last words go out first. */

@@ -12,7 +12,8 @@ void world_node_crash(struct world *world, size_t node, bool lose_nothing)
         life_stop(world, node, lose_nothing);
     else if (!lose_nothing) { /* what its last life wrote was in memory only */
         disk_lose_power(world, node);
-        oracle_node_stopped(world, node, true);
+        oracle_node_stopped(world, node,
+                            world->nodes[node].disk.lies ? ORACLE_LOST_ANYTHING : ORACLE_LOST_UNSYNCED);
     }
 }
 

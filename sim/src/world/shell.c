@@ -6,6 +6,7 @@
 #include "replica/error.h"
 
 #include <assert.h>
+#include <string.h>
 
 #define SETTLE_MS_MAX 20    /* to hash a draft */
 #define HEAL_MS       30000 /* between looks at what is still not whole, as in the shipped node */
@@ -59,6 +60,7 @@ static void sync_if_needed(struct world *world, size_t at)
     event = queue_event_new(EVENT_SYNCED, world->now_ms + draw_delay(&random, &node->disk_is.sync), at,
                             node->life, 0);
     event->batch = node->batch;
+    drafts_sync_begins(node);
     /* Contents go first: they may be safe long before the log is, or only just. */
     event->passed = draw_chance(&random, 50);
     if (event->passed)
@@ -124,6 +126,7 @@ static void synced(struct world *world, const struct event *event)
         return;
     }
     node->synced = event->batch;
+    drafts_sync_ended(node);
     gossip_outbox_synced(&node->outbox, node->synced);
     step.synced = node->synced;
     shell_step(world, event->node, &step);
@@ -143,6 +146,7 @@ static bool write_batches(struct world *world, size_t at)
         world_fail(world, "node %zu: the map refuses a batch", at);
     if (update->log.count == 0)
         return true;
+    replica_view_draft_lost_names(&update->log, &node->lost_names);
     node->writes++;
     node->dirty = true;
     return node->crash_at_write == 0 || node->writes < node->crash_at_write;
@@ -318,36 +322,31 @@ static void settle(struct world *world, const struct event *event)
 {
     struct node *node = &world->nodes[event->node];
     struct gossip_random random = draw_begin(world, DRAW_SETTLE, event->node, event->draft);
-    const struct draft *draft;
-    struct event *settled;
-    if (event->draft == 0 || event->draft > node->disk.drafts_n) {
-        world_fail(world, "node %u settles draft %llu, which never was", event->node,
-                   (unsigned long long)event->draft);
-        return;
-    }
-    settled = queue_event_new(EVENT_SETTLED, world->now_ms + draw_between(&random, 0, SETTLE_MS_MAX),
-                              event->node, event->life, 0);
-    draft = &node->disk.drafts[event->draft - 1];
+    struct replica_draft_settling settling = {0};
+    const int rv = drafts_settle(node, event->draft, &settling);
+    const size_t inline_n = rv == 0 && settling.blob.kind == REPLICA_BLOB_INLINE ? settling.blob.size : 0;
+    struct event *settled =
+        queue_event_new(EVENT_SETTLED, world->now_ms + draw_between(&random, 0, SETTLE_MS_MAX), event->node,
+                        event->life, inline_n);
+    memcpy(settled->bytes, settling.bytes, inline_n);
     settled->view = event->view;
     settled->draft = event->draft;
-    if (draft->size > REPLICA_INLINE_MAX)
-        settled->code = storage_ingest(node, draft, &settled->content);
+    settled->code = rv;
+    settled->content = settling.blob.content;
+    settled->content.length = settling.size;
     queue_push(&world->queue, settled);
 }
 
 static void settled(struct world *world, const struct event *event)
 {
-    const struct draft *draft = &world->nodes[event->node].disk.drafts[event->draft - 1];
     struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_SETTLED,
                                      .view = event->view,
                                      .draft = event->draft,
-                                     .size = draft->size,
+                                     .size = event->content.length,
                                      .code = event->code};
-    assert(event->draft - 1 <
-           world->nodes[event->node].disk.drafts_n); /* as settle() found it, in the same life */
-    if (draft->size <= REPLICA_INLINE_MAX)
+    if (step.size <= REPLICA_INLINE_MAX)
         step.blob =
-            (struct replica_blob){.kind = REPLICA_BLOB_INLINE, .data = draft->bytes, .size = draft->size};
+            (struct replica_blob){.kind = REPLICA_BLOB_INLINE, .data = event->bytes, .size = event->size};
     else
         step.blob = (struct replica_blob){.kind = REPLICA_BLOB_CONTENT, .content = event->content};
     shell_step(world, event->node, &step);
@@ -435,6 +434,7 @@ static void renew(struct world *world, const struct event *event)
 static void left(struct world *world, const struct event *event)
 {
     assert(world->nodes[event->node].leaving);
+    drafts_end(&world->nodes[event->node]);
     life_stop(world, event->node, true);
 }
 

@@ -76,7 +76,7 @@ int storage_open(struct node *node)
     struct replica_contents_options options = {
         .log = node->disk.log, .capacity = node->cache_bytes, .on_damage = on_damage, .context = node};
     assert(node->disk.contents == NULL);
-    int rv = replica_contents_open(node->disk.files, &options, &node->disk.contents);
+    int rv = replica_draft_store_open(node->disk.files, &options, &node->disk.contents);
     node->is_flush_planned = false;
     node->evictions = 0;
     node->punches = stats_of(node)->punches;
@@ -92,6 +92,7 @@ void storage_close(struct node *node)
     if (!node->world->failed)
         inspect(node, false);
     range_release_all(node->world, (size_t)(node - node->world->nodes));
+    drafts_close(node);
     replica_contents_destroy(&node->disk.contents);
     if (stats_of(node)->handles != 0)
         world_fail(node->world, "node %zu leaks an open file", (size_t)(node - node->world->nodes));
@@ -172,17 +173,6 @@ void world_disk_set_cache_size(struct world *world, size_t at, uint64_t bytes)
         return;
     replica_contents_set_capacity(node->disk.contents, bytes);
     shell_step(world, at, &event);
-}
-
-/* As in the shipped node, uncommitted data may exceed the cache size. */
-int storage_ingest(struct node *node, const struct draft *draft, struct replica_content_id *ret_content)
-{
-    replica_contents_set_capacity(node->disk.contents, 0);
-    int rv = replica_contents_ingest(node->disk.contents, draft->bytes, draft->size, ret_content);
-    replica_contents_set_capacity(node->disk.contents, node->cache_bytes);
-    if (rv == REPLICA_E_NOSPACE)
-        oracle_mark(node->world, WORLD_MARK_STORE_FULL);
-    return rv;
 }
 
 /* Durability */

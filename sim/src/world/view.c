@@ -141,14 +141,11 @@ static int read_content(struct world *world, size_t at, const struct replica_id 
 static int read_blob(struct world *world, size_t at, const struct replica_id *volume,
                      const struct replica_blob *blob, struct replica_buffer *ret_bytes)
 {
-    const struct draft *draft;
     switch (blob->kind) {
     case REPLICA_BLOB_INLINE:
         return replica_buffer_append(ret_bytes, blob->data, blob->size);
     case REPLICA_BLOB_DRAFT:
-        assert(blob->draft - 1 < node_at(world, at)->disk.drafts_n);
-        draft = &node_at(world, at)->disk.drafts[blob->draft - 1];
-        return replica_buffer_append(ret_bytes, draft->bytes, draft->size);
+        return drafts_read(node_at(world, at), blob->draft, ret_bytes);
     case REPLICA_BLOB_CONTENT:
         break;
     }

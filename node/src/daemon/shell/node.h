@@ -95,8 +95,6 @@ const struct gossip_peer *node_get_peer(struct node *node);
 uint64_t node_settle_bytes(const struct node *node, const struct replica_id *view);
 /* Whether the node commits that view by itself: it is AUTO, and its volume was not deleted. */
 bool node_publishes(const struct node *node, const struct replica_view_info *info);
-/* That draft was synced: it is believed after a loss of power, once this record is durable. */
-void node_drafts_synced(uint64_t draft, struct replica_kv_batch *log);
 const struct node_config *node_get_config(struct node *node);
 bool node_votes(const struct node *node); /* a candidate, by configuration */
 /* Volumes of which some voters are not alive; majority: those that have lost a majority, else the others.

@@ -1,12 +1,4 @@
-/* Drafts from one life of the node to the next, and their end.
- *
- * A draft's bytes are written without a sync, the record that names it is synced with the log: a killed
- * process loses neither, but after a loss of power the record may name bytes that never reached the disk. So
- * each life begins by making the drafts durable that it finds, and notes in the log (`B`) which machine start
- * it runs in and from which number on its own drafts count; a life that ends in order makes its own durable,
- * too, and says so. Where that was not said and the machine was started anew, the drafts of that last life
- * are not believed: they are set aside, and their names fall back to what lies beneath. All but those that
- * were synced one by one, of which the log has a note (`b`).
+/* The start and the end of drafts. replica/recovery.h decides which drafts a start keeps; this file logs the others.
  *
  * A draft ends when nothing names it any more: it became a content, or was removed or replaced, or its view
  * was closed. Its file stays until that is durable, for after a loss of power the old names may be back.
@@ -18,7 +10,7 @@
 #include "replica/contents_draft.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
-#include "replica/scan.h"
+#include "replica/recovery.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -26,150 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BOOT_KEY "B"
-#define BOOT_ID  "/proc/sys/kernel/random/boot_id"
-/* Bytes of a boot id; zeros where there is none to be had: then no loss of power is noticed */
-#define BOOT_SIZE 36
-#define SIZE      (BOOT_SIZE + 1 + 8) /* boot id, 1: ended in order, first draft u64 */
-#define NOTE_SIZE (1 + 8)             /* b draft */
-
-struct named {
-    uint64_t draft;
-    struct replica_view *view;
-    char *path; /* "": of a file with several names */
-};
-
-struct drafts {
-    struct node *node;
-    struct replica_view *view; /* being listed */
-    struct named *items;
-    size_t n, capacity;
-};
-
-static void read_boot_id(uint8_t ret[BOOT_SIZE])
-{
-    int fd = open(BOOT_ID, O_RDONLY | O_CLOEXEC);
-    memset(ret, 0, BOOT_SIZE);
-    if (fd >= 0 && read(fd, ret, BOOT_SIZE) != BOOT_SIZE)
-        memset(ret, 0, BOOT_SIZE);
-    if (fd >= 0)
-        close(fd);
-}
-
-static void note_key(uint64_t draft, uint8_t ret_key[NOTE_SIZE])
-{
-    ret_key[0] = 'b';
-    replica_u64_encode(draft, ret_key + 1);
-}
-
-void node_drafts_synced(uint64_t draft, struct replica_kv_batch *log)
-{
-    uint8_t key[NOTE_SIZE];
-    assert(draft != 0);
-    note_key(draft, key);
-    replica_kv_batch_put(log, key, sizeof key, "", 0);
-}
-
-static int was_synced(const struct node *node, uint64_t draft, bool *ret_synced)
-{
-    struct replica_buffer value;
-    uint8_t key[NOTE_SIZE];
-    int rv;
-    note_key(draft, key);
-    replica_buffer_init(&value);
-    rv = replica_kv_get(node->store->log, key, sizeof key, &value);
-    replica_buffer_close(&value);
-    *ret_synced = rv == 0;
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
-/* Once all drafts are durable, which they are at the start and at an orderly end, notes about single ones are
- * of no use. */
-static int forget_notes(const struct node *node, struct replica_kv_batch *batch)
-{
-    struct replica_scan scan = REPLICA_SCAN(node->store->log, "b", 1, .rest_min = 8);
-    return replica_scan_delete(&scan, batch);
-}
-
-static int write_boot(struct node *node, bool in_order, uint64_t first)
-{
-    struct replica_kv_batch batch;
-    uint8_t value[SIZE];
-    int rv;
-    read_boot_id(value);
-    value[BOOT_SIZE] = in_order;
-    replica_u64_encode(first, value + BOOT_SIZE + 1);
-    replica_kv_batch_init(&batch);
-    replica_kv_batch_put(&batch, BOOT_KEY, 1, value, sizeof value);
-    rv = forget_notes(node, &batch);
-    if (rv == 0)
-        rv = replica_kv_write(node->store->log, &batch);
-    replica_kv_batch_close(&batch);
-    return rv == 0 ? replica_kv_sync(node->store->log) : rv;
-}
-
-/* Drafts with numbers from *ret_first on may lack bytes; UINT64_MAX: none. */
-static int first_doubtful(const struct node *node, uint64_t *ret_first)
-{
-    struct replica_buffer value;
-    uint8_t boot[BOOT_SIZE];
-    int rv;
-    *ret_first = UINT64_MAX;
-    replica_buffer_init(&value);
-    rv = replica_kv_get(node->store->log, BOOT_KEY, 1, &value);
-    if (rv == 0 && value.size != SIZE)
-        rv = REPLICA_E_CORRUPT;
-    read_boot_id(boot);
-    if (rv == 0 && value.data[BOOT_SIZE] == 0 && memcmp(value.data, boot, BOOT_SIZE) != 0)
-        *ret_first = replica_u64_decode(value.data + BOOT_SIZE + 1);
-    replica_buffer_close(&value);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
-static int add_draft(void *context, uint64_t draft, struct replica_path path)
-{
-    struct drafts *drafts = context;
-    struct named *item;
-    if (replica_grow(&drafts->items, drafts->n, &drafts->capacity, sizeof *drafts->items) != 0)
-        return REPLICA_E_NOMEM;
-    item = &drafts->items[drafts->n];
-    *item = (struct named){.draft = draft, .view = drafts->view, .path = strndup(path.text, path.size)};
-    if (item->path == NULL)
-        return REPLICA_E_NOMEM;
-    drafts->n++;
-    return 0;
-}
-
-static int list(struct node *node, struct drafts *drafts)
-{
-    struct replica_views *views = gossip_peer_views(node->peer);
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < replica_view_table_count(views); i++) {
-        drafts->view = replica_view_table_at(views, i);
-        rv = replica_view_each_draft(drafts->view, add_draft, drafts);
-    }
-    return rv;
-}
-
-/* Why a life cannot go on with a draft that a view names. */
-enum loss { LOSS_NONE, LOSS_MISSING, LOSS_UNSYNCED, LOSS_DAMAGED };
-
-static int find_loss(const struct node *node, uint64_t draft, uint64_t first_doubtful, enum loss *ret_loss)
-{
-    bool believed = draft < first_doubtful;
-    struct replica_draft *opened;
-    int rv = believed ? 0 : was_synced(node, draft, &believed);
-    if (rv != 0)
-        return rv;
-    *ret_loss = LOSS_UNSYNCED;
-    if (!believed)
-        return 0;
-    rv = replica_draft_open(node->store->contents, draft, &opened);
-    if (rv == 0)
-        replica_draft_close(&opened);
-    *ret_loss = rv == REPLICA_E_NOTFOUND ? LOSS_MISSING : rv == REPLICA_E_CORRUPT ? LOSS_DAMAGED : LOSS_NONE;
-    return *ret_loss != LOSS_NONE ? 0 : rv;
-}
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 
 static bool is_gone(const struct node *node, uint64_t draft)
 {
@@ -178,95 +27,54 @@ static bool is_gone(const struct node *node, uint64_t draft)
     return replica_draft_glance(node->store->contents, draft, &size, &mtime_ns) == REPLICA_E_NOTFOUND;
 }
 
-static int forget(struct node *node, const struct named *item, enum loss loss)
+static void log_lost_draft(const struct node *node, const struct replica_lost_write *lost)
 {
-    const char *why = loss == LOSS_DAMAGED
+    const char *why = lost->loss == REPLICA_LOSS_DAMAGED
                           ? "the record of this draft's base version is damaged"
+                      : lost->loss == REPLICA_LOSS_FAILED
+                          ? "the disk failed to write this draft"
                           : "the machine was rebooted before this draft was committed or synced";
-    struct replica_kv_batch batch;
-    size_t n;
-    int rv;
-    replica_kv_batch_init(&batch);
-    if (loss != LOSS_MISSING && item->path[0] != '\0')
-        node_wipe_label_draft(&batch, item->draft, &replica_view_info(item->view)->options.volume,
-                              (struct replica_path){item->path, strlen(item->path)});
-    rv = replica_view_lost_forget_draft(item->view, item->draft, &batch, &n);
-    if (rv == 0)
-        rv = replica_kv_write(node->store->log, &batch);
-    replica_kv_batch_close(&batch);
-    if (rv == 0 && loss == LOSS_MISSING)
-        node_log(NODE_LOG_ERROR, "draft_lost", "path=\"%s\" text=\"%s/contents/draft/%llu is missing\"",
-                 item->path, node->config->data, (unsigned long long)item->draft);
-    else if (rv == 0 && is_gone(node, item->draft))
+    const int n = (int)lost->path.size;
+    if (lost->loss == REPLICA_LOSS_MISSING)
+        node_log(NODE_LOG_ERROR, "draft_lost", "path=\"%.*s\" text=\"%s/contents/draft/%llu is missing\"", n,
+                 lost->path.text, node->config->data, (unsigned long long)lost->draft);
+    else if (is_gone(node, lost->draft))
         node_log(NODE_LOG_ERROR, "draft_lost",
-                 "path=\"%s\" text=\"%s; its bytes are missing, or the disk had no space to keep them\"",
-                 item->path, why);
-    else if (rv == 0)
+                 "path=\"%.*s\" text=\"%s; its bytes are missing, or the disk had no space to keep them\"", n,
+                 lost->path.text, why);
+    else
         node_log(NODE_LOG_ERROR, "draft_lost",
-                 "path=\"%s\" aside=\"%s/contents/quarantine/draft-%llu\" text=\"%s; what is left of its "
+                 "path=\"%.*s\" aside=\"%s/contents/quarantine/draft-%llu\" text=\"%s; what is left of its "
                  "bytes was set aside\"",
-                 item->path, node->config->data, (unsigned long long)item->draft, why);
-    return rv;
+                 n, lost->path.text, node->config->data, (unsigned long long)lost->draft, why);
 }
 
-/* Goes from a draft that is believed to those that it is based on, which were synced with it. */
-static int go_back(const struct node *node, uint64_t draft, struct replica_kv_batch *batch)
+static void report_lost(void *context, const struct replica_lost_write *lost)
 {
-    int rv = 0;
-    while (rv == 0 && draft != 0) {
-        node_drafts_synced(draft, batch);
-        rv = replica_draft_record_revert(node->store->contents, draft);
-        if (rv == 0)
-            rv = replica_draft_record_below(node->store->contents, draft, &draft);
+    if (lost->loss == REPLICA_LOSS_CONTENT) {
+        node_log(NODE_LOG_ERROR, "write_lost",
+                 "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it "
+                 "again\"",
+                 (int)lost->path.size, lost->path.text);
+        return;
     }
-    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_CORRUPT
-               ? 0
-               : rv; /* a damaged one is set aside by itself */
+    if (lost->loss != REPLICA_LOSS_MISSING && lost->path.size > 0)
+        node_wipe_label_draft(lost->log, lost->draft, &replica_view_info(lost->view)->options.volume,
+                              lost->path);
+    log_lost_draft(context, lost);
 }
 
-static int go_back_to_syncs(const struct node *node)
+/* The boot id is all zeros if it cannot be read. */
+static struct replica_recovery describe_recovery(struct node *node)
 {
-    struct replica_scan scan = REPLICA_SCAN(node->store->log, "b", 1, .rest_min = 8);
-    struct replica_kv_batch batch;
-    int rv;
-    replica_kv_batch_init(&batch);
-    while (replica_scan_next(&scan))
-        scan.rv = go_back(node, replica_u64_decode(scan.rest), &batch);
-    rv = replica_scan_end(&scan);
-    if (rv == 0)
-        rv = replica_kv_write(node->store->log, &batch);
-    replica_kv_batch_close(&batch);
-    return rv;
-}
-
-/* Drafts that are whole stay in the list; the others are set aside, and forgotten by their views. */
-static int set_lost_aside(struct node *node, struct drafts *drafts)
-{
-    uint64_t first;
-    size_t kept = 0;
-    int rv = first_doubtful(node, &first);
-    if (rv == 0 && first != UINT64_MAX)
-        rv = go_back_to_syncs(node);
-    for (size_t i = 0; rv == 0 && i < drafts->n; i++) {
-        struct named item = drafts->items[i];
-        enum loss loss;
-        rv = find_loss(node, item.draft, first, &loss);
-        if (rv != 0)
-            break;
-        if (loss == LOSS_NONE) {
-            drafts->items[i] = drafts->items[kept];
-            drafts->items[kept++] = item;
-            continue;
-        }
-        rv = loss == LOSS_MISSING ? 0 : replica_draft_files_set_aside(node->store->contents, item.draft);
-        if (rv == 0)
-            rv = forget(node, &item, loss);
-    }
-    for (size_t i = kept; rv == 0 && i < drafts->n; i++)
-        free(drafts->items[i].path);
-    if (rv == 0)
-        drafts->n = kept;
-    return rv;
+    struct replica_recovery recovery = {
+        .log = node->store->log, .contents = node->store->contents, .report = report_lost, .context = node};
+    const int fd = open(BOOT_ID, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0 && read(fd, recovery.boot_id, sizeof recovery.boot_id) != sizeof recovery.boot_id)
+        memset(recovery.boot_id, 0, sizeof recovery.boot_id);
+    if (fd >= 0)
+        close(fd);
+    return recovery;
 }
 
 /* Lists of drafts are arrays of uint64_t in a buffer. */
@@ -293,82 +101,56 @@ static bool has_number(const struct replica_buffer *sorted, uint64_t number)
            bsearch(&number, sorted->data, count_numbers(sorted), sizeof number, replica_array_by_u64) != NULL;
 }
 
-/* The drafts that views name, and those that are open in restored mounts. */
-static int list_needed(struct node *node, const struct drafts *drafts, struct replica_buffer *needed)
+struct open_drafts {
+    struct replica_buffer sorted, named;
+};
+
+static int add_if_open(void *context, uint64_t draft, struct replica_path path)
 {
-    struct replica_buffer open = {0};
-    bool has_failed;
-    for (size_t i = 0; i < drafts->n; i++)
-        (void)replica_buffer_append(needed, &drafts->items[i].draft, sizeof(uint64_t));
-    sort_numbers(needed);
-    NODE_SERVICES_EACH (node, list_open_drafts)
-        service->hooks->list_open_drafts(self, &open);
-    for (size_t i = 0; i < count_numbers(&open); i++)
-        if (!has_number(needed, numbers_of(&open)[i]))
-            (void)replica_buffer_append(&node->open_unnamed, &numbers_of(&open)[i], sizeof(uint64_t));
-    if (node->open_unnamed.size > 0)
-        (void)replica_buffer_append(needed, node->open_unnamed.data, node->open_unnamed.size);
-    sort_numbers(needed);
-    has_failed = needed->failed || open.failed || node->open_unnamed.failed;
-    replica_buffer_close(&open);
-    return has_failed ? REPLICA_E_NOMEM : 0;
+    struct open_drafts *open = context;
+    (void)path;
+    return has_number(&open->sorted, draft) ? replica_buffer_append(&open->named, &draft, sizeof draft) : 0;
 }
 
-static int keep(struct node *node, const struct drafts *drafts)
-{
-    struct replica_buffer needed = {0};
-    uint64_t last = 0;
-    int rv = list_needed(node, drafts, &needed);
-    if (rv == 0)
-        rv = replica_draft_files_keep(node->store->contents, numbers_of(&needed), count_numbers(&needed),
-                                      &last);
-    replica_buffer_close(&needed);
-    node->first_draft = last + 1;
-    return rv == 0 ? write_boot(node, false, node->first_draft) : rv;
-}
-
-static void log_lost_write(void *context, struct replica_path path)
-{
-    (void)context;
-    node_log(
-        NODE_LOG_ERROR, "write_lost",
-        "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it again\"",
-        (int)path.size, path.text);
-}
-
-/* The peer reverts these files when it starts. */
-static int log_lost_writes(const struct node *node)
+/* Finds the drafts that are open in restored mounts, and that no view references. */
+static int find_open_unnamed(struct node *node, struct open_drafts *open)
 {
     struct replica_views *views = gossip_peer_views(node->peer);
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < replica_view_table_count(views); i++)
-        rv = replica_view_lost_each(replica_view_table_at(views, i), node->store->contents,
-                                    (struct replica_view_lost_visitor){.visit = log_lost_write});
+    for (size_t i = 0; rv == 0 && open->sorted.size > 0 && i < replica_view_table_count(views); i++)
+        rv = replica_view_each_draft(replica_view_table_at(views, i), add_if_open, open);
+    sort_numbers(&open->named);
+    for (size_t i = 0; rv == 0 && i < count_numbers(&open->sorted); i++)
+        if (!has_number(&open->named, numbers_of(&open->sorted)[i]))
+            rv = replica_buffer_append(&node->open_unnamed, &numbers_of(&open->sorted)[i], sizeof(uint64_t));
     return rv;
 }
 
 int node_drafts_start(struct node *node)
 {
-    struct drafts drafts = {.node = node};
-    int rv = list(node, &drafts);
+    struct replica_recovery recovery = describe_recovery(node);
+    struct open_drafts open = {0};
+    int rv;
     assert(node->first_draft == 0); /* once in a life */
+    NODE_SERVICES_EACH (node, list_open_drafts)
+        service->hooks->list_open_drafts(self, &open.sorted);
+    sort_numbers(&open.sorted);
+    recovery.views = gossip_peer_views(node->peer);
+    recovery.open = numbers_of(&open.sorted);
+    recovery.open_n = count_numbers(&open.sorted);
+    rv = open.sorted.failed ? REPLICA_E_NOMEM : replica_recovery_start(&recovery, &node->first_draft);
     if (rv == 0)
-        rv = set_lost_aside(node, &drafts);
-    if (rv == 0)
-        rv = keep(node, &drafts);
-    if (rv == 0)
-        rv = log_lost_writes(node);
-    for (size_t i = 0; i < drafts.n; i++)
-        free(drafts.items[i].path);
-    free(drafts.items);
+        rv = find_open_unnamed(node, &open);
+    replica_buffer_close(&open.sorted);
+    replica_buffer_close(&open.named);
     return rv;
 }
 
 int node_drafts_end(struct node *node)
 {
-    int rv = replica_draft_files_sync(node->store->contents);
+    const struct replica_recovery recovery = describe_recovery(node);
     assert(node->first_draft > 0);
-    return rv == 0 ? write_boot(node, true, node->first_draft) : rv;
+    return replica_recovery_end(&recovery, node->first_draft);
 }
 
 /* The end of drafts */

@@ -12,7 +12,7 @@
 
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
-#include "replica/contents_draft_verified.h"
+#include "replica/contents_draft_settle.h"
 #include "replica/contents_files.h"
 #include "replica/entry.h"
 #include "replica/error.h"
@@ -33,16 +33,10 @@ struct settle {
     struct gossip_settle order;
     struct replica_link link; /* of the node: those under way */
     _Atomic uint64_t read;    /* bytes so far */
-    struct replica_blob blob;
-    uint64_t size, data_bytes;
-    int64_t mtime_ns;
-    uint8_t bytes[REPLICA_INLINE_MAX];
+    struct replica_draft_settling draft;
     int code;
     uint64_t expected; /* node_uncommitted_expect */
     struct node_space_waiter space_waiter;
-    bool has_base, may_derive;
-    bool needs_one_chunk; /* of the base, derivation.missing; otherwise all that the draft uses */
-    struct replica_derived_request derivation;
     unsigned fetches; /* of parts of the draft's base, so far */
 };
 
@@ -55,41 +49,10 @@ static int count_read(void *context, uint64_t bytes)
     return 0;
 }
 
-/* The freeze waits for writes that have begun: they belong to the commit. */
-static int settle_draft(struct settle *settle, struct replica_draft *draft)
-{
-    struct replica_content_id base;
-    size_t n;
-    int rv;
-    replica_draft_freeze(draft);
-    replica_draft_rest(draft);
-    replica_draft_look(draft, &settle->size, &settle->mtime_ns);
-    settle->data_bytes = replica_draft_data_bytes(draft);
-    settle->has_base = replica_draft_base_content(draft, &base);
-    if (settle->size <= REPLICA_INLINE_MAX) {
-        settle->blob = (struct replica_blob){
-            .kind = REPLICA_BLOB_INLINE, .data = settle->bytes, .size = (size_t)settle->size};
-        return replica_draft_verified_read(draft, settle->bytes, sizeof settle->bytes, 0, &n);
-    }
-    settle->blob.kind = REPLICA_BLOB_CONTENT;
-    rv = settle->may_derive ? replica_derived_make(draft, &settle->derivation, &settle->blob.content)
-                            : REPLICA_E_REFUSED;
-    settle->needs_one_chunk = rv == REPLICA_E_ABSENT;
-    if (rv != REPLICA_E_REFUSED)
-        return rv;
-    return replica_contents_files_ingest_draft(settle->node->store->contents, settle->order.draft, count_read,
-                                               settle, &settle->blob.content);
-}
-
 static void run_settle(struct node_job *job)
 {
     struct settle *settle = (struct settle *)job;
-    struct replica_draft *draft;
-    settle->code = replica_draft_open(settle->node->store->contents, settle->order.draft, &draft);
-    if (settle->code != 0)
-        return;
-    settle->code = settle_draft(settle, draft);
-    replica_draft_close(&draft);
+    settle->code = replica_draft_settle(settle->node->store->contents, settle->order.draft, &settle->draft);
 }
 
 static void settle_again(void *context)
@@ -122,12 +85,12 @@ static bool fetch_base(struct settle *settle)
                                      .context = settle};
     /* A derivation needs one chunk for each page of ids, and the chunks whose length has changed. */
     const unsigned fetches_max =
-        FETCHES_MAX + (settle->may_derive ? 2 * replica_merkle_pages(settle->size) + 2 : 0);
+        FETCHES_MAX + (settle->draft.may_derive ? 2 * replica_merkle_pages(settle->draft.size) + 2 : 0);
     if (view == NULL || node->ending || ++settle->fetches > fetches_max)
         return false;
     fetch.volume = replica_view_info(view)->options.volume;
-    if (settle->needs_one_chunk) {
-        fetch.offset = settle->derivation.missing * REPLICA_CHUNK_SIZE;
+    if (settle->draft.needs_one_chunk) {
+        fetch.offset = settle->draft.derivation.missing * REPLICA_CHUNK_SIZE;
         fetch.n = REPLICA_CHUNK_SIZE;
         fetch.is_exact = true;
     }
@@ -154,15 +117,17 @@ static uint64_t estimate_disk_bytes(const struct settle *settle)
 {
     const struct node_usage usage = node_space_usage(settle->node);
     const uint64_t spare = usage.available - MIN(usage.available, usage.floor),
-                   copied = settle->has_base ? MIN(settle->data_bytes, spare + MIN(spare, usage.held)) : 0;
-    return MAX(copied, MIN(settle->size, REPLICA_CHUNK_SIZE));
+                   copied = settle->draft.has_base
+                                ? MIN(settle->draft.data_bytes, spare + MIN(spare, usage.held))
+                                : 0;
+    return MAX(copied, MIN(settle->draft.size, REPLICA_CHUNK_SIZE));
 }
 
 static bool wait_for_space(struct settle *settle)
 {
     struct node_space_waiter *waiter = &settle->space_waiter;
     waiter->disk_bytes = estimate_disk_bytes(settle);
-    waiter->capacity_bytes = node_votes(settle->node) ? settle->data_bytes : 0;
+    waiter->capacity_bytes = node_votes(settle->node) ? settle->draft.data_bytes : 0;
     waiter->done = on_space;
     waiter->context = settle;
     return node_make_space(settle->node, waiter);
@@ -183,16 +148,16 @@ static void report(struct settle *settle)
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_SETTLED,
                                       .view = settle->order.view,
                                       .draft = settle->order.draft,
-                                      .blob = settle->blob,
-                                      .size = settle->size,
+                                      .blob = settle->draft.blob,
+                                      .size = settle->draft.size,
                                       .code = settle->code};
-    if (settle->code == 0 && settle->blob.kind == REPLICA_BLOB_CONTENT)
+    if (settle->code == 0 && settle->draft.blob.kind == REPLICA_BLOB_CONTENT)
         node_uncommitted_add(
             node, &event.view, true,
-            replica_contents_stored(node->store->contents, &settle->blob.content, REPLICA_RANGE_ALL));
+            replica_contents_stored(node->store->contents, &settle->draft.blob.content, REPLICA_RANGE_ALL));
     node_uncommitted_expect(node, &settle->expected, 0);
     if (settle->order.draft >= REPLICA_DRAFT_DATED)
-        event.mtime_ns = &settle->mtime_ns;
+        event.mtime_ns = &settle->draft.mtime_ns;
     if (settle->code == 0) {
         node->contents_dirty = true;
         NODE_SERVICES_EACH (node, settled)
@@ -221,12 +186,13 @@ void node_settle(struct node *node, const struct gossip_settle *order)
         return;
     }
     *settle = (struct settle){.job = {.run = run_settle, .done = settled}, .node = node, .order = *order};
-    if (replica_draft_glance(node->store->contents, order->draft, &settle->size, &settle->mtime_ns) == 0)
-        node_uncommitted_expect(node, &settle->expected, settle->size);
+    if (replica_draft_glance(node->store->contents, order->draft, &settle->draft.size,
+                             &settle->draft.mtime_ns) == 0)
+        node_uncommitted_expect(node, &settle->expected, settle->draft.size);
     if (view != NULL) {
-        settle->derivation = (struct replica_derived_request){
+        settle->draft.derivation = (struct replica_derived_request){
             .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
-        settle->may_derive = may_derive(node, &settle->derivation.volume, settle->size);
+        settle->draft.may_derive = may_derive(node, &settle->draft.derivation.volume, settle->draft.size);
     }
     replica_list_append(&node->settling, &settle->link);
     node_workers_submit(node->workers, &settle->job);

@@ -3,6 +3,7 @@
 #include "fs/files/files_internal.h"
 
 #include "daemon/shell/node.h"
+#include "replica/contents_draft_note.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -26,7 +27,7 @@ static int note(void *context, struct replica_view *view, struct replica_kv_batc
     const struct node_file_syncing *syncing = context;
     (void)view;
     if (syncing->draft != 0)
-        node_drafts_synced(syncing->draft, log);
+        replica_draft_note_put(REPLICA_DRAFT_SYNCED, syncing->draft, log);
     return 0;
 }
 

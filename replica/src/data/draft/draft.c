@@ -2,15 +2,9 @@
 #include "data/draft/draft.h"
 
 #include "replica/error.h"
-#include "replica/timespec.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 /* Opening */
 
@@ -57,9 +51,9 @@ static void free_draft(struct replica_draft *draft)
     if (atomic_load(&draft->is_small))
         draft_slab_release(draft->small.slot, draft->small.is_removed);
     if (draft->fd >= 0)
-        close(draft->fd);
+        files_close(draft->files, draft->fd);
     if (draft->whole >= 0)
-        close(draft->whole);
+        files_close(draft->files, draft->whole);
     pthread_rwlock_destroy(&draft->lock);
     pthread_mutex_destroy(&draft->rest_lock);
     pthread_cond_destroy(&draft->rest);
@@ -72,16 +66,18 @@ static void free_draft(struct replica_draft *draft)
 /* What was sealed, or has the name of a content, is opened for reading only. */
 static int open_file(struct replica_draft *draft)
 {
-    char name[FILES_NAME_MAX];
-    struct stat status;
-    draft_files_name(draft->number, name);
-    if (fstatat(draft->files->draft, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
-        return errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
-    if (!(status.st_mode & S_IWUSR) || status.st_nlink > 1)
+    struct replica_disk *disk = files_disk(draft->files);
+    struct replica_disk_status status;
+    char path[FILES_NAME_MAX];
+    int rv;
+    draft_files_path(draft->number, path);
+    rv = disk->ops->path_status(disk, path, &status);
+    if (rv != 0)
+        return rv;
+    if (status.is_protected || status.links > 1)
         atomic_store(&draft->sealed, true);
-    draft->fd = openat(draft->files->draft, name,
-                       (atomic_load(&draft->sealed) ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NOFOLLOW);
-    return draft->fd >= 0 ? 0 : errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
+    return files_open(draft->files, path,
+                      atomic_load(&draft->sealed) ? REPLICA_DISK_READ : REPLICA_DISK_UPDATE, &draft->fd);
 }
 
 /* Lock held. */
@@ -209,7 +205,7 @@ void replica_draft_close(struct replica_draft **draft)
     pthread_mutex_unlock(&files->drafts_lock);
     for (int i = 0; i < 3; i++)
         if (fds[i] >= 0)
-            close(fds[i]);
+            files_close(files, fds[i]);
     free_draft(gone);
 }
 
@@ -225,14 +221,15 @@ static void take_number(struct replica_draft *draft)
 
 static int create_file(struct replica_draft *draft)
 {
-    struct files *files = draft->files;
-    char name[FILES_NAME_MAX];
+    struct replica_disk *disk = files_disk(draft->files);
+    char path[FILES_NAME_MAX];
+    int rv;
     do {
         take_number(draft);
-        draft_files_name(draft->number, name);
-        draft->fd = openat(files->draft, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    } while (draft->fd < 0 && errno == EEXIST);
-    return draft->fd < 0 ? files_errno() : 0;
+        draft_files_path(draft->number, path);
+        rv = disk->ops->open(disk, path, REPLICA_DISK_CREATE_UPDATE, &draft->fd);
+    } while (rv == REPLICA_E_EXISTS);
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_IO : rv;
 }
 
 /* A small one costs no more to copy than to rest on. It becomes part of a content whose id fits whatever it
@@ -245,7 +242,7 @@ static int copy_base(struct replica_draft *draft, const struct replica_draft_bas
     if (n == 0)
         return 0;
     if (base->kind == REPLICA_DRAFT_BYTES)
-        return replica_file_write_all(draft->fd, base->bytes, n, 0);
+        return files_write(draft->files, draft->fd, base->bytes, n, 0);
     if (bytes == NULL)
         return REPLICA_E_NOMEM;
     rv = base->kind == REPLICA_DRAFT_DRAFT
@@ -256,7 +253,7 @@ static int copy_base(struct replica_draft *draft, const struct replica_draft_bas
     if (rv == 0)
         rv = store_space_check_disk(&draft->files->store, n);
     if (rv == 0)
-        rv = replica_file_write_all(draft->fd, bytes, n, 0);
+        rv = files_write(draft->files, draft->fd, bytes, n, 0);
     free(bytes);
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
@@ -270,7 +267,7 @@ int replica_draft_new(struct replica_contents *contents, const struct replica_dr
     if (rv == 0) {
         rv = base->keep <= REPLICA_CHUNK_SIZE ? copy_base(draft, base) : draft_base_begin(draft, base);
         if (rv == 0)
-            rv = draft_bytes_date(draft->fd, base->mtime_ns);
+            rv = files_set_mtime(draft->files, draft->fd, base->mtime_ns);
         if (rv != 0)
             (void)replica_draft_files_remove(contents, draft->number);
     }
@@ -445,11 +442,6 @@ uint64_t replica_draft_number(const struct replica_draft *draft)
     return draft->number;
 }
 
-static int64_t mtime_of(const struct stat *status)
-{
-    return replica_timespec_to_ns(&status->st_mtim);
-}
-
 static bool look_at_small(const struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns)
 {
     if (!atomic_load(&draft->is_small))
@@ -470,29 +462,35 @@ static bool glance_at_small(struct files *files, uint64_t number, uint64_t *ret_
     return is_small;
 }
 
-void replica_draft_look(struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns)
+int replica_draft_look(struct replica_draft *draft, uint64_t *ret_size, int64_t *ret_mtime_ns)
 {
-    struct stat status = {0};
+    struct replica_disk *disk = files_disk(draft->files);
+    struct replica_disk_status status = {0};
+    int rv;
     if (look_at_small(draft, ret_size, ret_mtime_ns))
-        return;
+        return 0;
     assert(draft->fd >= 0);
-    (void)fstat(draft->fd, &status); /* of an open file it does not fail */
-    *ret_size = (uint64_t)status.st_size;
-    *ret_mtime_ns = mtime_of(&status);
+    rv = disk->ops->status(disk, draft->fd, &status);
+    *ret_size = status.size;
+    *ret_mtime_ns = (int64_t)status.mtime_ns;
+    return rv;
 }
 
 int replica_draft_glance(struct replica_contents *contents, uint64_t number, uint64_t *ret_size,
                          int64_t *ret_mtime_ns)
 {
-    char name[FILES_NAME_MAX];
-    struct stat status;
+    struct replica_disk *disk = files_disk(files_of(contents));
+    struct replica_disk_status status;
+    char path[FILES_NAME_MAX];
+    int rv;
     if (glance_at_small(files_of(contents), number, ret_size, ret_mtime_ns))
         return 0;
-    draft_files_name(number, name);
-    if (fstatat(files_of(contents)->draft, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
-        return errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
-    *ret_size = (uint64_t)status.st_size;
-    *ret_mtime_ns = mtime_of(&status);
+    draft_files_path(number, path);
+    rv = disk->ops->path_status(disk, path, &status);
+    if (rv != 0)
+        return rv == REPLICA_E_CORRUPT ? REPLICA_E_IO : rv;
+    *ret_size = status.size;
+    *ret_mtime_ns = (int64_t)status.mtime_ns;
     return 0;
 }
 
@@ -557,7 +555,7 @@ int replica_draft_seal(struct replica_draft *draft)
         draft_small_unlock(draft);
         return 0;
     }
-    return fchmod(draft->fd, 0400) == 0 ? 0 : files_errno();
+    return files_disk(draft->files)->ops->protect(files_disk(draft->files), draft->fd);
 }
 
 bool replica_draft_resume(struct replica_draft *draft)
@@ -587,19 +585,4 @@ bool replica_draft_became(const struct replica_draft *draft, struct replica_cont
     *ret_content = draft->content;
     pthread_mutex_unlock(&draft->files->drafts_lock);
     return became;
-}
-
-/* The same file again, by a descriptor that cannot write. */
-int replica_draft_fd(struct replica_draft *draft, int *ret_fd)
-{
-    char name[FILES_NAME_MAX];
-    int fd;
-    pthread_mutex_lock(&draft->files->drafts_lock);
-    fd = draft->base == NULL ? draft->fd : draft->whole;
-    pthread_mutex_unlock(&draft->files->drafts_lock);
-    if (fd < 0 || !atomic_load(&draft->sealed) || atomic_load(&draft->writers) > 0)
-        return REPLICA_E_AGAIN;
-    snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
-    *ret_fd = open(name, O_RDONLY | O_CLOEXEC);
-    return *ret_fd >= 0 ? 0 : files_errno();
 }

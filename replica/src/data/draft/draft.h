@@ -8,9 +8,12 @@
  *   draft_hashes.c  the hashes of chunks that were computed before the commit
  *   draft_backlog.c the chunks that wait for hashing and writeback
  *   draft_sync.c    syncs, and writeback errors
+ * draft_note.c    what the log records about them
  *   draft_whole.c   all chunks in one file: for a content, or a descriptor
  *   draft_derive.c  the content id of a draft whose base is not on this node
  *   draft_derived.c such contents, until the voters have them
+ * draft_settle.c  a draft becomes a content
+ *   draft_store.c   opening and closing the store
  *   draft_files.c   their end, and those of earlier lives of the node */
 #ifndef REPLICA_SRC_CONTENTS_FILES_DRAFT_H
 #define REPLICA_SRC_CONTENTS_FILES_DRAFT_H
@@ -19,7 +22,10 @@
 #include "data/store/files.h"
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
+#include "replica/contents_draft_note.h"
 #include "replica/contents_reader.h"
+
+#define DRAFT_DIRECTORY "draft/"
 
 /* By the draft's lock. */
 struct draft_base {
@@ -113,7 +119,6 @@ struct replica_draft *draft_open_known(struct files *files, uint64_t number);
 int draft_enter(struct replica_draft *draft, bool alone);
 void draft_leave(struct replica_draft *draft);
 void draft_set_became(struct replica_draft *draft, const struct replica_content_id *content);
-int draft_bytes_date(int fd, int64_t mtime_ns);
 /* As replica_draft_read. verified: bytes of the base content are checked against their ids, through any lower drafts. */
 int draft_bytes_read(struct replica_draft *draft, void *data, size_t n, uint64_t offset, bool verified,
                      size_t *ret_n);
@@ -151,7 +156,8 @@ int draft_base_rest_on(struct replica_draft *draft);
 /* It takes what the draft below has of its own, and rests on what that rests on. Errors: AGAIN (it is
  * frozen), BUSY. */
 int draft_base_absorb(struct replica_draft *draft);
-bool draft_base_is_needed(struct replica_draft *draft); /* not all chunks are the draft's own */
+bool draft_base_is_needed(struct replica_draft *draft,
+                          uint64_t size); /* not all chunks are the draft's own */
 /* The content that a chunk is read from, through all drafts in between, and how many of its bytes count. False: a
  * draft has the chunk. */
 bool draft_base_source(struct replica_draft *draft, uint32_t chunk, struct replica_content_id *ret_content,
@@ -170,10 +176,10 @@ int draft_base_written(struct replica_draft *draft, uint64_t offset, uint64_t n)
 int draft_base_cut(struct replica_draft *draft, uint64_t size);
 
 /* draft_record.c */
-/* The draft below one whose record has that name in the quarantine; 0: there is none, or the record is unreadable. */
-uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *name);
-/* Its name in draft/. end: "", or ".new" of one that is to take its place. */
-void draft_record_name(uint64_t number, const char *end, char ret_name[FILES_NAME_MAX]);
+/* The draft below one whose record has that path in the quarantine; 0: there is none, or the record is unreadable. */
+uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *path);
+/* Its path. end: "", or ".new" of one that is to take its place. */
+void draft_record_path(uint64_t number, const char *end, char ret_path[FILES_NAME_MAX]);
 struct draft_record {
     int fd;
     uint64_t below; /* a draft; 0: content */
@@ -221,12 +227,19 @@ void draft_hashes_end(struct replica_draft *draft);        /* Frees them. No mor
 /* The caller of these two holds the lock of the hashes. False: too many drafts are pinned. */
 bool draft_sync_pin(struct replica_draft *draft);
 void draft_sync_unpin(struct replica_draft *draft);
-/* Use this instead of fsync(draft->fd). Errors: IO, NOSPACE; the draft has failed. */
+/* Use this instead of syncing draft->fd. Errors: IO, NOSPACE; the draft has failed. */
 int draft_sync_file(struct replica_draft *draft);
 void draft_sync_start_writeback(struct replica_draft *draft, uint32_t chunk);
 /* Call this before bytes of the draft become part of a content or of another draft. It waits for writeback in progress,
  * and starts none. Errors: IO (the draft has failed). */
 int draft_sync_await_writeback(struct replica_draft *draft);
+
+void draft_sync_set_failed(struct replica_draft *draft, bool has_failed);
+/* The store's on_sync_error: a draft that became a content shares that content's file. */
+void draft_sync_fail_inode(struct store *store, uint64_t inode);
+
+/* draft_note.c: writes to the log at once. An error fails the log, so it is not returned. */
+void draft_note_set(struct files *files, enum replica_draft_note note, uint64_t draft, bool exists);
 
 /* draft_backlog.c */
 void draft_backlog_note_close(struct replica_draft *draft);    /* of a pinned draft, by its last user */
@@ -251,17 +264,17 @@ bool draft_derived_is_full(struct files *files);
 /* Writes the record, and registers the content. ids: of all chunks. Errors: NOSPACE, IO, NOMEM. */
 int draft_derived_add(struct replica_draft *draft, const struct replica_derived *derived,
                       const struct replica_hash *ids);
-void draft_derived_name(uint64_t number, const char *end,
-                        char ret_name[FILES_NAME_MAX]); /* as draft_record_name */
+void draft_derived_path(uint64_t number, const char *end,
+                        char ret_path[FILES_NAME_MAX]); /* as draft_record_path */
 /* At the start: registers the content of that draft. Errors: NOTFOUND (it has none), CORRUPT (the draft cannot be
  * opened; the content is registered as broken, and its release removes the files), NOSPACE, IO, NOMEM. */
 int draft_derived_load(struct files *files, uint64_t number);
 
-/* draft_files.c: the name of a draft's file in draft/. */
-void draft_files_name(uint64_t number, char ret_name[FILES_NAME_MAX]);
+/* draft_files.c: the path of a draft's file. */
+void draft_files_path(uint64_t number, char ret_path[FILES_NAME_MAX]);
 
 /* draft_whole.c */
-/* A draft at rest that has a base becomes a content. Errors: those of replica_contents_files_ingest_draft;
+/* A draft at rest that has a base becomes a content. Errors: those of replica_draft_settle_content;
  * ABSENT. */
 int draft_whole_adopt(struct replica_draft *draft, int (*progress)(void *context, uint64_t bytes),
                       void *context, struct replica_content_id *ret_id);

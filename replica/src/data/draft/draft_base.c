@@ -10,7 +10,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Making and unmaking */
 
@@ -20,7 +19,7 @@ void draft_base_free(struct replica_draft *draft)
     if (base == NULL)
         return;
     if (base->record >= 0)
-        close(base->record);
+        files_close(draft->files, base->record);
     replica_contents_reader_close(&base->reader);
     if (base->below != NULL)
         draft_let_go_below(&base->below);
@@ -54,15 +53,16 @@ int draft_base_load(struct replica_draft *draft)
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     rv = make_base(draft, record.chunks);
     if (rv != 0) {
-        close(record.fd);
+        files_close(files, record.fd);
         return rv;
     }
     draft->base->record = record.fd;
     rv = draft_record_load(draft->base);
+    if (rv == 0)
+        rv = replica_draft_look(draft, &size, &mtime_ns);
     if (rv != 0)
         return rv;
-    replica_draft_look(draft, &size, &mtime_ns); /* cut short, and killed before that was noted */
-    if (draft->base->keep > size)
+    if (draft->base->keep > size) /* It was truncated, and the node was killed before it noted that. */
         draft->base->keep = size;
     rv = record.below != 0 ? draft_open_below(files, record.below, &draft->base->below)
                            : reader_open_base(&files->store.base, &record.content, &draft->base->reader);
@@ -209,8 +209,8 @@ int draft_base_begin(struct replica_draft *draft, const struct replica_draft_bas
     draft->base->keep = from->keep;
     rv = from->kind == REPLICA_DRAFT_CONTENT ? begin_over_content(draft, &from->content)
                                              : begin_over_draft(draft, from->draft);
-    if (rv == 0 && ftruncate(draft->fd, (off_t)from->keep) != 0)
-        rv = files_errno();
+    if (rv == 0)
+        rv = files_resize(draft->files, draft->fd, from->keep);
     return rv == 0 ? draft_record_write(draft, NULL) : rv;
 }
 
@@ -271,14 +271,11 @@ bool draft_base_touches(const struct draft_base *base, uint64_t offset, uint64_t
     return false;
 }
 
-bool draft_base_is_needed(struct replica_draft *draft)
+bool draft_base_is_needed(struct replica_draft *draft, uint64_t size)
 {
-    uint64_t size;
-    int64_t mtime_ns;
     bool needed;
     if (draft->base == NULL)
         return false;
-    replica_draft_look(draft, &size, &mtime_ns);
     pthread_rwlock_rdlock(&draft->lock);
     needed = draft_base_touches(draft->base, 0, size);
     pthread_rwlock_unlock(&draft->lock);
@@ -318,7 +315,7 @@ static int take_over(struct replica_draft *draft, uint64_t chunk, uint64_t size)
     if (rv == 0)
         rv = draft_base_read(draft->base, bytes, n, at, true);
     if (rv == 0)
-        rv = replica_file_write_all(draft->fd, bytes, n, at);
+        rv = files_write(draft->files, draft->fd, bytes, n, at);
     free(bytes);
     return rv == 0 ? draft_record_note_chunk(draft->base, chunk) : rv;
 }
@@ -326,7 +323,7 @@ static int take_over(struct replica_draft *draft, uint64_t chunk, uint64_t size)
 /* Taking over chunks is no change that anybody made: the time of the draft stays, whatever became of them. */
 static int keep_date(struct replica_draft *draft, int64_t mtime_ns, int rv)
 {
-    int dated = draft_bytes_date(draft->fd, mtime_ns);
+    int dated = files_set_mtime(draft->files, draft->fd, mtime_ns);
     return rv == 0 ? dated : rv;
 }
 
@@ -335,8 +332,9 @@ static int absorb_chunks(struct replica_draft *draft, const struct draft_base *f
 {
     uint64_t size;
     int64_t mtime_ns;
-    int rv = 0;
-    replica_draft_look(draft, &size, &mtime_ns);
+    int rv = replica_draft_look(draft, &size, &mtime_ns);
+    if (rv != 0)
+        return rv;
     for (uint64_t chunk = 0; rv == 0 && chunk * REPLICA_CHUNK_SIZE < draft->base->keep; chunk++)
         if (draft_base_has(draft->base, chunk) && (further == NULL || !draft_base_has(further, chunk) ||
                                                    (chunk + 1) * REPLICA_CHUNK_SIZE > further->keep))
@@ -426,11 +424,13 @@ int draft_base_prepare(struct replica_draft *draft, uint64_t offset, uint64_t n)
 {
     uint64_t size, first = offset / REPLICA_CHUNK_SIZE, last;
     int64_t mtime_ns;
-    int rv = 0;
+    int rv;
     assert(draft_is_alone(draft));
     if (draft->base == NULL || n == 0)
         return 0;
-    replica_draft_look(draft, &size, &mtime_ns);
+    rv = replica_draft_look(draft, &size, &mtime_ns);
+    if (rv != 0)
+        return rv;
     last = (offset + n - 1) / REPLICA_CHUNK_SIZE;
     if (offset % REPLICA_CHUNK_SIZE != 0 && draft_base_has(draft->base, first))
         rv = take_over(draft, first, size);

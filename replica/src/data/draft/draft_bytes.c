@@ -3,32 +3,11 @@
 
 #include "replica/contents_draft_verified.h"
 #include "replica/error.h"
-#include "replica/timespec.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
-
-static int read_own(const struct replica_draft *draft, uint8_t *data, size_t n, uint64_t offset,
-                    size_t *ret_n)
-{
-    size_t done = 0;
-    while (done < n) {
-        ssize_t got = pread(draft->fd, data + done, n - done, (off_t)(offset + done));
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got < 0)
-            return files_errno();
-        if (got == 0)
-            break;
-        done += (size_t)got;
-    }
-    *ret_n = done;
-    return 0;
-}
 
 /* Up to where the run of chunks ends that are all the draft's own, or all of its base. */
 static uint64_t end_of_run(const struct draft_base *base, uint64_t offset, uint64_t end)
@@ -47,15 +26,14 @@ static int read_over(const struct replica_draft *draft, uint8_t *data, size_t n,
 {
     uint64_t size, end;
     int64_t mtime_ns;
-    int rv = 0;
-    replica_draft_look((struct replica_draft *)draft, &size, &mtime_ns);
+    int rv = replica_draft_look((struct replica_draft *)draft, &size, &mtime_ns);
     end = offset >= size ? offset : n < size - offset ? offset + n : size;
     *ret_n = (size_t)(end - offset);
     while (rv == 0 && offset < end) {
         size_t part = (size_t)(end_of_run(draft->base, offset, end) - offset);
         rv = draft_base_has(draft->base, offset / REPLICA_CHUNK_SIZE)
                  ? draft_base_read(draft->base, data, part, offset, verified)
-                 : replica_file_read_all(draft->fd, data, part, offset);
+                 : files_read(draft->files, draft->fd, data, part, offset);
         data += part;
         offset += part;
     }
@@ -74,7 +52,8 @@ int draft_bytes_read(struct replica_draft *draft, void *data, size_t n, uint64_t
         return rv;
     }
     if (draft->base == NULL)
-        return read_own(draft, data, n, offset, ret_n);
+        return files_disk(draft->files)
+            ->ops->read_some(files_disk(draft->files), draft->fd, data, n, offset, ret_n);
     pthread_rwlock_rdlock(&draft->lock);
     rv = read_over(draft, data, n, offset, verified, ret_n);
     pthread_rwlock_unlock(&draft->lock);
@@ -92,15 +71,15 @@ int replica_draft_verified_read(struct replica_draft *draft, void *data, size_t 
     return draft_bytes_read(draft, data, n, offset, true, ret_n);
 }
 
-/* Where the file system says; -1: there is no data up to the end. */
+/* Where the disk says, or at the end. */
 static int seek_own(const struct replica_draft *draft, uint64_t offset, int whence, uint64_t size,
                     uint64_t *ret_offset)
 {
-    off_t at = lseek(draft->fd, (off_t)offset, whence);
-    if (at < 0 && errno != ENXIO)
-        return files_errno();
-    *ret_offset = at < 0 || (uint64_t)at > size ? size : (uint64_t)at;
-    return 0;
+    struct replica_disk *disk = files_disk(draft->files);
+    uint64_t at = size;
+    const int rv = disk->ops->seek(disk, draft->fd, offset, whence == SEEK_HOLE, &at);
+    *ret_offset = at < size ? at : size;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 /* What the base has is data. */
@@ -108,13 +87,13 @@ int replica_draft_seek(struct replica_draft *draft, uint64_t offset, int whence,
 {
     uint64_t size, end;
     int64_t mtime_ns;
-    int rv = 0;
+    int rv;
     pthread_rwlock_rdlock(&draft->lock);
-    replica_draft_look(draft, &size, &mtime_ns);
+    rv = replica_draft_look(draft, &size, &mtime_ns);
     *ret_offset = size;
     if (atomic_load(&draft->is_small))
         *ret_offset = whence == SEEK_DATA && offset < size ? offset : size;
-    else if (draft->base == NULL)
+    else if (rv == 0 && draft->base == NULL)
         rv = seek_own(draft, offset, whence, size, ret_offset);
     for (; draft->base != NULL && rv == 0 && offset < size; offset = end) {
         end = end_of_run(draft->base, offset, size);
@@ -171,7 +150,7 @@ static int write_own(struct replica_draft *draft, const void *data, size_t n, ui
     rv = draft_small_promote(draft);
     if (rv != 0)
         return rv;
-    rv = replica_file_write_all(draft->fd, data, n, offset);
+    rv = files_write(draft->files, draft->fd, data, n, offset);
     draft_hashes_note_change(draft, offset, n, rv == 0);
     return rv;
 }
@@ -182,7 +161,7 @@ static int write_over(struct replica_draft *draft, const void *data, size_t n, u
     int rv = draft_base_prepare(draft, offset, n);
     assert(draft->base != NULL); /* its chunks are in the way */
     if (rv == 0)
-        rv = replica_file_write_all(draft->fd, data, n, offset);
+        rv = files_write(draft->files, draft->fd, data, n, offset);
     return rv == 0 ? draft_base_written(draft, offset, n) : rv;
 }
 
@@ -211,10 +190,12 @@ static int truncate_file(struct replica_draft *draft, uint64_t size)
     int rv = draft_small_promote(draft);
     if (rv != 0)
         return rv;
-    rv = ftruncate(draft->fd, (off_t)size) == 0 ? draft_base_cut(draft, size) : files_errno();
+    rv = files_resize(draft->files, draft->fd, size);
+    if (rv == 0)
+        rv = draft_base_cut(draft, size);
     draft_hashes_note_truncation(draft, size);
     if (rv == 0 && size == 0) /* The lost writes no longer matter. */
-        atomic_store(&draft->sync.has_failed, false);
+        draft_sync_set_failed(draft, false);
     return rv;
 }
 
@@ -237,13 +218,13 @@ int replica_draft_truncate(struct replica_draft *draft, uint64_t size)
 }
 
 /* Where the file system cannot punch. */
-static int write_zeros(int fd, uint64_t offset, uint64_t n)
+static int write_zeros(const struct replica_draft *draft, uint64_t offset, uint64_t n)
 {
     uint8_t *zeros = calloc(1, REPLICA_CHUNK_SIZE);
     int rv = zeros == NULL ? REPLICA_E_NOMEM : 0;
     while (n > 0 && rv == 0) {
         size_t part = n < REPLICA_CHUNK_SIZE ? (size_t)n : REPLICA_CHUNK_SIZE;
-        rv = replica_file_write_all(fd, zeros, part, offset);
+        rv = files_write(draft->files, draft->fd, zeros, part, offset);
         offset += part;
         n -= part;
     }
@@ -258,13 +239,14 @@ int replica_draft_punch(struct replica_draft *draft, uint64_t offset, uint64_t n
     int rv = enter_file(draft, offset, n, 0);
     if (rv != 0)
         return rv;
-    replica_draft_look(draft, &size, &mtime_ns);
-    if (offset < size && n > 0) {
+    rv = replica_draft_look(draft, &size, &mtime_ns);
+    if (rv == 0 && offset < size && n > 0) {
         n = n < size - offset ? n : size - offset;
         rv = draft_base_prepare(draft, offset, n);
-        if (rv == 0 &&
-            fallocate(draft->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)n) != 0)
-            rv = errno == EOPNOTSUPP ? write_zeros(draft->fd, offset, n) : files_errno();
+        if (rv == 0)
+            rv = files_disk(draft->files)->ops->punch(files_disk(draft->files), draft->fd, offset, n);
+        if (rv == REPLICA_E_REFUSED)
+            rv = write_zeros(draft, offset, n);
         if (rv == 0)
             rv = draft_base_written(draft, offset, n);
         draft_hashes_note_change(draft, offset, n, false);
@@ -280,20 +262,16 @@ int replica_draft_allocate(struct replica_draft *draft, uint64_t offset, uint64_
     int rv = enter_file(draft, offset, n, n);
     if (rv != 0)
         return rv;
-    if (n > 0 && fallocate(draft->fd, keep_size ? FALLOC_FL_KEEP_SIZE : 0, (off_t)offset, (off_t)n) != 0) {
-        rv = errno == EOPNOTSUPP ? 0 : files_errno();
-        replica_draft_look(draft, &size, &mtime_ns);
-        if (rv == 0 && !keep_size && offset + n > size && ftruncate(draft->fd, (off_t)(offset + n)) != 0)
-            rv = files_errno(); /* no space is reserved then, but the size is right */
+    if (n > 0)
+        rv = files_disk(draft->files)
+                 ->ops->allocate(files_disk(draft->files), draft->fd, offset, n, keep_size);
+    if (rv == REPLICA_E_REFUSED) { /* No space is reserved then, but the size is right. */
+        rv = replica_draft_look(draft, &size, &mtime_ns);
+        if (rv == 0 && !keep_size && offset + n > size)
+            rv = files_resize(draft->files, draft->fd, offset + n);
     }
     draft_leave(draft);
     return rv;
-}
-
-int draft_bytes_date(int fd, int64_t mtime_ns)
-{
-    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, replica_timespec_from_ns(mtime_ns)};
-    return futimens(fd, times) == 0 ? 0 : files_errno();
 }
 
 int replica_draft_set_mtime(struct replica_draft *draft, int64_t mtime_ns)
@@ -305,7 +283,7 @@ int replica_draft_set_mtime(struct replica_draft *draft, int64_t mtime_ns)
         rv = draft_small_update(draft, atomic_load(&draft->small.size), mtime_ns);
         draft_small_unlock(draft);
     } else {
-        rv = draft_bytes_date(draft->fd, mtime_ns);
+        rv = files_set_mtime(draft->files, draft->fd, mtime_ns);
     }
     draft_leave(draft);
     return rv;
@@ -362,10 +340,10 @@ int replica_draft_sync(struct replica_draft *draft)
         if (rv == 0)
             rv = sync_bytes(draft);
     } while (rv == REPLICA_E_AGAIN);
-    if (rv == 0 && !atomic_load(&draft->has_name)) {
-        if (fsync(draft->files->draft) != 0)
-            return files_errno();
-        atomic_store(&draft->has_name, true);
+    if (rv == 0 && !atomic_load(&draft->has_name) && !REPLICA_MUTANT(SYNC_DRAFT_WITHOUT_NAME)) {
+        rv = files_sync(draft->files, draft->files->draft);
+        if (rv == 0)
+            atomic_store(&draft->has_name, true);
     }
     return rv;
 }

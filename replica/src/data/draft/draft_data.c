@@ -3,8 +3,6 @@
 
 #include "replica/merkle.h"
 
-#define BLOCK_SIZE 512 /* of st_blocks */
-
 static uint64_t least(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -26,13 +24,14 @@ static uint64_t count_base(const struct draft_base *base)
 
 uint64_t replica_draft_data_bytes(struct replica_draft *draft)
 {
-    struct stat status = {0};
+    struct replica_disk *disk = files_disk(draft->files);
+    struct replica_disk_status status = {0};
     uint64_t bytes;
     if (atomic_load(&draft->is_small))
         return atomic_load(&draft->small.size);
     pthread_rwlock_rdlock(&draft->lock);
-    (void)fstat(draft->fd, &status); /* It does not fail on an open file. */
-    bytes = (uint64_t)status.st_blocks * BLOCK_SIZE + (draft->base == NULL ? 0 : count_base(draft->base));
+    (void)disk->ops->status(disk, draft->fd, &status);
+    bytes = status.allocated + (draft->base == NULL ? 0 : count_base(draft->base));
     pthread_rwlock_unlock(&draft->lock);
-    return least(bytes, (uint64_t)status.st_size);
+    return least(bytes, status.size);
 }

@@ -101,7 +101,7 @@ int draft_derive_read(struct replica_draft *draft, uint32_t chunk, void *data, s
     pthread_rwlock_rdlock(&draft->lock);
     rv = draft->base != NULL && draft_base_has(draft->base, chunk)
              ? draft_base_read(draft->base, data, n, offset, true)
-             : replica_file_read_all(draft->fd, data, n, offset);
+             : files_read(draft->files, draft->fd, data, n, offset);
     pthread_rwlock_unlock(&draft->lock);
     return rv;
 }
@@ -164,7 +164,9 @@ int replica_derived_make(struct replica_draft *draft, struct replica_derived_req
     int64_t mtime_ns;
     int rv;
     assert(!replica_draft_is_writable(draft));
-    replica_draft_look(draft, &deriving.size, &mtime_ns);
+    rv = replica_draft_look(draft, &deriving.size, &mtime_ns);
+    if (rv != 0)
+        return rv;
     deriving.chunks = replica_merkle_chunks(deriving.size);
     if (!is_worth_deriving(&deriving))
         return REPLICA_E_REFUSED;

@@ -7,12 +7,9 @@
 #include "replica/error.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define RECORD_VERSION 1
 #define VOLUME_AT      8
@@ -121,62 +118,64 @@ bool replica_derived_is_open(struct replica_contents *contents, const struct rep
 
 /* Records */
 
-void draft_derived_name(uint64_t number, const char *end, char ret_name[FILES_NAME_MAX])
+void draft_derived_path(uint64_t number, const char *end, char ret_path[FILES_NAME_MAX])
 {
-    snprintf(ret_name, FILES_NAME_MAX, "%llu.ids%s", (unsigned long long)number, end);
+    snprintf(ret_path, FILES_NAME_MAX, DRAFT_DIRECTORY "%llu.ids%s", (unsigned long long)number, end);
 }
 
-static int write_record(int fd, const struct replica_derived *derived, const struct replica_hash *ids)
+static int write_record(const struct files *files, int fd, const struct replica_derived *derived,
+                        const struct replica_hash *ids)
 {
     uint8_t head[RECORD_HEAD] = {RECORD_VERSION};
     int rv;
     memcpy(head + VOLUME_AT, derived->volume.bytes, REPLICA_ID_SIZE);
     replica_content_id_encode(&derived->content, head + CONTENT_AT);
-    rv = replica_file_write_all(fd, head, sizeof head, 0);
+    rv = files_write(files, fd, head, sizeof head, 0);
     if (rv == 0)
-        rv = replica_file_write_all(fd, ids, replica_merkle_chunks(derived->content.length) * sizeof *ids,
-                                    RECORD_HEAD);
-    return rv == 0 && fsync(fd) != 0 ? files_errno() : rv;
+        rv = files_write(files, fd, ids, replica_merkle_chunks(derived->content.length) * sizeof *ids,
+                         RECORD_HEAD);
+    return rv == 0 ? files_sync(files, fd) : rv;
 }
 
 int draft_derived_add(struct replica_draft *draft, const struct replica_derived *derived,
                       const struct replica_hash *ids)
 {
-    const int directory = draft->files->draft;
+    const struct files *files = draft->files;
     char name[FILES_NAME_MAX], temporary[FILES_NAME_MAX];
     int fd, rv;
-    draft_derived_name(draft->number, "", name);
-    draft_derived_name(draft->number, ".new", temporary);
-    fd = openat(directory, temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return files_errno();
-    rv = write_record(fd, derived, ids);
-    close(fd);
+    draft_derived_path(draft->number, "", name);
+    draft_derived_path(draft->number, ".new", temporary);
+    rv = files_create(files, temporary, &fd);
+    if (rv != 0)
+        return rv;
+    rv = write_record(files, fd, derived, ids);
+    files_close(files, fd);
     if (rv == 0) /* before the record has its name: the ids must stay those of the draft */
         rv = replica_draft_seal(draft);
-    if (rv == 0 && (renameat(directory, temporary, directory, name) != 0 || fsync(directory) != 0))
-        rv = files_errno();
+    if (rv == 0)
+        rv = files_rename(files, temporary, name);
+    if (rv == 0)
+        rv = files_sync(files, files->draft);
     if (rv != 0)
-        unlinkat(directory, temporary, 0);
+        (void)files_remove(files, temporary);
     return rv == 0 ? insert(draft->files, draft, derived) : rv;
 }
 
 static int open_record(const struct files *files, uint64_t number, int *ret_fd)
 {
     char name[FILES_NAME_MAX];
-    draft_derived_name(number, "", name);
-    *ret_fd = openat(files->draft, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    return *ret_fd >= 0 ? 0 : errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
+    draft_derived_path(number, "", name);
+    return files_open(files, name, REPLICA_DISK_READ, ret_fd);
 }
 
 /* Reads the ids of all chunks, which the caller frees. Errors: CORRUPT (they are not the content's), IO, NOMEM. */
-static int read_all_ids(int fd, const struct replica_content_id *id, struct replica_hash **ret_ids)
+static int read_all_ids(const struct files *files, int fd, const struct replica_content_id *id,
+                        struct replica_hash **ret_ids)
 {
     const uint32_t chunks = replica_merkle_chunks(id->length);
     struct replica_hash *ids = malloc(chunks * sizeof *ids);
     struct replica_content_id found;
-    int rv =
-        ids == NULL ? REPLICA_E_NOMEM : replica_file_read_all(fd, ids, chunks * sizeof *ids, RECORD_HEAD);
+    int rv = ids == NULL ? REPLICA_E_NOMEM : files_read(files, fd, ids, chunks * sizeof *ids, RECORD_HEAD);
     if (rv == 0) {
         contents_tree_root(ids, chunks, id->length, &found);
         rv = replica_content_id_equal(&found, id) ? 0 : REPLICA_E_CORRUPT;
@@ -188,11 +187,11 @@ static int read_all_ids(int fd, const struct replica_content_id *id, struct repl
     return rv;
 }
 
-static int read_record(int fd, struct replica_derived *derived)
+static int read_record(const struct files *files, int fd, struct replica_derived *derived)
 {
     uint8_t head[RECORD_HEAD];
     struct replica_hash *ids = NULL;
-    int rv = replica_file_read_all(fd, head, sizeof head, 0);
+    int rv = files_read(files, fd, head, sizeof head, 0);
     if (rv != 0)
         return rv;
     memcpy(derived->volume.bytes, head + VOLUME_AT, REPLICA_ID_SIZE);
@@ -200,7 +199,7 @@ static int read_record(int fd, struct replica_derived *derived)
     if (head[0] != RECORD_VERSION || derived->content.length <= REPLICA_CHUNK_SIZE ||
         derived->content.length > REPLICA_CONTENT_SIZE_MAX)
         return REPLICA_E_CORRUPT;
-    rv = read_all_ids(fd, &derived->content, &ids);
+    rv = read_all_ids(files, fd, &derived->content, &ids);
     free(ids);
     return rv;
 }
@@ -222,8 +221,8 @@ int draft_derived_load(struct files *files, uint64_t number)
     int fd, rv = open_record(files, number, &fd);
     if (rv != 0)
         return rv;
-    rv = read_record(fd, &derived);
-    close(fd);
+    rv = read_record(files, fd, &derived);
+    files_close(files, fd);
     /* Under an id that nothing references, it is retired, reported and set aside. */
     if (rv == REPLICA_E_CORRUPT)
         derived = (struct replica_derived){.content.length = 1, .draft = number, .is_broken = true};
@@ -241,16 +240,17 @@ int draft_derived_load(struct files *files, uint64_t number)
 
 /* Pieces */
 
-static int read_ids(int fd, uint32_t first, uint32_t n, void *data)
+static int read_ids(const struct files *files, int fd, uint32_t first, uint32_t n, void *data)
 {
-    return replica_file_read_all(fd, data, (size_t)n * REPLICA_HASH_SIZE,
-                                 RECORD_HEAD + (uint64_t)first * REPLICA_HASH_SIZE);
+    return files_read(files, fd, data, (size_t)n * REPLICA_HASH_SIZE,
+                      RECORD_HEAD + (uint64_t)first * REPLICA_HASH_SIZE);
 }
 
-static int read_root(int fd, const struct replica_content_id *id, struct replica_hash *ret_page_ids)
+static int read_root(const struct files *files, int fd, const struct replica_content_id *id,
+                     struct replica_hash *ret_page_ids)
 {
     struct replica_hash *ids = NULL;
-    const int rv = read_all_ids(fd, id, &ids);
+    const int rv = read_all_ids(files, fd, id, &ids);
     for (uint32_t page = 0; rv == 0 && page < replica_merkle_pages(id->length); page++)
         replica_merkle_fold(ids + (size_t)page * REPLICA_PAGE_CHUNKS,
                             replica_merkle_page_chunks(id->length, page), &ret_page_ids[page]);
@@ -264,7 +264,7 @@ static int read_chunk(struct files *files, int fd, const struct replica_derived 
     const size_t n = replica_merkle_chunk_size(derived->content.length, chunk);
     struct replica_hash expected, found;
     struct replica_draft *draft;
-    int rv = read_ids(fd, chunk, 1, &expected);
+    int rv = read_ids(files, fd, chunk, 1, &expected);
     if (rv == 0)
         rv = replica_draft_open(&files->store.base, derived->draft, &draft);
     if (rv != 0)
@@ -285,9 +285,9 @@ static int read_piece(struct files *files, int fd, const struct replica_derived 
     if (!contents_tree_shape(id, piece, ret_n))
         return REPLICA_E_INVALID;
     if (piece.kind == REPLICA_PIECE_ROOT)
-        return read_root(fd, id, data);
+        return read_root(files, fd, id, data);
     if (piece.kind == REPLICA_PIECE_PAGE)
-        return read_ids(fd, piece.index * REPLICA_PAGE_CHUNKS,
+        return read_ids(files, fd, piece.index * REPLICA_PAGE_CHUNKS,
                         replica_merkle_page_chunks(id->length, piece.index), data);
     return read_chunk(files, fd, derived, piece.index, data);
 }
@@ -301,7 +301,7 @@ int replica_derived_read(struct replica_contents *contents, const struct replica
                                                               : REPLICA_E_NOTFOUND;
     if (rv == 0) {
         rv = read_piece(files, fd, &derived, piece, data, ret_n);
-        close(fd);
+        files_close(files, fd);
     }
     if (rv == REPLICA_E_CORRUPT)
         replica_derived_break(contents, &derived);
@@ -379,7 +379,7 @@ static void cache_tail(struct files *files, const struct replica_derived *derive
         (void)cache_piece(files, fd, derived, last, buffer);
     replica_contents_end(&files->store.base, &derived->content);
     if (fd >= 0)
-        close(fd);
+        files_close(files, fd);
     free(buffer);
 }
 
@@ -408,10 +408,10 @@ void replica_derived_release(struct replica_contents *contents, const struct rep
     int rv;
     if (!is_committed && derived->is_broken && replica_draft_files_set_aside(contents, derived->draft) != 0)
         return;
-    draft_derived_name(derived->draft, "", name);
+    draft_derived_path(derived->draft, "", name);
     rv = replica_draft_open(contents, derived->draft, &draft);
     if (derived->is_broken && (rv == REPLICA_E_CORRUPT || rv == REPLICA_E_NOTFOUND) &&
-        unlinkat(files->draft, name, 0) == 0)
+        files_remove(files, name) == 0)
         (void)replica_draft_files_remove(contents, derived->draft);
     if (rv != 0)
         return;
@@ -420,7 +420,7 @@ void replica_derived_release(struct replica_contents *contents, const struct rep
     pthread_mutex_lock(&files->drafts_lock);
     /* The count is 0 if the draft could not be opened at the start, and has been repaired since. */
     if (draft->derived == 0 || --draft->derived == 0)
-        unlinkat(files->draft, name, 0);
+        (void)files_remove(files, name);
     draft->is_committed = is_committed;
     is_removed = draft->removed;
     pthread_mutex_unlock(&files->drafts_lock);

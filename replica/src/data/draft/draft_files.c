@@ -5,17 +5,20 @@
 #include "replica/contents_wipe.h"
 #include "replica/error.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
-void draft_files_name(uint64_t number, char ret_name[FILES_NAME_MAX])
+#define LISTED_PATH_MAX (sizeof DRAFT_DIRECTORY + 255) /* of any file in that directory */
+
+void draft_files_path(uint64_t number, char ret_path[FILES_NAME_MAX])
 {
-    snprintf(ret_name, FILES_NAME_MAX, "%llu", (unsigned long long)number);
+    snprintf(ret_path, FILES_NAME_MAX, DRAFT_DIRECTORY "%llu", (unsigned long long)number);
+}
+
+static const char *name_of(const char *path)
+{
+    return path + strlen(DRAFT_DIRECTORY);
 }
 
 int replica_draft_files_remove(struct replica_contents *contents, uint64_t number)
@@ -27,36 +30,39 @@ int replica_draft_files_remove(struct replica_contents *contents, uint64_t numbe
         return rv == REPLICA_E_BUSY ? 0 : rv;
     if (draft_small_remove(files, number))
         return 0;
-    draft_files_name(number, name);
-    draft_record_name(number, "", base);
-    rv = unlinkat(files->draft, name, 0) == 0 || errno == ENOENT ? 0 : files_errno();
-    if (rv == 0 && number >= REPLICA_DRAFT_DATED && unlinkat(files->draft, base, 0) != 0 && errno != ENOENT)
-        rv = files_errno();
+    draft_files_path(number, name);
+    draft_record_path(number, "", base);
+    rv = files_remove(files, name);
+    if (rv == 0 && number >= REPLICA_DRAFT_DATED)
+        rv = files_remove(files, base);
     draft_forget(files, number);
+    if (rv == 0)
+        draft_note_set(files, REPLICA_DRAFT_SYNCED, number, false);
     return rv;
 }
 
 /* Quarantine */
 
 /* Replaces an earlier file of that name. A file that does not exist is no error. */
-static int link_aside(const struct files *files, const char *name)
+static int link_aside(const struct files *files, const char *path)
 {
-    char aside[FILES_NAME_MAX + sizeof "draft-"];
+    struct replica_disk *disk = files_disk(files);
+    char aside[FILES_NAME_MAX + sizeof "quarantine/draft-"];
     int rv;
-    snprintf(aside, sizeof aside, "draft-%s", name);
-    rv = linkat(files->draft, name, files->quarantine, aside, 0);
-    if (rv != 0 && errno == EEXIST && unlinkat(files->quarantine, aside, 0) == 0)
-        rv = linkat(files->draft, name, files->quarantine, aside, 0);
-    return rv == 0 || errno == ENOENT ? 0 : files_errno();
+    snprintf(aside, sizeof aside, "quarantine/draft-%s", name_of(path));
+    rv = disk->ops->link(disk, path, aside);
+    if (rv == REPLICA_E_EXISTS && (rv = files_remove(files, aside)) == 0)
+        rv = disk->ops->link(disk, path, aside);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 static int link_draft_aside(const struct files *files, uint64_t number)
 {
     char name[FILES_NAME_MAX], base[FILES_NAME_MAX], ids[FILES_NAME_MAX];
     int rv;
-    draft_files_name(number, name);
-    draft_record_name(number, "", base);
-    draft_derived_name(number, "", ids);
+    draft_files_path(number, name);
+    draft_record_path(number, "", base);
+    draft_derived_path(number, "", ids);
     rv = link_aside(files, name);
     if (rv == 0)
         rv = link_aside(files, base);
@@ -79,7 +85,7 @@ int replica_draft_files_set_aside(struct replica_contents *contents, uint64_t nu
     }
     if (rv != 0 && rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_CORRUPT)
         return rv;
-    return fsync(files->quarantine) == 0 ? 0 : files_errno();
+    return files_sync(files, files->quarantine);
 }
 
 /* Removes one kind of file of a draft, and of the drafts below it. */
@@ -87,13 +93,14 @@ static int unlink_aside(const struct files *files, uint64_t number, const char *
 {
     while (number != 0) {
         char name[FILES_NAME_MAX], record[FILES_NAME_MAX];
-        snprintf(name, sizeof name, "draft-%llu%s", (unsigned long long)number, suffix);
-        snprintf(record, sizeof record, "draft-%llu.base", (unsigned long long)number);
+        snprintf(name, sizeof name, "quarantine/draft-%llu%s", (unsigned long long)number, suffix);
+        snprintf(record, sizeof record, "quarantine/draft-%llu.base", (unsigned long long)number);
         number = draft_record_below_aside(files, number, record);
-        if (unlinkat(files->quarantine, name, 0) != 0 && errno != ENOENT)
-            return files_errno();
+        const int rv = files_remove(files, name);
+        if (rv != 0)
+            return rv;
     }
-    return fsync(files->quarantine) == 0 ? 0 : files_errno();
+    return files_sync(files, files->quarantine);
 }
 
 /* The records go last, so that a repetition still finds the data of the lower drafts. */
@@ -141,13 +148,15 @@ static struct left *find_left(const struct keeping *keeping, uint64_t number)
 static int add_left(void *context, const char *name)
 {
     struct keeping *keeping = context;
+    struct replica_disk *disk = files_disk(keeping->files);
+    struct replica_disk_status status;
     char again[FILES_NAME_MAX], ids[FILES_NAME_MAX];
     uint64_t number = strtoull(name, NULL, 10);
     int rv;
-    draft_files_name(number, again);
-    draft_derived_name(number, "", ids);
-    if (strcmp(name, again) != 0 &&
-        (strcmp(name, ids) != 0 || faccessat(keeping->files->draft, again, F_OK, 0) == 0))
+    draft_files_path(number, again);
+    draft_derived_path(number, "", ids);
+    if (strcmp(name, name_of(again)) != 0 &&
+        (strcmp(name, name_of(ids)) != 0 || disk->ops->path_status(disk, again, &status) == 0))
         return 0;
     rv = replica_grow(&keeping->items, keeping->n, &keeping->capacity, sizeof *keeping->items);
     if (rv == 0)
@@ -224,45 +233,43 @@ static int set_orphans_aside(const struct keeping *keeping)
         else if (!left->stays)
             rv = link_draft_aside(keeping->files, left->number);
     }
-    return rv == 0 && is_below_damage && fsync(keeping->files->quarantine) != 0 ? files_errno() : rv;
+    return rv == 0 && is_below_damage ? files_sync(keeping->files, keeping->files->quarantine) : rv;
 }
 
 static int sync_one(void *context, const char *name)
 {
-    const struct files *files = context;
-    int fd = openat(files->draft, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), rv = 0;
-    if (fd < 0 || fsync(fd) != 0)
-        rv = files_errno();
-    if (fd >= 0)
-        close(fd);
-    return rv;
+    struct files *files = context;
+    char path[LISTED_PATH_MAX];
+    snprintf(path, sizeof path, DRAFT_DIRECTORY "%s", name);
+    return store_file_sync_path(&files->store, path);
 }
 
 static int keep_one(void *context, const char *name)
 {
     struct keeping *keeping = context;
     struct files *files = keeping->files;
-    char again[FILES_NAME_MAX], base[FILES_NAME_MAX], ids[FILES_NAME_MAX];
+    char path[LISTED_PATH_MAX], again[FILES_NAME_MAX], base[FILES_NAME_MAX], ids[FILES_NAME_MAX];
     uint64_t number = strtoull(name, NULL, 10);
     const struct left *left = NULL;
-    draft_files_name(number, again);
-    draft_record_name(number, "", base);
-    draft_derived_name(number, "", ids);
-    if (strcmp(name, again) == 0 || strcmp(name, base) == 0 || strcmp(name, ids) == 0) {
+    draft_files_path(number, again);
+    draft_record_path(number, "", base);
+    draft_derived_path(number, "", ids);
+    snprintf(path, sizeof path, DRAFT_DIRECTORY "%s", name);
+    if (strcmp(path, again) == 0 || strcmp(path, base) == 0 || strcmp(path, ids) == 0) {
         left = find_left(keeping, number);
         if (number > keeping->last)
             keeping->last = number;
     }
     if ((left != NULL && left->needed) || draft_slab_is_name(name))
         return sync_one(files, name);
-    return unlinkat(files->draft, name, 0) == 0 || errno == EISDIR ? 0 : files_errno();
+    return files_remove(files, path);
 }
 
 /* Each file of draft/, and their names. */
 static int each_and_sync(struct files *files, int (*take)(void *context, const char *name), void *context)
 {
     int rv = files->store.disk->ops->list(files->store.disk, "draft", take, context);
-    return rv == 0 && fsync(files->draft) != 0 ? files_errno() : rv;
+    return rv == 0 ? files_sync(files, files->draft) : rv;
 }
 
 /* What it rests on is held from now on; if it cannot be opened, that stays as it is. */

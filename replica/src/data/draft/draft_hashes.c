@@ -231,7 +231,7 @@ void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *
     struct draft_chunk result = {.state = CHUNK_SKIPPED, .written = REPLICA_CHUNK_SIZE};
     if (ticket == 0)
         return;
-    if (replica_file_read_all(draft->fd, buffer, REPLICA_CHUNK_SIZE, index * REPLICA_CHUNK_SIZE) == 0) {
+    if (files_read(draft->files, draft->fd, buffer, REPLICA_CHUNK_SIZE, index * REPLICA_CHUNK_SIZE) == 0) {
         result.state = CHUNK_HASHED;
         result.checksum = replica_chunk_checksum(index, buffer, REPLICA_CHUNK_SIZE);
         if (replica_is_zero(buffer, REPLICA_CHUNK_SIZE))

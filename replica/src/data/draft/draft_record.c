@@ -10,12 +10,9 @@
 #include "replica/error.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define RECORD_VERSION 1
 #define RECORD_HEAD    56
@@ -28,9 +25,9 @@ static size_t state_size(const struct draft_base *base)
     return 8 + (base->chunks + 7) / 8;
 }
 
-void draft_record_name(uint64_t number, const char *end, char ret_name[FILES_NAME_MAX])
+void draft_record_path(uint64_t number, const char *end, char ret_path[FILES_NAME_MAX])
 {
-    snprintf(ret_name, FILES_NAME_MAX, "%llu.base%s", (unsigned long long)number, end);
+    snprintf(ret_path, FILES_NAME_MAX, DRAFT_DIRECTORY "%llu.base%s", (unsigned long long)number, end);
 }
 
 void draft_record_encode(const struct draft_base *base, uint8_t *state)
@@ -57,7 +54,8 @@ int draft_record_read_synced(const struct draft_base *base, uint8_t **ret_state)
 {
     size_t n = state_size(base);
     uint8_t *state = malloc(n);
-    int rv = state == NULL ? REPLICA_E_NOMEM : replica_file_read_all(base->record, state, n, RECORD_HEAD + n);
+    int rv = state == NULL ? REPLICA_E_NOMEM
+                           : files_read(files_of(base->contents), base->record, state, n, RECORD_HEAD + n);
     if (rv != 0 || replica_u64_decode(state) == NEVER) {
         free(state);
         state = NULL;
@@ -75,7 +73,7 @@ static void replace_record(struct replica_draft *draft, int fd)
     draft->base->record = fd;
     pthread_mutex_unlock(&draft->files->drafts_lock);
     if (former >= 0)
-        close(former);
+        files_close(draft->files, former);
 }
 
 /* The draft has all its chunks. */
@@ -83,10 +81,9 @@ static int remove_record(struct replica_draft *draft, bool durable)
 {
     char name[FILES_NAME_MAX];
     replace_record(draft, -1);
-    draft_record_name(draft->number, "", name);
-    return unlinkat(draft->files->draft, name, 0) != 0 || (durable && fsync(draft->files->draft) != 0)
-               ? files_errno()
-               : 0;
+    draft_record_path(draft->number, "", name);
+    const int rv = files_remove(draft->files, name);
+    return rv == 0 && durable ? files_sync(draft->files, draft->files->draft) : rv;
 }
 
 int draft_record_write(struct replica_draft *draft, const uint8_t *synced)
@@ -98,7 +95,7 @@ int draft_record_write(struct replica_draft *draft, const uint8_t *synced)
     size_t n = state_size(base), size = RECORD_HEAD + 2 * n;
     char name[FILES_NAME_MAX], temporary[FILES_NAME_MAX];
     uint8_t *bytes = calloc(1, size);
-    int fd, rv = 0;
+    int fd = -1, rv;
     if (bytes == NULL)
         return REPLICA_E_NOMEM;
     if (base->below == NULL && base->reader == NULL) {
@@ -111,21 +108,22 @@ int draft_record_write(struct replica_draft *draft, const uint8_t *synced)
         memcpy(bytes + RECORD_HEAD + n, synced, n);
     else
         replica_u64_encode(NEVER, bytes + RECORD_HEAD + n);
-    draft_record_name(draft->number, "", name);
-    draft_record_name(draft->number, ".new", temporary);
-    fd = openat(draft->files->draft, temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    rv = fd < 0 ? files_errno() : replica_file_write_all(fd, bytes, size, 0);
-    if (rv == 0 && durable && fsync(fd) != 0)
-        rv = files_errno();
-    if (rv == 0 && renameat(draft->files->draft, temporary, draft->files->draft, name) != 0)
-        rv = files_errno();
-    if (rv == 0 && durable && fsync(draft->files->draft) != 0)
-        rv = files_errno();
+    draft_record_path(draft->number, "", name);
+    draft_record_path(draft->number, ".new", temporary);
+    rv = files_create(draft->files, temporary, &fd);
+    if (rv == 0)
+        rv = files_write(draft->files, fd, bytes, size, 0);
+    if (rv == 0 && durable)
+        rv = files_sync(draft->files, fd);
+    if (rv == 0)
+        rv = files_rename(draft->files, temporary, name);
+    if (rv == 0 && durable)
+        rv = files_sync(draft->files, draft->files->draft);
     free(bytes);
     if (rv != 0) {
         if (fd >= 0)
-            close(fd);
-        unlinkat(draft->files->draft, temporary, 0);
+            files_close(draft->files, fd);
+        (void)files_remove(draft->files, temporary);
         return rv;
     }
     replace_record(draft, fd);
@@ -148,28 +146,29 @@ static int read_head(struct files *files, uint64_t number, int *ret_fd, uint8_t 
 {
     char name[FILES_NAME_MAX];
     int fd, rv;
-    draft_record_name(number, "", name);
-    fd = openat(files->draft, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0)
-        return errno == ENOENT ? REPLICA_E_NOTFOUND : files_errno();
-    rv = replica_file_read_all(fd, head, RECORD_HEAD, 0);
+    draft_record_path(number, "", name);
+    rv = files_open(files, name, REPLICA_DISK_UPDATE, &fd);
+    if (rv != 0)
+        return rv;
+    rv = files_read(files, fd, head, RECORD_HEAD, 0);
     if (rv == 0 && !is_possible(number, head))
         rv = REPLICA_E_CORRUPT;
     if (rv != 0) {
-        close(fd);
+        files_close(files, fd);
         return rv;
     }
     *ret_fd = fd;
     return 0;
 }
 
-uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *name)
+uint64_t draft_record_below_aside(const struct files *files, uint64_t number, const char *path)
 {
     uint8_t head[RECORD_HEAD];
-    const int fd = openat(files->quarantine, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    const bool is_read = fd >= 0 && replica_file_read_all(fd, head, RECORD_HEAD, 0) == 0;
+    int fd = -1;
+    const bool is_read = files_open(files, path, REPLICA_DISK_READ, &fd) == 0 &&
+                         files_read(files, fd, head, RECORD_HEAD, 0) == 0;
     if (fd >= 0)
-        close(fd);
+        files_close(files, fd);
     return is_read && is_possible(number, head) && head[1] == KIND_DRAFT ? replica_u64_decode(head + 8) : 0;
 }
 
@@ -180,7 +179,7 @@ int replica_draft_record_below(struct replica_contents *contents, uint64_t numbe
     *ret_below = 0;
     if (rv != 0)
         return rv;
-    close(fd);
+    files_close(files_of(contents), fd);
     if (head[1] == KIND_DRAFT)
         *ret_below = replica_u64_decode(head + 8);
     return 0;
@@ -197,11 +196,11 @@ int replica_draft_record_revert(struct replica_contents *contents, uint64_t numb
     base.chunks = chunks_in(head);
     state = malloc(state_size(&base));
     rv = state == NULL ? REPLICA_E_NOMEM
-                       : replica_file_read_all(fd, state, state_size(&base), RECORD_HEAD + state_size(&base));
+                       : files_read(files, fd, state, state_size(&base), RECORD_HEAD + state_size(&base));
     if (rv == 0 && replica_u64_decode(state) != NEVER)
-        rv = replica_file_write_all(fd, state, state_size(&base), RECORD_HEAD);
+        rv = files_write(files, fd, state, state_size(&base), RECORD_HEAD);
     free(state);
-    close(fd);
+    files_close(files, fd);
     return rv;
 }
 
@@ -230,8 +229,9 @@ int draft_record_reopen(struct replica_draft *draft)
 int draft_record_load(struct draft_base *base)
 {
     uint8_t *state = malloc(state_size(base));
-    int rv = state == NULL ? REPLICA_E_NOMEM
-                           : replica_file_read_all(base->record, state, state_size(base), RECORD_HEAD);
+    int rv = state == NULL
+                 ? REPLICA_E_NOMEM
+                 : files_read(files_of(base->contents), base->record, state, state_size(base), RECORD_HEAD);
     if (rv == 0) {
         base->keep = replica_u64_decode(state);
         memcpy(base->written, state + 8, state_size(base) - 8);
@@ -250,7 +250,7 @@ int draft_record_note_chunk(struct draft_base *base, uint64_t chunk)
     *byte = (uint8_t)(before | 1u << chunk % 8);
     if (base->record < 0)
         return 0;
-    rv = replica_file_write_all(base->record, byte, 1, RECORD_HEAD + 8 + chunk / 8);
+    rv = files_write(files_of(base->contents), base->record, byte, 1, RECORD_HEAD + 8 + chunk / 8);
     if (rv != 0)
         *byte = before;
     return rv;
@@ -261,7 +261,9 @@ int draft_record_note_keep(const struct draft_base *base)
     uint8_t keep[8];
     assert(base->keep <= base->chunks * REPLICA_CHUNK_SIZE);
     replica_u64_encode(base->keep, keep);
-    return base->record < 0 ? 0 : replica_file_write_all(base->record, keep, sizeof keep, RECORD_HEAD);
+    return base->record < 0
+               ? 0
+               : files_write(files_of(base->contents), base->record, keep, sizeof keep, RECORD_HEAD);
 }
 
 int draft_record_remember(struct replica_draft *draft, struct draft_moment *ret_moment)
@@ -290,9 +292,9 @@ int draft_record_synced(struct replica_draft *draft, const struct draft_moment *
     rv = draft->base->lowered != moment->lowered ? REPLICA_E_AGAIN
          : draft->base->record < 0
              ? 0
-             : replica_file_write_all(draft->base->record, moment->state, n, RECORD_HEAD + n);
-    if (rv == 0 && draft->base->record >= 0 && fsync(draft->base->record) != 0)
-        rv = files_errno();
+             : files_write(draft->files, draft->base->record, moment->state, n, RECORD_HEAD + n);
+    if (rv == 0 && draft->base->record >= 0)
+        rv = files_sync(draft->files, draft->base->record);
     pthread_rwlock_unlock(&draft->lock);
     return rv;
 }

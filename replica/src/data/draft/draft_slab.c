@@ -1,23 +1,18 @@
 #include "data/draft/draft_slab.h"
 
-#include "replica/contents_draft.h"
+#include "data/draft/draft.h"
 #include "replica/error.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #define PREFIX "slab-"
 
 struct draft_slab {
     struct files *files;
-    char name[FILES_NAME_MAX];
+    char path[sizeof DRAFT_DIRECTORY + FILES_NAME_MAX];
     int fd;
     pthread_mutex_t error_lock; /* Linux reports a writeback error only once. */
     atomic_bool has_failed;
@@ -63,25 +58,26 @@ int draft_slab_write_header(struct draft_slab_slot slot, const struct draft_slab
 {
     uint8_t bytes[DRAFT_SLOT_HEADER];
     draft_slab_encode(header, bytes);
-    return replica_file_write_all(slot.slab->fd, bytes, sizeof bytes, offset_of(slot));
+    return files_write(slot.slab->files, slot.slab->fd, bytes, sizeof bytes, offset_of(slot));
 }
 
 int draft_slab_write(struct draft_slab_slot slot, const void *data, size_t n, uint64_t offset)
 {
     assert(offset + n <= DRAFT_SLOT_DATA);
-    return replica_file_write_all(slot.slab->fd, data, n, offset_of(slot) + DRAFT_SLOT_HEADER + offset);
+    return files_write(slot.slab->files, slot.slab->fd, data, n,
+                       offset_of(slot) + DRAFT_SLOT_HEADER + offset);
 }
 
 int draft_slab_read(struct draft_slab_slot slot, void *data, size_t n, uint64_t offset)
 {
     assert(offset + n <= DRAFT_SLOT_DATA);
-    return replica_file_read_all(slot.slab->fd, data, n, offset_of(slot) + DRAFT_SLOT_HEADER + offset);
+    return files_read(slot.slab->files, slot.slab->fd, data, n, offset_of(slot) + DRAFT_SLOT_HEADER + offset);
 }
 
 static bool punch_from(struct draft_slab_slot slot, uint64_t offset)
 {
-    return fallocate(slot.slab->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                     (off_t)(offset_of(slot) + offset), (off_t)(DRAFT_SLOT_SIZE - offset)) == 0;
+    struct replica_disk *disk = files_disk(slot.slab->files);
+    return disk->ops->punch(disk, slot.slab->fd, offset_of(slot) + offset, DRAFT_SLOT_SIZE - offset) == 0;
 }
 
 void draft_slab_discard(struct draft_slab_slot slot, uint64_t offset)
@@ -90,22 +86,26 @@ void draft_slab_discard(struct draft_slab_slot slot, uint64_t offset)
     (void)punch_from(slot, DRAFT_SLOT_HEADER + offset);
 }
 
-int64_t draft_slab_mtime_ns(struct draft_slab_slot slot)
+int draft_slab_mtime(struct draft_slab_slot slot, int64_t *ret_mtime_ns)
 {
-    struct stat status = {0};
-    (void)fstat(slot.slab->fd, &status); /* It cannot fail for an open file. */
-    return status.st_mtim.tv_sec * 1000000000LL + status.st_mtim.tv_nsec;
+    struct replica_disk *disk = files_disk(slot.slab->files);
+    struct replica_disk_status status;
+    const int rv = disk->ops->status(disk, slot.slab->fd, &status);
+    if (rv == 0)
+        *ret_mtime_ns = (int64_t)status.mtime_ns;
+    return rv;
 }
 
 bool draft_slab_has_failed(struct draft_slab_slot slot)
 {
     struct draft_slab *slab = slot.slab;
+    struct replica_disk *disk = files_disk(slab->files);
     int rv;
     pthread_mutex_lock(&slab->error_lock);
-    rv = sync_file_range(slab->fd, (off_t)offset_of(slot), DRAFT_SLOT_SIZE, SYNC_FILE_RANGE_WAIT_BEFORE);
-    if (rv != 0 && (errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP)) /* in some sandboxes */
-        rv = fdatasync(slab->fd);
-    if (rv != 0)
+    rv = disk->ops->await_write_back(disk, slab->fd, offset_of(slot), DRAFT_SLOT_SIZE);
+    if (rv == REPLICA_E_REFUSED)
+        rv = files_sync(slab->files, slab->fd);
+    if (rv != 0 && rv != REPLICA_E_NOMEM)
         atomic_store(&slab->has_failed, true);
     pthread_mutex_unlock(&slab->error_lock);
     return atomic_load(&slab->has_failed);
@@ -128,20 +128,21 @@ bool draft_slab_is_name(const char *name)
 }
 
 /* The caller holds the lock, or the store is being opened. */
-static int open_slab(struct files *files, const char *name, int flags, struct draft_slab **ret_slab)
+static int open_slab(struct files *files, const char *name, enum replica_disk_mode mode,
+                     struct draft_slab **ret_slab)
 {
-    const int fd = openat(files->draft, name, O_RDWR | O_CLOEXEC | O_NOFOLLOW | flags, 0600);
-    struct draft_slab *slab;
-    if (fd < 0)
-        return files_errno();
-    slab = malloc(sizeof *slab);
-    if (slab == NULL) {
-        close(fd);
+    struct draft_slab *slab = malloc(sizeof *slab);
+    int rv;
+    if (slab == NULL)
         return REPLICA_E_NOMEM;
+    *slab = (struct draft_slab){.files = files};
+    snprintf(slab->path, sizeof slab->path, DRAFT_DIRECTORY "%s", name);
+    rv = files_open(files, slab->path, mode, &slab->fd);
+    if (rv != 0) {
+        free(slab);
+        return rv;
     }
-    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* Read-ahead would cache mostly holes. */
-    *slab = (struct draft_slab){.files = files, .fd = fd};
-    snprintf(slab->name, sizeof slab->name, "%s", name);
+    files_disk(files)->ops->expect_random_reads(files_disk(files), slab->fd); /* Most of it is holes. */
     pthread_mutex_init(&slab->error_lock, NULL);
     files->slabs_n++;
     *ret_slab = slab;
@@ -162,18 +163,16 @@ static void release_slab(struct draft_slab *slab, bool stays)
     if (!is_last)
         return;
     if (!slab->stays)
-        unlinkat(files->draft, slab->name, 0);
-    close(slab->fd);
+        (void)files_remove(files, slab->path);
+    files_close(files, slab->fd);
     pthread_mutex_destroy(&slab->error_lock);
     free(slab);
 }
 
-static size_t slabs_max(void)
+static uint64_t slabs_max(const struct files *files)
 {
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur / DRAFT_SLABS_SHARE > DRAFT_SLABS_MAX)
-        return DRAFT_SLABS_MAX;
-    return (size_t)(limit.rlim_cur / DRAFT_SLABS_SHARE);
+    const uint64_t share = files_disk(files)->ops->handles_max(files_disk(files)) / DRAFT_SLABS_SHARE;
+    return share < DRAFT_SLABS_MAX ? share : DRAFT_SLABS_MAX;
 }
 
 int draft_slab_take(struct files *files, uint64_t number, struct draft_slab_slot *ret_slot)
@@ -184,8 +183,9 @@ int draft_slab_take(struct files *files, uint64_t number, struct draft_slab_slot
     if (files->slab == NULL || files->slab->taken == DRAFT_SLAB_SLOTS ||
         atomic_load(&files->slab->has_failed)) {
         format_name(number, name);
-        rv = files->slabs_n < slabs_max() ? open_slab(files, name, O_CREAT | O_EXCL, &files->slab)
-                                          : REPLICA_E_LIMIT;
+        rv = files->slabs_n < slabs_max(files)
+                 ? open_slab(files, name, REPLICA_DISK_CREATE_UPDATE, &files->slab)
+                 : REPLICA_E_LIMIT;
     }
     if (rv == 0) {
         assert(files->slab != NULL);
@@ -201,11 +201,14 @@ int draft_slab_take(struct files *files, uint64_t number, struct draft_slab_slot
 static void clear_slot(struct draft_slab_slot slot)
 {
     uint8_t bytes[DRAFT_SLOT_SIZE];
-    ssize_t n = punch_from(slot, 0) ? 0 : pread(slot.slab->fd, bytes, sizeof bytes, (off_t)offset_of(slot));
+    struct replica_disk *disk = files_disk(slot.slab->files);
+    size_t n = 0;
+    if (!punch_from(slot, 0))
+        (void)disk->ops->read_some(disk, slot.slab->fd, bytes, sizeof bytes, offset_of(slot), &n);
     while (n > 0 && bytes[n - 1] == 0)
         n--;
     if (n > 0)
-        (void)replica_file_write_all(slot.slab->fd, memset(bytes, 0, (size_t)n), (size_t)n, offset_of(slot));
+        (void)files_write(slot.slab->files, slot.slab->fd, memset(bytes, 0, n), n, offset_of(slot));
 }
 
 void draft_slab_release(struct draft_slab_slot slot, bool vacates)
@@ -222,7 +225,7 @@ static int read_header(struct draft_slab_slot slot, uint64_t slab_size, struct d
     uint8_t bytes[DRAFT_SLOT_HEADER];
     const int rv = data > slab_size
                        ? REPLICA_E_NOTFOUND
-                       : replica_file_read_all(slot.slab->fd, bytes, sizeof bytes, offset_of(slot));
+                       : files_read(slot.slab->files, slot.slab->fd, bytes, sizeof bytes, offset_of(slot));
     if (rv != 0)
         return rv;
     return draft_slab_decode(bytes, ret_header) && data + ret_header->size <= slab_size ? 0
@@ -234,15 +237,15 @@ int draft_slab_load(struct files *files, const char *name,
                                 const struct draft_slab_header *header))
 {
     struct draft_slab_slot slot = {.slab = NULL};
-    struct stat status = {0};
-    int rv = open_slab(files, name, 0, &slot.slab);
+    struct replica_disk_status status;
+    int rv = open_slab(files, name, REPLICA_DISK_UPDATE, &slot.slab);
     if (slot.slab == NULL)
         return rv;
     slot.slab->users = 1;
-    rv = fstat(slot.slab->fd, &status) == 0 ? 0 : files_errno();
+    rv = files_disk(files)->ops->status(files_disk(files), slot.slab->fd, &status);
     for (; rv == 0 && slot.index < DRAFT_SLAB_SLOTS; slot.index++) {
         struct draft_slab_header header;
-        rv = read_header(slot, (uint64_t)status.st_size, &header);
+        rv = read_header(slot, status.size, &header);
         if (rv == 0) {
             slot.slab->users++;
             rv = take(files, slot, &header);

@@ -14,7 +14,7 @@
 #define DRAFT_SLOT_DATA   (DRAFT_SLOT_SIZE - DRAFT_SLOT_HEADER)
 /* Each slab keeps a descriptor open and its drafts in memory. Further drafts get their own files. */
 #define DRAFT_SLABS_MAX   128
-#define DRAFT_SLABS_SHARE 16 /* Slabs take at most this part of RLIMIT_NOFILE. */
+#define DRAFT_SLABS_SHARE 16 /* Slabs take at most this part of the disk's handles. */
 
 struct draft_slab_slot {
     struct draft_slab *slab;
@@ -42,8 +42,8 @@ int draft_slab_read(struct draft_slab_slot slot, void *data, size_t n, uint64_t 
 /* Erases the data from `offset` on and frees its space, if the file system can punch holes. */
 void draft_slab_discard(struct draft_slab_slot slot, uint64_t offset);
 /* The mtime that the kernel gave the last change to the slab. No clock can replace it: file times lag behind
- * CLOCK_REALTIME, and since Linux 6.13 they can be ahead of CLOCK_REALTIME_COARSE. */
-int64_t draft_slab_mtime_ns(struct draft_slab_slot slot);
+ * CLOCK_REALTIME, and since Linux 6.13 they can be ahead of CLOCK_REALTIME_COARSE. Errors: IO. */
+int draft_slab_mtime(struct draft_slab_slot slot, int64_t *ret_mtime_ns);
 /* Whether the kernel has failed to write back any page of the slot's slab, so that reads may return wrong bytes. */
 bool draft_slab_has_failed(struct draft_slab_slot slot);
 

@@ -10,11 +10,7 @@
 
 #include "replica/error.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 bool draft_small_lock(struct replica_draft *draft)
 {
@@ -50,13 +46,19 @@ int draft_small_read(struct replica_draft *draft, void *data, size_t n, uint64_t
     return *ret_n == 0 ? 0 : draft_slab_read(draft->small.slot, data, *ret_n, offset);
 }
 
+/* Records the size, and the time that the disk gave the last change. */
+static int note_change(struct replica_draft *draft, uint64_t size)
+{
+    int64_t mtime_ns;
+    const int rv = draft_slab_mtime(draft->small.slot, &mtime_ns);
+    return rv != 0 ? rv : draft_small_update(draft, size, mtime_ns);
+}
+
 int draft_small_write(struct replica_draft *draft, const void *data, size_t n, uint64_t offset)
 {
     const uint64_t size = atomic_load(&draft->small.size);
     const int rv = draft_slab_write(draft->small.slot, data, n, offset);
-    return rv != 0 ? rv
-                   : draft_small_update(draft, offset + n > size ? offset + n : size,
-                                        draft_slab_mtime_ns(draft->small.slot));
+    return rv != 0 ? rv : note_change(draft, offset + n > size ? offset + n : size);
 }
 
 /* The first update makes the kernel date the change, and the second one records that time. */
@@ -68,13 +70,13 @@ int draft_small_shrink(struct replica_draft *draft, uint64_t size)
         return rv;
     if (size < before)
         draft_slab_discard(draft->small.slot, size);
-    return draft_small_update(draft, size, draft_slab_mtime_ns(draft->small.slot));
+    return note_change(draft, size);
 }
 
 void draft_small_check_writeback(struct replica_draft *draft)
 {
     if (atomic_load(&draft->small.size) > 0 && draft_slab_has_failed(draft->small.slot))
-        atomic_store(&draft->sync.has_failed, true);
+        draft_sync_set_failed(draft, true);
 }
 
 /* Promotion */
@@ -86,38 +88,40 @@ static int copy_to(struct replica_draft *draft, int fd)
     int rv = draft_small_read(draft, bytes, sizeof bytes, 0, &n);
     draft_small_check_writeback(draft);
     if (rv == 0)
-        rv = replica_file_write_all(fd, bytes, n, 0);
-    return rv == 0 ? draft_bytes_date(fd, atomic_load(&draft->small.mtime_ns)) : rv;
+        rv = files_write(draft->files, fd, bytes, n, 0);
+    if (rv == 0 && atomic_load(&draft->sealed))
+        rv = files_disk(draft->files)->ops->protect(files_disk(draft->files), fd);
+    return rv == 0 ? files_set_mtime(draft->files, fd, atomic_load(&draft->small.mtime_ns)) : rv;
 }
 
 /* The start has made the drafts of earlier runs durable, and they must remain so. */
 static int publish(const struct replica_draft *draft, int fd, const char *temporary)
 {
-    const int directory = draft->files->draft;
-    const bool is_durable = draft->number <= draft->files->kept_draft;
-    char name[FILES_NAME_MAX];
-    draft_files_name(draft->number, name);
-    if ((is_durable && fsync(fd) != 0) || renameat(directory, temporary, directory, name) != 0)
-        return files_errno();
-    return is_durable && fsync(directory) != 0 ? files_errno() : 0;
+    const struct files *files = draft->files;
+    const bool is_durable = draft->number <= files->kept_draft;
+    char path[FILES_NAME_MAX];
+    int rv = is_durable ? files_sync(files, fd) : 0;
+    draft_files_path(draft->number, path);
+    if (rv == 0)
+        rv = files_rename(files, temporary, path);
+    return rv == 0 && is_durable ? files_sync(files, files->draft) : rv;
 }
 
 static int promote(struct replica_draft *draft)
 {
     char temporary[FILES_NAME_MAX];
     int fd, rv;
-    snprintf(temporary, sizeof temporary, "%llu.new", (unsigned long long)draft->number);
-    fd = openat(draft->files->draft, temporary, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW,
-                atomic_load(&draft->sealed) ? 0400 : 0600);
-    if (fd < 0)
-        return files_errno();
+    snprintf(temporary, sizeof temporary, DRAFT_DIRECTORY "%llu.new", (unsigned long long)draft->number);
+    rv = files_create(draft->files, temporary, &fd);
+    if (rv != 0)
+        return rv;
     rv = copy_to(draft, fd);
     if (rv == 0 && !draft->small.is_removed)
         rv = publish(draft, fd, temporary);
     if (rv != 0 || draft->small.is_removed)
-        unlinkat(draft->files->draft, temporary, 0);
+        (void)files_remove(draft->files, temporary);
     if (rv != 0) {
-        close(fd);
+        files_close(draft->files, fd);
         return rv;
     }
     draft_hashes_note_change(draft, 0, atomic_load(&draft->small.size), true);

@@ -6,14 +6,13 @@
  * - A draft is *pinned*, and keeps its descriptor, from the moment a chunk is queued until a sync covers that chunk or
  *   the hashes end. The backlog starts writeback only for a pinned draft.
  * - Every call that can return such an error is made here, and marks the draft as *failed*. A failed draft cannot be
- *   synced or committed until it is truncated to zero bytes. The mark exists only in memory. */
+ *   synced or committed until it is truncated to zero bytes. The log has the mark too, so the next start sets the draft aside. */
 #include "data/draft/draft.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <unistd.h>
+#include <stdlib.h>
 
 /* Pins */
 
@@ -34,13 +33,48 @@ void draft_sync_unpin(struct replica_draft *draft)
         draft_backlog_release_pin(draft->files->backlog);
 }
 
+/* Failures */
+
+void draft_sync_set_failed(struct replica_draft *draft, bool has_failed)
+{
+    if (atomic_exchange(&draft->sync.has_failed, has_failed) != has_failed &&
+        !REPLICA_MUTANT(FORGET_FAILED_DRAFTS))
+        draft_note_set(draft->files, REPLICA_DRAFT_FAILED, draft->number, has_failed);
+}
+
+struct failed_inode {
+    struct files *files;
+    uint64_t inode;
+};
+
+static int fail_if_same(void *context, const char *name)
+{
+    const struct failed_inode *failed = context;
+    struct replica_disk *disk = files_disk(failed->files);
+    const uint64_t number = strtoull(name, NULL, 10);
+    struct replica_disk_status status;
+    char path[FILES_NAME_MAX];
+    draft_files_path(number, path);
+    if (number != 0 && disk->ops->path_status(disk, path, &status) == 0 && status.inode == failed->inode)
+        draft_note_set(failed->files, REPLICA_DRAFT_FAILED, number, true);
+    return 0;
+}
+
+void draft_sync_fail_inode(struct store *store, uint64_t inode)
+{
+    struct failed_inode failed = {.files = files_of(&store->base), .inode = inode};
+    if (!REPLICA_MUTANT(FORGET_FAILED_DRAFTS))
+        (void)store->disk->ops->list(store->disk, "draft", fail_if_same, &failed);
+}
+
 /* Syncs */
 
-/* The sync lock is held. Converts errno. */
-static int fail(struct replica_draft *draft)
+/* The sync lock is held. A writeback error is never NOMEM. */
+static int fail(struct replica_draft *draft, int rv)
 {
-    const int rv = files_errno();
-    atomic_store(&draft->sync.has_failed, true);
+    if (rv == REPLICA_E_NOMEM)
+        return rv;
+    draft_sync_set_failed(draft, true);
     draft_hashes_end(draft);
     return rv;
 }
@@ -49,10 +83,12 @@ static int fail(struct replica_draft *draft)
 static int sync_file(struct replica_draft *draft)
 {
     const uint64_t changes = atomic_load(&draft->sync.changes);
+    int rv;
     if (atomic_load(&draft->sync.has_failed))
         return REPLICA_E_IO;
-    if (fsync(draft->fd) != 0)
-        return fail(draft);
+    rv = files_sync(draft->files, draft->fd);
+    if (rv != 0)
+        return fail(draft, rv);
     pthread_mutex_lock(&draft->hashes.lock);
     if (atomic_load(&draft->sync.changes) == changes)
         draft_sync_unpin(draft);
@@ -78,7 +114,9 @@ void draft_sync_start_writeback(struct replica_draft *draft, uint32_t chunk)
     if (pthread_mutex_trylock(&sync->lock) != 0)
         return;
     if (atomic_load(&sync->is_pinned) && !atomic_load(&sync->was_awaited))
-        replica_file_write_back(draft->fd, chunk * REPLICA_CHUNK_SIZE, REPLICA_CHUNK_SIZE);
+        files_disk(draft->files)
+            ->ops->write_back(files_disk(draft->files), draft->fd, chunk * REPLICA_CHUNK_SIZE,
+                              REPLICA_CHUNK_SIZE);
     pthread_mutex_unlock(&sync->lock);
 }
 
@@ -91,10 +129,11 @@ int draft_sync_await_writeback(struct replica_draft *draft)
     }
     pthread_mutex_lock(&sync->lock);
     atomic_store(&sync->was_awaited, true);
-    if (atomic_load(&sync->is_pinned) && sync_file_range(draft->fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) != 0) {
-        /* Some sandboxes do not offer this call. */
-        const bool is_unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
-        (void)(is_unsupported ? sync_file(draft) : fail(draft));
+    if (atomic_load(&sync->is_pinned)) {
+        struct replica_disk *disk = files_disk(draft->files);
+        const int rv = disk->ops->await_write_back(disk, draft->fd, 0, 0);
+        if (rv != 0)
+            (void)(rv == REPLICA_E_REFUSED ? sync_file(draft) : fail(draft, rv));
     }
     pthread_mutex_unlock(&sync->lock);
     return atomic_load(&sync->has_failed) ? REPLICA_E_IO : 0;

@@ -11,13 +11,8 @@
 #include "replica/error.h"
 
 #include <assert.h>
-#include <fcntl.h>
-#include <linux/fs.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <unistd.h>
 
 struct whole {
     struct replica_draft *draft;
@@ -79,7 +74,7 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
     size_t n = replica_merkle_chunk_size(whole->size, chunk);
     bool below = draft_base_has(draft->base, chunk), shared = is_shared(whole, chunk);
     int rv = below ? draft_base_read(draft->base, whole->bytes, n, at, whole->verified)
-                   : replica_file_read_all(draft->fd, whole->bytes, n, at);
+                   : files_read(draft->files, draft->fd, whole->bytes, n, at);
     assert(whole->to >= 0);
     if (rv != 0)
         return rv;
@@ -92,8 +87,8 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
         return 0;
     rv = store_space_check_disk(&draft->files->store, n);
     if (rv == 0)
-        rv = replica_file_write_all(whole->to, whole->bytes, n, at);
-    replica_file_write_back(whole->to, at, n);
+        rv = files_write(draft->files, whole->to, whole->bytes, n, at);
+    files_disk(draft->files)->ops->write_back(files_disk(draft->files), whole->to, at, n);
     return rv;
 }
 
@@ -142,13 +137,14 @@ static bool is_worth_summing(const struct whole *whole, uint64_t checksum)
 static void try_to_clone(struct whole *whole)
 {
     struct replica_contents *contents = &whole->draft->files->store.base;
+    struct replica_disk *disk = files_disk(whole->draft->files);
     struct replica_contents_hold *hold;
     int from;
     if (whole->base == NULL || replica_contents_hold(contents, whole->base, REPLICA_RANGE_ALL, &hold) != 0)
         return;
     if (replica_contents_open_file(contents, whole->base, false, &from) == 0) {
-        whole->cloned = ioctl(whole->to, FICLONE, from) == 0;
-        close(from);
+        whole->cloned = disk->ops->clone(disk, whole->to, from);
+        disk->ops->close(disk, from);
     }
     replica_contents_unhold(&hold);
 }
@@ -159,9 +155,9 @@ static int fill(struct whole *whole)
         whole->base == NULL ? 0 : replica_contents_checksum(&whole->draft->files->store.base, whole->base);
     int rv;
     whole->verified = !is_worth_summing(whole, checksum);
-    if (ftruncate(whole->to, (off_t)whole->size) != 0)
-        return files_errno();
-    rv = copy_all(whole);
+    rv = files_resize(whole->draft->files, whole->to, whole->size);
+    if (rv == 0)
+        rv = copy_all(whole);
     if (rv != 0 || whole->verified)
         return rv;
     rv = sum_others(whole);
@@ -169,8 +165,10 @@ static int fill(struct whole *whole)
         return rv;
     whole->verified = true; /* finds what is damaged */
     whole->cloned = false;
-    return ftruncate(whole->to, 0) != 0 || ftruncate(whole->to, (off_t)whole->size) != 0 ? files_errno()
-                                                                                         : copy_all(whole);
+    rv = files_resize(whole->draft->files, whole->to, 0);
+    if (rv == 0)
+        rv = files_resize(whole->draft->files, whole->to, whole->size);
+    return rv != 0 ? rv : copy_all(whole);
 }
 
 static int begin_whole(struct whole *whole, struct replica_draft *draft)
@@ -178,10 +176,10 @@ static int begin_whole(struct whole *whole, struct replica_draft *draft)
     int64_t mtime_ns;
     whole->draft = draft;
     whole->base = draft->base->reader == NULL ? NULL : replica_contents_reader_id(draft->base->reader);
-    replica_draft_look(draft, &whole->size, &mtime_ns);
+    const int rv = replica_draft_look(draft, &whole->size, &mtime_ns);
     whole->chunks = replica_merkle_chunks(whole->size);
     whole->bytes = malloc(REPLICA_CHUNK_SIZE);
-    return whole->bytes == NULL ? REPLICA_E_NOMEM : 0;
+    return whole->bytes == NULL ? REPLICA_E_NOMEM : rv;
 }
 
 /* A content */
@@ -193,8 +191,10 @@ static bool is_known(const struct whole *whole, uint32_t chunk)
 
 static int hash_rest(struct whole *whole)
 {
-    const struct replica_file_reading reading = {
-        .fd = whole->to, .length = whole->size, .known = whole->known};
+    const struct replica_file_reading reading = {.disk = files_disk(whole->draft->files),
+                                                 .fd = whole->to,
+                                                 .length = whole->size,
+                                                 .known = whole->known};
     int rv = whole->hashed ? 0 : draft_hashes_complete(whole->draft, &reading, whole->ids, &whole->own);
     whole->hashed = rv == 0;
     return rv;
@@ -213,7 +213,7 @@ static bool is_worth_sharing(const struct whole *whole)
 /* Copies only the chunks that cannot be shared with the base. */
 static int fill_own(struct whole *whole)
 {
-    int rv = ftruncate(whole->to, (off_t)whole->size) != 0 ? files_errno() : 0;
+    int rv = files_resize(whole->draft->files, whole->to, whole->size);
     assert(whole->base != NULL);
     memcpy(whole->shared, whole->known, whole->chunks / 8 + 1);
     if (rv == 0)
@@ -277,8 +277,8 @@ static int adopt_whole(struct whole *whole, struct replica_content_id *ret_id)
     }
     if (rv == REPLICA_E_REFUSED)
         rv = adopt_file(whole, name, false, ret_id);
-    close(whole->to);
-    unlinkat(files->directory, name, 0);
+    files_close(files, whole->to);
+    (void)files_remove(files, name);
     return rv;
 }
 
@@ -333,19 +333,19 @@ int replica_draft_make_whole(struct replica_draft *draft)
     if (rv == 0)
         rv = files_make_temporary(draft->files, name, &whole.to);
     if (rv == 0) {
-        unlinkat(draft->files->directory, name, 0); /* it goes with its last descriptor */
+        (void)files_remove(draft->files, name); /* it goes with its last descriptor */
         try_to_clone(&whole);
         rv = fill(&whole);
     }
     pthread_rwlock_unlock(&draft->lock);
     free(whole.bytes);
     if (rv != 0 && whole.to >= 0)
-        close(whole.to);
+        files_close(draft->files, whole.to);
     if (rv != 0)
         return rv;
     pthread_mutex_lock(&draft->files->drafts_lock);
     if (draft->whole >= 0) /* somebody else was faster */
-        close(whole.to);
+        files_close(draft->files, whole.to);
     else
         draft->whole = whole.to;
     pthread_mutex_unlock(&draft->files->drafts_lock);

@@ -1,7 +1,8 @@
-/* Bringing local files in: hashing while copying; drafts without a copy. */
-#include "data/draft/draft.h"
+/* Bringing local files in: hashing while copying. */
+#include "data/store/files.h"
 
 #include "replica/contents_files_source.h"
+#include "replica/contents_files_write.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -151,7 +152,7 @@ static int begin_copy(struct intake *intake)
     if (at_once && !intake->frozen)
         show_writes(intake);
     if (!intake->cloned)
-        return ftruncate(intake->to, intake->before.st_size) == 0 ? 0 : files_errno();
+        return ftruncate(intake->to, intake->before.st_size) == 0 ? 0 : replica_error_of_errno(errno);
     return fstat(intake->to, &status) == 0 && status.st_size == intake->before.st_size ? 0 : REPLICA_E_BUSY;
 }
 
@@ -174,7 +175,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
         rv = hash_source(intake, &ids, &checksum);
     store_space_set_copying(&files->store, &intake->remaining, 0);
     if (close(intake->to) != 0 && rv == 0) {
-        rv = files_errno();
+        rv = replica_error_of_errno(errno);
         free(ids);
     }
     if (rv == 0) {
@@ -188,7 +189,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
                        ret_id);
         free(ids);
     }
-    unlinkat(files->directory, temporary, 0);
+    (void)files_remove(files, temporary);
     return rv;
 }
 
@@ -220,8 +221,8 @@ static int ingest_whole(struct intake *intake, struct replica_content_id *ret_id
     return rv == REPLICA_E_NOSPACE ? find_held(intake, ret_id) : rv;
 }
 
-/* One that goes into a pack; is_draft: it takes the place of a file that goes. */
-static int add_packed(struct intake *intake, const uint8_t *bytes, size_t n, bool is_draft,
+/* One that goes into a pack. */
+static int add_packed(struct intake *intake, const uint8_t *bytes, size_t n,
                       struct replica_content_id *ret_id)
 {
     struct replica_hash hash;
@@ -229,7 +230,7 @@ static int add_packed(struct intake *intake, const uint8_t *bytes, size_t n, boo
         return REPLICA_E_CANCELLED;
     replica_merkle_chunk(bytes, n, &hash);
     return store_add(&intake->files->store,
-                     &(struct store_incoming){.ids = &hash, .length = n, .data = bytes, .is_new = !is_draft},
+                     &(struct store_incoming){.ids = &hash, .length = n, .data = bytes, .is_new = true},
                      ret_id);
 }
 
@@ -242,14 +243,14 @@ static int ingest_packed(struct intake *intake, struct replica_content_id *ret_i
     if (rv == 0 && (replica_files_source_look(intake->from, &after) != 0 ||
                     !replica_files_source_is_unchanged(&intake->before, &after)))
         rv = REPLICA_E_BUSY;
-    return rv != 0 ? rv : add_packed(intake, bytes, n, false, ret_id);
+    return rv != 0 ? rv : add_packed(intake, bytes, n, ret_id);
 }
 
 /* Errors: INVALID (no regular file), TOOBIG, IO. */
 static int look_at_source(struct intake *intake)
 {
     if (replica_files_source_look(intake->from, &intake->before) != 0)
-        return files_errno();
+        return replica_error_of_errno(errno);
     if (!S_ISREG(intake->before.st_mode))
         return REPLICA_E_INVALID;
     return (uint64_t)intake->before.st_size > REPLICA_CONTENT_SIZE_MAX ? REPLICA_E_TOOBIG : 0;
@@ -281,100 +282,9 @@ int replica_contents_files_ingest_fd(struct replica_contents *contents, int fd,
                             .writer = REPLICA_FILE_WRITER_INIT,
                             .progress = progress,
                             .context = context};
+    assert(intake.files->is_local);
     int rv = ingest_source(&intake, ret_id);
     if (own >= 0)
         close(own);
-    return rv;
-}
-
-/* Before all of it is read. */
-static int check_capacity(const struct intake *intake)
-{
-    int rv;
-    pthread_mutex_lock(&intake->files->store.lock);
-    rv = store_space_check_capacity(&intake->files->store, allocated(intake));
-    pthread_mutex_unlock(&intake->files->store.lock);
-    return rv;
-}
-
-static int hash_draft(struct intake *intake, struct replica_draft *draft, struct replica_hash **ret_ids,
-                      uint64_t *ret_checksum)
-{
-    const struct replica_file_reading reading = {.fd = intake->from,
-                                                 .length = (uint64_t)intake->before.st_size,
-                                                 .progress = on_progress,
-                                                 .context = intake};
-    struct replica_hash *ids = malloc(replica_merkle_chunks(reading.length) * sizeof *ids);
-    int rv = ids == NULL ? REPLICA_E_NOMEM : draft_hashes_complete(draft, &reading, ids, ret_checksum);
-    if (rv == 0)
-        rv = check_still(intake, *ret_checksum);
-    if (rv == 0)
-        *ret_ids = ids;
-    else
-        free(ids);
-    return rv;
-}
-
-static int adopt_packed(struct intake *intake, struct replica_draft *draft, struct replica_content_id *ret_id)
-{
-    uint8_t bytes[REPLICA_CONTENTS_PACKED_MAX];
-    size_t n;
-    const int rv = draft_bytes_read(draft, bytes, sizeof bytes, 0, true, &n);
-    _Static_assert(DRAFT_SLOT_DATA <= sizeof bytes, "a small draft needs no file for its commit");
-    return rv != 0 ? rv : add_packed(intake, bytes, n, true, ret_id);
-}
-
-/* It lies still: nobody but the node has it open. */
-static int adopt(struct intake *intake, struct replica_draft *draft, struct replica_content_id *ret_id)
-{
-    struct replica_hash *ids;
-    char name[FILES_NAME_MAX], path[STORE_PATH_MAX];
-    uint64_t checksum, size;
-    int64_t mtime_ns;
-    int rv;
-    replica_draft_look(draft, &size, &mtime_ns);
-    if (size == 0)
-        return replica_contents_ingest(&intake->files->store.base, "", 0, ret_id);
-    if (size <= REPLICA_CONTENTS_PACKED_MAX)
-        return adopt_packed(intake, draft, ret_id);
-    intake->from = draft->fd;
-    if (fstat(intake->from, &intake->before) != 0)
-        return files_errno();
-    rv = check_capacity(intake);
-    if (rv == 0)
-        rv = hash_draft(intake, draft, &ids, &checksum);
-    if (rv != 0)
-        return rv;
-    draft_files_name(draft->number, name);
-    snprintf(path, sizeof path, "draft/%s", name);
-    rv = store_add(&intake->files->store,
-                   &(struct store_incoming){.ids = ids,
-                                            .checksum = checksum,
-                                            .length = (uint64_t)intake->before.st_size,
-                                            .path = path,
-                                            .is_exposed = true,
-                                            .progress = on_progress,
-                                            .context = intake},
-                   ret_id);
-    free(ids);
-    return rv;
-}
-
-int replica_contents_files_ingest_draft(struct replica_contents *contents, uint64_t number,
-                                        int (*progress)(void *context, uint64_t bytes), void *context,
-                                        struct replica_content_id *ret_id)
-{
-    struct intake intake = {.files = files_of(contents), .to = -1, .progress = progress, .context = context};
-    struct replica_draft *draft;
-    int rv = replica_draft_open(contents, number, &draft);
-    if (rv != 0)
-        return rv;
-    replica_draft_freeze(draft);
-    replica_draft_rest(draft);
-    rv = draft_base_is_needed(draft) ? draft_whole_adopt(draft, progress, context, ret_id)
-                                     : adopt(&intake, draft, ret_id);
-    if (rv == 0)
-        draft_set_became(draft, ret_id);
-    replica_draft_close(&draft);
     return rv;
 }

@@ -1,88 +1,17 @@
-/* Assembles the store of a node from its directories, the chunk store and the drafts. */
+/* The store with its drafts on a directory of the local file system. */
 #include "data/draft/draft.h"
-
-#include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
-#include <unistd.h>
-
-static void destroy(struct replica_contents *contents)
-{
-    struct files *files = files_of(contents);
-    const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
-    draft_close_all(files);
-    free(files->derived);
-    store_close(&files->store);
-    for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
-        if (fds[i] >= 0)
-            close(fds[i]);
-    files->store.disk->ops->destroy(files->store.disk);
-    pthread_mutex_destroy(&files->drafts_lock);
-    pthread_mutex_destroy(&files->slabs_lock);
-    free(files);
-}
-
-static int open_directory(const struct files *files, const char *name, int *ret_fd)
-{
-    if (mkdirat(files->directory, name, 0700) != 0 && errno != EEXIST)
-        return files_errno();
-    *ret_fd = openat(files->directory, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return *ret_fd >= 0 ? 0 : files_errno();
-}
-
-static int open_directories(struct files *files)
-{
-    int rv = open_directory(files, "draft", &files->draft);
-    if (rv == 0)
-        rv = open_directory(files, "quarantine", &files->quarantine);
-    if (rv == 0)
-        rv = open_directory(files, "data", &files->data);
-    return rv != 0 ? rv : open_directory(files, "tmp", &files->temporary);
-}
-
-/* Only the first addition to a table can fail, and a draft that exists on disk must get its slot. */
-static int allocate_table(struct replica_table *table)
-{
-    struct replica_slot slot;
-    const int rv = replica_table_add(table, &slot, 0);
-    if (rv == 0)
-        replica_table_remove(table, &slot);
-    return rv;
-}
 
 int replica_contents_files_open(const char *path, const struct replica_contents_options *options,
                                 struct replica_contents **ret_contents)
 {
-    struct files *files = calloc(1, sizeof *files);
     struct replica_disk *disk;
-    int rv = files == NULL ? REPLICA_E_NOMEM : replica_disk_posix_open(path, &disk);
-    if (rv != 0) {
-        free(files);
-        return rv;
-    }
-    rv = store_init(&files->store, disk, options);
-    files->ops = store_ops;
-    files->ops.is_derived = draft_derived_exists;
-    files->ops.derived_base = draft_derived_base;
-    files->ops.derived_page = draft_derived_page;
-    files->ops.destroy = destroy;
-    files->store.base.ops = &files->ops;
-    files->directory = replica_disk_posix_root(disk);
-    files->draft = files->quarantine = files->data = files->temporary = -1;
-    pthread_mutex_init(&files->drafts_lock, NULL);
-    pthread_mutex_init(&files->slabs_lock, NULL);
-    if (rv == 0)
-        rv = allocate_table(&files->drafts);
-    if (rv == 0)
-        rv = open_directories(files);
-    if (rv == 0)
-        rv = store_recover(&files->store);
-    if (rv == 0)
-        rv = draft_small_load_all(files);
+    int rv = replica_disk_posix_open(path, &disk);
     if (rv != 0)
-        destroy(&files->store.base);
+        return rv;
+    rv = replica_draft_store_open(disk, options, ret_contents);
+    if (rv == 0)
+        files_of(*ret_contents)->is_local = true;
     else
-        *ret_contents = &files->store.base;
+        disk->ops->destroy(disk);
     return rv;
 }

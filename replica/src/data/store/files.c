@@ -1,22 +1,44 @@
-/* The store of a node: its directories on the file system. */
+/* File operations of drafts. The disk's errors about names become IO, so that callers do not mistake them for their own. */
 #include "data/store/files.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-int files_errno(void)
+static int hide_name_error(int code)
 {
-    return replica_error_of_errno(errno);
+    return code == REPLICA_E_NOTFOUND || code == REPLICA_E_EXISTS || code == REPLICA_E_DENIED ? REPLICA_E_IO
+                                                                                              : code;
 }
 
-int files_make_temporary(struct files *files, char ret_path[STORE_PATH_MAX], int *ret_fd)
+int files_open(const struct files *files, const char *path, enum replica_disk_mode mode, int *ret_file)
+{
+    const int rv = files_disk(files)->ops->open(files_disk(files), path, mode, ret_file);
+    return rv == REPLICA_E_NOTFOUND ? rv : hide_name_error(rv);
+}
+
+int files_create(const struct files *files, const char *path, int *ret_file)
+{
+    struct replica_disk *disk = files_disk(files);
+    int rv = disk->ops->open(disk, path, REPLICA_DISK_CREATE_UPDATE, ret_file);
+    if (rv == REPLICA_E_EXISTS && (rv = files_remove(files, path)) == 0)
+        rv = disk->ops->open(disk, path, REPLICA_DISK_CREATE_UPDATE, ret_file);
+    return hide_name_error(rv);
+}
+
+int files_rename(const struct files *files, const char *from, const char *to)
+{
+    return hide_name_error(files_disk(files)->ops->rename(files_disk(files), from, to));
+}
+
+int files_remove(const struct files *files, const char *path)
+{
+    const int rv = files_disk(files)->ops->remove(files_disk(files), path);
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTEMPTY ? 0 : rv;
+}
+
+int files_make_temporary(struct files *files, char ret_path[STORE_PATH_MAX], int *ret_file)
 {
     store_add_temporary(&files->store, ret_path);
-    *ret_fd = openat(files->directory, ret_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    return *ret_fd < 0 ? files_errno() : 0;
+    return files_create(files, ret_path, ret_file);
 }
 
 uint64_t replica_contents_files_hashed(const struct replica_contents *contents)
@@ -29,40 +51,4 @@ struct files *files_of(const struct replica_contents *contents)
     struct files *files = (struct files *)contents;
     assert(contents->ops == &files->ops);
     return files;
-}
-
-/* Directories that somebody has removed */
-
-static bool is_in_place(int parent, const char *name, int fd)
-{
-    struct stat used, named;
-    if (fstatat(parent, name, &named, 0) != 0)
-        return errno != ENOENT && errno != ENOTDIR;
-    return fstat(fd, &used) != 0 || (used.st_ino == named.st_ino && used.st_dev == named.st_dev);
-}
-
-static bool has_all_data_directories(struct files *files)
-{
-    struct stat status;
-    bool has_all = true;
-    int rv;
-    if (fstat(files->data, &status) != 0 || (status.st_mtim.tv_sec == files->data_changed.tv_sec &&
-                                             status.st_mtim.tv_nsec == files->data_changed.tv_nsec))
-        return true;
-    pthread_mutex_lock(&files->store.lock);
-    rv = store_recover_find_directories(&files->store, false, &has_all);
-    pthread_mutex_unlock(&files->store.lock);
-    if (rv == 0 && has_all)
-        files->data_changed = status.st_mtim;
-    return has_all;
-}
-
-bool replica_contents_files_is_broken(struct replica_contents *contents)
-{
-    struct files *files = files_of(contents);
-    return !is_in_place(files->directory, "data", files->data) ||
-           !is_in_place(files->directory, "tmp", files->temporary) ||
-           !is_in_place(files->directory, "draft", files->draft) ||
-           !is_in_place(files->directory, "quarantine", files->quarantine) ||
-           !has_all_data_directories(files);
 }

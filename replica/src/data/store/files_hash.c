@@ -2,16 +2,14 @@
  * have. */
 #include "replica/contents_files_hash.h"
 
-#include "data/store/files.h"
+#include "replica/contents_files_write.h"
 #include "replica/error.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define THREADS_MAX 16                  /* Hashing and writing keep up with the one thread that reads. */
 #define THREAD_SIZE ((uint64_t)4 << 20) /* for each thread at least: below, it costs as much as its hashing */
@@ -40,6 +38,15 @@ struct part {
     uint8_t *chunk;
 };
 
+/* As the disk's seek. */
+static int seek(const struct replica_file_reading *reading, uint64_t offset, bool finds_hole,
+                uint64_t *ret_offset)
+{
+    return reading->disk != NULL
+               ? reading->disk->ops->seek(reading->disk, reading->fd, offset, finds_hole, ret_offset)
+               : replica_file_seek(reading->fd, offset, finds_hole, ret_offset);
+}
+
 /* Whether [at, at + n) is a hole. Runs are looked up as the reading comes past them. */
 static bool is_hole(struct part *part, uint64_t at, uint64_t n)
 {
@@ -47,11 +54,11 @@ static bool is_hole(struct part *part, uint64_t at, uint64_t n)
     if (reading->shared)
         return false;
     while (part->hole <= at && part->data < reading->length) {
-        off_t data = lseek(reading->fd, (off_t)at, SEEK_DATA),
-              hole = data < 0 ? -1 : lseek(reading->fd, data, SEEK_HOLE);
-        bool none = data < 0 && errno == ENXIO;
-        part->data = none ? reading->length : hole < 0 ? at : (uint64_t)data;
-        part->hole = none || hole < 0 ? reading->length : (uint64_t)hole;
+        uint64_t data, hole;
+        const int rv = seek(reading, at, false, &data);
+        const bool is_found = rv == 0 && seek(reading, data, true, &hole) == 0;
+        part->data = is_found ? data : rv == REPLICA_E_NOTFOUND ? reading->length : at;
+        part->hole = is_found ? hole : reading->length;
     }
     return part->data >= at + n;
 }
@@ -76,7 +83,9 @@ static int read_next(struct part *part)
         size_t n = replica_merkle_chunk_size(reading->length, run->next++);
         part->zero = is_hole(part, offset, n);
         if (!part->zero)
-            rv = replica_file_read_all(reading->fd, part->chunk, n, offset);
+            rv = reading->disk != NULL
+                     ? reading->disk->ops->read(reading->disk, reading->fd, part->chunk, n, offset)
+                     : replica_file_read_all(reading->fd, part->chunk, n, offset);
         if (rv == REPLICA_E_CORRUPT)
             rv = REPLICA_E_BUSY; /* it became shorter */
     }
@@ -132,6 +141,8 @@ static void *help(void *run)
 
 static bool start_helper(struct run *run, pthread_t *ret_thread)
 {
+    if (run->reading->disk != NULL && run->reading->disk->is_single_threaded)
+        return false;
     if (atomic_fetch_add(&helping, 1) + 1 < (int)replica_file_cpus() &&
         pthread_create(ret_thread, NULL, help, run) == 0)
         return true;

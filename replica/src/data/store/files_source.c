@@ -1,6 +1,7 @@
 #include "replica/contents_files_source.h"
 
 #include "data/store/files.h"
+#include "replica/contents_files_write.h"
 #include "replica/error.h"
 
 #include <assert.h>

@@ -153,6 +153,7 @@ struct store {
     struct replica_contents base;
     struct replica_disk *disk;
     struct replica_contents_options options;
+    void (*on_sync_error)(struct store *store, uint64_t inode); /* may be NULL */
     bool can_punch;
     uint64_t missing; /* replica_contents_status */
     uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */

@@ -59,10 +59,13 @@ int store_file_status(struct store *store, uint64_t file, struct replica_disk_st
 int store_file_sync_path(struct store *store, const char *path)
 {
     struct replica_disk *disk = store->disk;
+    struct replica_disk_status status;
     int handle, rv = disk->ops->open(disk, path, REPLICA_DISK_READ, &handle);
     if (rv != 0)
         return rv;
     rv = disk->ops->sync(disk, handle);
+    if (rv != 0 && store->on_sync_error != NULL && disk->ops->status(disk, handle, &status) == 0)
+        store->on_sync_error(store, status.inode);
     disk->ops->close(disk, handle);
     return rv;
 }

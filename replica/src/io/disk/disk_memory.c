@@ -88,12 +88,13 @@ static int memory_open(struct replica_disk *disk, const char *path, enum replica
                        int *ret_file)
 {
     struct disk_memory *m = disk_memory_of(disk);
+    const bool creates = mode == REPLICA_DISK_CREATE || mode == REPLICA_DISK_CREATE_UPDATE;
     int rv = begin(m);
-    if (rv == 0 && mode == REPLICA_DISK_CREATE)
+    if (rv == 0 && creates)
         rv = disk_memory_inode_check_free_name(m, path);
     if (rv != 0)
         return rv;
-    if (mode == REPLICA_DISK_CREATE)
+    if (creates)
         disk_memory_inode_add_name(m, path, disk_memory_inode_new(m, false));
     struct disk_inode *inode = disk_memory_inode_lookup(m, path);
     if (inode == NULL)
@@ -130,11 +131,28 @@ static int memory_read(struct replica_disk *disk, int file, void *data, size_t n
     return 0;
 }
 
+static int memory_read_some(struct replica_disk *disk, int file, void *data, size_t n, uint64_t offset,
+                            size_t *ret_n)
+{
+    const uint64_t size = handle_of(disk_memory_of(disk), file)->inode->size,
+                   left = offset < size ? size - offset : 0;
+    const size_t part = n < left ? n : (size_t)left;
+    const int rv = memory_read(disk, file, data, part, offset);
+    if (rv == 0)
+        *ret_n = part;
+    return rv;
+}
+
+static void memory_expect_random_reads(struct replica_disk *disk, int file)
+{
+    (void)handle_of(disk_memory_of(disk), file);
+}
+
 static int memory_write(struct replica_disk *disk, int file, const void *data, size_t n, uint64_t offset)
 {
     struct disk_memory *m = disk_memory_of(disk);
     const struct disk_handle *handle = handle_of(m, file);
-    if (is_fault_beginning(m) && handle->mode != REPLICA_DISK_READ && n > 0) {
+    if (is_fault_beginning(m) && handle->mode != REPLICA_DISK_READ && offset % SECTOR + n > SECTOR) {
         uint64_t seed = m->stats.operations;
         (void)disk_memory_data_write(m, handle->inode, data, disk_memory_draw(&seed) % n, offset);
     }
@@ -147,6 +165,39 @@ static void memory_write_back(struct replica_disk *disk, int file, uint64_t offs
     (void)offset;
     (void)n;
     (void)handle_of(disk_memory_of(disk), file);
+}
+
+static int memory_await_write_back(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    struct disk_memory *m = disk_memory_of(disk);
+    memory_write_back(disk, file, offset, (size_t)n);
+    m->stats.failed_syncs += is_fault_beginning(m) && m->fault.count != UINT64_MAX;
+    return begin(m);
+}
+
+static int memory_allocate(struct replica_disk *disk, int file, uint64_t offset, uint64_t n, bool keeps_size)
+{
+    const int rv = begin_change(disk_memory_of(disk), file);
+    (void)offset;
+    (void)n;
+    (void)keeps_size;
+    return rv != 0 ? rv : REPLICA_E_REFUSED;
+}
+
+static bool memory_clone(struct replica_disk *disk, int file, int from)
+{
+    (void)handle_of(disk_memory_of(disk), file);
+    (void)handle_of(disk_memory_of(disk), from);
+    return false;
+}
+
+static int memory_set_mtime(struct replica_disk *disk, int file, int64_t mtime_ns)
+{
+    struct disk_memory *m = disk_memory_of(disk);
+    const int rv = begin(m);
+    if (rv == 0)
+        handle_of(m, file)->inode->mtime_ns = (uint64_t)mtime_ns;
+    return rv;
 }
 
 static int memory_resize(struct replica_disk *disk, int file, uint64_t size)
@@ -186,6 +237,31 @@ static bool memory_has_data(struct replica_disk *disk, int file, uint64_t offset
     return false;
 }
 
+static int memory_seek(struct replica_disk *disk, int file, uint64_t offset, bool finds_hole,
+                       uint64_t *ret_offset)
+{
+    const struct disk_inode *inode = handle_of(disk_memory_of(disk), file)->inode;
+    size_t at = disk_memory_data_find(inode, offset / BLOCK);
+    uint64_t found = offset;
+    if (offset >= inode->size)
+        return REPLICA_E_NOTFOUND;
+    if (finds_hole) {
+        for (; at < inode->slot_count && inode->slots[at].index == found / BLOCK &&
+               inode->slots[at].cached != NULL;
+             at++)
+            found = (inode->slots[at].index + 1) * BLOCK;
+        *ret_offset = found < inode->size ? found : inode->size;
+        return 0;
+    }
+    while (at < inode->slot_count && inode->slots[at].cached == NULL)
+        at++;
+    if (at == inode->slot_count || inode->slots[at].index * BLOCK >= inode->size)
+        return REPLICA_E_NOTFOUND;
+    found = inode->slots[at].index * BLOCK;
+    *ret_offset = found > offset ? found : offset;
+    return 0;
+}
+
 static int memory_sync(struct replica_disk *disk, int file)
 {
     struct disk_memory *m = disk_memory_of(disk);
@@ -221,18 +297,32 @@ static int memory_protect(struct replica_disk *disk, int file)
     return rv;
 }
 
-static int memory_status(struct replica_disk *disk, int file, struct replica_disk_status *ret_status)
+static int get_status(struct disk_memory *m, const struct disk_inode *inode,
+                      struct replica_disk_status *ret_status)
 {
-    struct disk_memory *m = disk_memory_of(disk);
-    const struct disk_inode *inode = handle_of(m, file)->inode;
     int rv = begin(m);
     if (rv != 0)
         return rv;
-    if (inode->is_directory)
-        return REPLICA_E_CORRUPT;
-    *ret_status = (struct replica_disk_status){
-        .size = inode->size, .inode = inode->number, .mtime_ns = inode->mtime_ns, .links = inode->links};
+    if (inode == NULL || inode->is_directory)
+        return inode == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_CORRUPT;
+    *ret_status = (struct replica_disk_status){.size = inode->size,
+                                               .allocated = inode->blocks * BLOCK,
+                                               .inode = inode->number,
+                                               .mtime_ns = inode->mtime_ns,
+                                               .links = inode->links,
+                                               .is_protected = inode->is_protected};
     return 0;
+}
+
+static int memory_status(struct replica_disk *disk, int file, struct replica_disk_status *ret_status)
+{
+    return get_status(disk_memory_of(disk), handle_of(disk_memory_of(disk), file)->inode, ret_status);
+}
+
+static int memory_path_status(struct replica_disk *disk, const char *path,
+                              struct replica_disk_status *ret_status)
+{
+    return get_status(disk_memory_of(disk), disk_memory_inode_lookup(disk_memory_of(disk), path), ret_status);
 }
 
 static int memory_link(struct replica_disk *disk, const char *from, const char *to)
@@ -257,7 +347,9 @@ static int memory_rename(struct replica_disk *disk, const char *from, const char
     struct disk_inode *inode = disk_memory_inode_lookup(m, from);
     int rv = begin(m);
     if (rv == 0)
-        rv = inode == NULL ? REPLICA_E_NOTFOUND : disk_memory_inode_remove_name(m, to);
+        rv = inode == NULL ? REPLICA_E_NOTFOUND : disk_memory_inode_check_free_name(m, to);
+    if (rv == REPLICA_E_EXISTS)
+        rv = disk_memory_inode_remove_name(m, to);
     if (rv != 0)
         return rv;
     disk_memory_inode_add_name(m, to, inode);
@@ -306,6 +398,12 @@ static int memory_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
     return rv;
 }
 
+static uint64_t memory_handles_max(struct replica_disk *disk)
+{
+    (void)disk;
+    return UINT64_MAX;
+}
+
 static void memory_destroy(struct replica_disk *disk)
 {
     struct disk_memory *m = disk_memory_of(disk);
@@ -319,21 +417,30 @@ static const struct replica_disk_ops memory_ops = {
     .open = memory_open,
     .close = memory_close,
     .read = memory_read,
+    .read_some = memory_read_some,
+    .expect_random_reads = memory_expect_random_reads,
     .write = memory_write,
     .write_back = memory_write_back,
+    .await_write_back = memory_await_write_back,
+    .allocate = memory_allocate,
+    .clone = memory_clone,
+    .set_mtime = memory_set_mtime,
     .resize = memory_resize,
     .punch = memory_punch,
     .has_data = memory_has_data,
+    .seek = memory_seek,
     .sync = memory_sync,
     .drop_cache = memory_drop_cache,
     .protect = memory_protect,
     .status = memory_status,
+    .path_status = memory_path_status,
     .link = memory_link,
     .rename = memory_rename,
     .remove = memory_remove,
     .make_directory = memory_make_directory,
     .list = memory_list,
     .free_bytes = memory_free_bytes,
+    .handles_max = memory_handles_max,
     .destroy = memory_destroy,
 };
 
@@ -342,7 +449,7 @@ int replica_disk_memory_new(struct replica_disk **ret_disk)
     struct disk_memory *m = calloc(1, sizeof *m);
     if (m == NULL)
         return REPLICA_E_NOMEM;
-    m->base.ops = &memory_ops;
+    m->base = (struct replica_disk){.ops = &memory_ops, .is_single_threaded = true};
     m->limit_bytes = UINT64_MAX;
     m->can_punch = true;
     m->root = disk_memory_inode_new(m, true);

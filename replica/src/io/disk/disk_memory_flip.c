@@ -36,13 +36,30 @@ struct pick {
     size_t bytes;
 };
 
-/* The disk must have an allocated block. */
-static struct pick pick_block(const struct disk_memory *m, uint64_t *random)
+static uint64_t exposed_blocks(const struct disk_memory *m, const struct disk_inode *file)
 {
-    uint64_t rank = disk_memory_draw(random) % (m->stats.allocated_bytes / BLOCK);
+    const struct disk_inode *drafts = disk_memory_inode_lookup(m, "draft");
+    for (size_t i = 0; drafts != NULL && i < drafts->name_count; i++)
+        if (drafts->names[i].cached == file || drafts->names[i].durable == file)
+            return 0;
+    return file->links > 0 || file->handles > 0 ? file->blocks : 0;
+}
+
+static uint64_t count_exposed(const struct disk_memory *m)
+{
+    uint64_t blocks = 0;
+    REPLICA_LIST_EACH (const struct disk_inode, file, &m->inodes, link)
+        blocks += exposed_blocks(m, file);
+    return blocks;
+}
+
+/* exposed: from count_exposed, and not 0. */
+static struct pick pick_block(const struct disk_memory *m, uint64_t exposed, uint64_t *random)
+{
+    uint64_t rank = disk_memory_draw(random) % exposed;
     const struct disk_inode *file = REPLICA_ITEM(m->inodes.first, struct disk_inode, link);
     for (;; file = REPLICA_ITEM(file->link.next, struct disk_inode, link)) {
-        uint64_t blocks = file->links > 0 || file->handles > 0 ? file->blocks : 0;
+        uint64_t blocks = exposed_blocks(m, file);
         if (rank < blocks)
             break;
         rank -= blocks;
@@ -57,9 +74,10 @@ static struct pick pick_block(const struct disk_memory *m, uint64_t *random)
 bool replica_disk_memory_flip_any(struct replica_disk *disk, uint64_t seed)
 {
     const struct disk_memory *m = disk_memory_of(disk);
-    if (m->stats.allocated_bytes == 0)
+    const uint64_t exposed = count_exposed(m);
+    if (exposed == 0)
         return false;
-    struct pick pick = pick_block(m, &seed);
+    struct pick pick = pick_block(m, exposed, &seed);
     size_t bytes = pick.slot->cached->used < pick.bytes ? pick.slot->cached->used : pick.bytes;
     size_t within = disk_memory_draw(&seed) % bytes;
     flip(pick.slot, within, (unsigned)disk_memory_draw(&seed));
@@ -69,11 +87,12 @@ bool replica_disk_memory_flip_any(struct replica_disk *disk, uint64_t seed)
 bool replica_disk_memory_misdirect(struct replica_disk *disk, uint64_t seed)
 {
     const struct disk_memory *m = disk_memory_of(disk);
-    if (m->stats.allocated_bytes / BLOCK < 2)
+    const uint64_t exposed = count_exposed(m);
+    if (exposed < 2)
         return false;
-    struct pick from = pick_block(m, &seed), to = from;
+    struct pick from = pick_block(m, exposed, &seed), to = from;
     while (to.slot == from.slot)
-        to = pick_block(m, &seed);
+        to = pick_block(m, exposed, &seed);
     memcpy(disk_memory_data_own(&to.slot->cached)->bytes, from.slot->cached->bytes, to.bytes);
     to.slot->cached->used = (uint32_t)to.bytes;
     keep_damage(to.slot);

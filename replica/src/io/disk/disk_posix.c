@@ -2,18 +2,23 @@
 #include "replica/contents_files_write.h"
 #include "replica/disk.h"
 #include "replica/error.h"
+#include "replica/timespec.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #define LARGE_WRITE_MIN (1u << 20) /* Smaller writes gain nothing from replica_file_write. */
+#define STAT_BLOCK      512        /* the unit of st_blocks */
 #define WRITERS         61         /* Files that are written at once rarely share one. */
 
 struct posix_disk {
@@ -43,8 +48,9 @@ static int open_file(struct replica_disk *disk, const char *path, enum replica_d
 {
     static const int flags[] = {[REPLICA_DISK_READ] = O_RDONLY,
                                 [REPLICA_DISK_WRITE] = O_WRONLY,
-                                [REPLICA_DISK_UPDATE] = O_RDWR,
-                                [REPLICA_DISK_CREATE] = O_WRONLY | O_CREAT | O_EXCL};
+                                [REPLICA_DISK_UPDATE] = O_RDWR | O_NOFOLLOW,
+                                [REPLICA_DISK_CREATE] = O_WRONLY | O_CREAT | O_EXCL,
+                                [REPLICA_DISK_CREATE_UPDATE] = O_RDWR | O_CREAT | O_EXCL};
     const int fd = openat(replica_disk_posix_root(disk), path, flags[mode] | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno == EACCES && (mode == REPLICA_DISK_WRITE || mode == REPLICA_DISK_UPDATE)
@@ -66,6 +72,29 @@ static int read_file(struct replica_disk *disk, int file, void *data, size_t n, 
     return replica_file_read_all(file, data, n, offset);
 }
 
+static int read_some(struct replica_disk *disk, int file, void *data, size_t n, uint64_t offset,
+                     size_t *ret_n)
+{
+    size_t done = 0;
+    (void)disk;
+    while (done < n) {
+        const ssize_t got = pread(file, (uint8_t *)data + done, n - done, (off_t)(offset + done));
+        if (got == 0)
+            break;
+        if (got < 0 && errno != EINTR)
+            return replica_error_of_errno(errno);
+        done += got < 0 ? 0 : (size_t)got;
+    }
+    *ret_n = done;
+    return 0;
+}
+
+static void expect_random_reads(struct replica_disk *disk, int file)
+{
+    (void)disk;
+    (void)posix_fadvise(file, 0, 0, POSIX_FADV_RANDOM);
+}
+
 static int write_file(struct replica_disk *disk, int file, const void *data, size_t n, uint64_t offset)
 {
     struct stat status;
@@ -79,6 +108,36 @@ static void write_back(struct replica_disk *disk, int file, uint64_t offset, siz
 {
     (void)disk;
     replica_file_write_back(file, offset, n);
+}
+
+/* Some sandboxes do not offer this call. */
+static int await_write_back(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    (void)disk;
+    if (sync_file_range(file, (off_t)offset, (off_t)n, SYNC_FILE_RANGE_WAIT_BEFORE) == 0)
+        return 0;
+    return errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP ? REPLICA_E_REFUSED
+                                                                    : replica_error_of_errno(errno);
+}
+
+static int allocate(struct replica_disk *disk, int file, uint64_t offset, uint64_t n, bool keeps_size)
+{
+    const int result = fallocate(file, keeps_size ? FALLOC_FL_KEEP_SIZE : 0, (off_t)offset, (off_t)n);
+    (void)disk;
+    return result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS) ? REPLICA_E_REFUSED : check(result);
+}
+
+static bool clone_file(struct replica_disk *disk, int file, int from)
+{
+    (void)disk;
+    return ioctl(file, FICLONE, from) == 0;
+}
+
+static int set_mtime(struct replica_disk *disk, int file, int64_t mtime_ns)
+{
+    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, replica_timespec_from_ns(mtime_ns)};
+    (void)disk;
+    return check(futimens(file, times));
 }
 
 static int resize(struct replica_disk *disk, int file, uint64_t size)
@@ -101,6 +160,12 @@ static bool has_data(struct replica_disk *disk, int file, uint64_t offset, uint6
     return data < 0 ? errno != ENXIO : (uint64_t)data < offset + n;
 }
 
+static int seek(struct replica_disk *disk, int file, uint64_t offset, bool finds_hole, uint64_t *ret_offset)
+{
+    (void)disk;
+    return replica_file_seek(file, offset, finds_hole, ret_offset);
+}
+
 static int sync_file(struct replica_disk *disk, int file)
 {
     (void)disk;
@@ -119,19 +184,33 @@ static int protect(struct replica_disk *disk, int file)
     return check(fchmod(file, 0444));
 }
 
+static int convert_status(const struct stat *status, struct replica_disk_status *ret_status)
+{
+    if (!S_ISREG(status->st_mode))
+        return REPLICA_E_CORRUPT;
+    *ret_status = (struct replica_disk_status){.size = (uint64_t)status->st_size,
+                                               .allocated = (uint64_t)status->st_blocks * STAT_BLOCK,
+                                               .inode = (uint64_t)status->st_ino,
+                                               .mtime_ns = (uint64_t)replica_timespec_to_ns(&status->st_mtim),
+                                               .links = (uint32_t)status->st_nlink,
+                                               .is_protected = !(status->st_mode & S_IWUSR)};
+    return 0;
+}
+
 static int get_status(struct replica_disk *disk, int file, struct replica_disk_status *ret_status)
 {
     struct stat status;
     const int rv = check(fstat(file, &status));
     (void)disk;
-    if (rv != 0 || !S_ISREG(status.st_mode))
-        return rv != 0 ? rv : REPLICA_E_CORRUPT;
-    *ret_status = (struct replica_disk_status){.size = (uint64_t)status.st_size,
-                                               .inode = (uint64_t)status.st_ino,
-                                               .mtime_ns = (uint64_t)status.st_mtim.tv_sec * 1000000000u +
-                                                           (uint64_t)status.st_mtim.tv_nsec,
-                                               .links = (uint32_t)status.st_nlink};
-    return 0;
+    return rv != 0 ? rv : convert_status(&status, ret_status);
+}
+
+static int get_path_status(struct replica_disk *disk, const char *path,
+                           struct replica_disk_status *ret_status)
+{
+    struct stat status;
+    const int rv = check(fstatat(replica_disk_posix_root(disk), path, &status, AT_SYMLINK_NOFOLLOW));
+    return rv != 0 ? rv : convert_status(&status, ret_status);
 }
 
 /* Names */
@@ -194,6 +273,13 @@ static int get_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
     return 0;
 }
 
+static uint64_t get_handles_max(struct replica_disk *disk)
+{
+    struct rlimit limit;
+    (void)disk;
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+}
+
 static void destroy(struct replica_disk *disk)
 {
     close(replica_disk_posix_root(disk));
@@ -204,21 +290,30 @@ static const struct replica_disk_ops posix_ops = {
     .open = open_file,
     .close = close_file,
     .read = read_file,
+    .read_some = read_some,
+    .expect_random_reads = expect_random_reads,
     .write = write_file,
     .write_back = write_back,
+    .await_write_back = await_write_back,
+    .allocate = allocate,
+    .clone = clone_file,
+    .set_mtime = set_mtime,
     .resize = resize,
     .punch = punch,
     .has_data = has_data,
+    .seek = seek,
     .sync = sync_file,
     .drop_cache = drop_cache,
     .protect = protect,
     .status = get_status,
+    .path_status = get_path_status,
     .link = link_file,
     .rename = rename_file,
     .remove = remove_name,
     .make_directory = make_directory,
     .list = list,
     .free_bytes = get_free_bytes,
+    .handles_max = get_handles_max,
     .destroy = destroy,
 };
 
@@ -234,7 +329,7 @@ int replica_disk_posix_open(const char *path, struct replica_disk **ret_disk)
         close(root);
         return REPLICA_E_NOMEM;
     }
-    disk->base.ops = &posix_ops;
+    disk->base = (struct replica_disk){.ops = &posix_ops};
     disk->root = root;
     for (size_t i = 0; i < WRITERS; i++)
         disk->writers[i] = (struct replica_file_writer)REPLICA_FILE_WRITER_INIT;

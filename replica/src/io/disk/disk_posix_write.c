@@ -42,6 +42,15 @@ int replica_file_read_all(int fd, void *data, size_t n, uint64_t offset)
     return 0;
 }
 
+int replica_file_seek(int fd, uint64_t offset, bool finds_hole, uint64_t *ret_offset)
+{
+    const off_t at = lseek(fd, (off_t)offset, finds_hole ? SEEK_HOLE : SEEK_DATA);
+    if (at < 0)
+        return errno == ENXIO ? REPLICA_E_NOTFOUND : replica_error_of_errno(errno);
+    *ret_offset = (uint64_t)at;
+    return 0;
+}
+
 void replica_file_write_back(int fd, uint64_t offset, size_t n)
 {
     (void)sync_file_range(fd, (off_t)offset, (off_t)n, SYNC_FILE_RANGE_WRITE);

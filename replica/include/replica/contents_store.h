@@ -12,6 +12,7 @@
 #include "replica/contents.h"
 #include "replica/disk.h"
 #include "replica/kv.h"
+#include "replica/space.h"
 
 /* Contents up to this size are always in packs. Larger ones of a single chunk are in packs if they were fetched. */
 #define REPLICA_CONTENTS_PACKED_MAX (64 * 1024)
@@ -21,6 +22,8 @@ struct replica_contents_options {
     uint64_t capacity;      /* bytes of contents at most; 0: no limit but the floor */
     uint64_t kept_free;     /* bytes to leave free on the disk */
     bool is_cache;          /* The capacity does not refuse what is ingested; only the disk does. */
+    const struct replica_space_reserve
+        *reserve; /* for the disk of replica_contents_files_open; may be NULL */
     /* A content was found damaged at `where` and set aside: it is ABSENT from now on. Called on the thread that found
      * it; may be NULL. */
     void (*on_damage)(void *context, const struct replica_content_id *id, const char *where);
@@ -50,6 +53,9 @@ struct replica_contents_status {
     bool needs_flush;
 };
 struct replica_contents_status replica_contents_status(struct replica_contents *contents);
+
+/* The limits and accounts of the store. The caller adds what it knows of the disk. */
+struct replica_space replica_contents_space(struct replica_contents *contents);
 
 /* What is stored stays, even if that is more. */
 void replica_contents_set_capacity(struct replica_contents *contents, uint64_t bytes);

@@ -30,6 +30,7 @@ struct replica_disk_status {
 };
 
 struct replica_disk;
+struct replica_space_reserve;
 
 struct replica_disk_ops {
     /* Errors: NOTFOUND; EXISTS (CREATE); DENIED (a protected file is opened for writing). */
@@ -92,7 +93,8 @@ struct replica_disk_ops {
 /* An implementation embeds this as its first member. */
 struct replica_disk {
     const struct replica_disk_ops *ops;
-    bool is_single_threaded; /* Its users must not start threads of their own. */
+    const struct replica_space_reserve *reserve; /* borrowed; may be NULL */
+    bool is_single_threaded;                     /* Its users must not start threads of their own. */
 };
 
 /* With fewer free inodes, a local file system reports no free bytes. The databases need the last inodes. */

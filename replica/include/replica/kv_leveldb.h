@@ -8,6 +8,7 @@
 #define REPLICA_KV_LEVELDB_H
 
 #include "replica/kv.h"
+#include "replica/space_reserve.h"
 
 struct replica_kv_leveldb_options {
     const char *path;         /* a directory, made if absent; borrowed for the call */
@@ -15,6 +16,7 @@ struct replica_kv_leveldb_options {
     size_t cache_size;        /* bytes of block cache */
     int open_files_max;       /* descriptors LevelDB may keep */
     bool short_lived;         /* most records go soon: compressing them is not worth the time */
+    const struct replica_space_reserve *reserve; /* borrowed, outlives the database; may be NULL */
 };
 
 /* Opens or creates. ret_message (may be NULL) receives a malloc'ed text on failure, returned to the caller.

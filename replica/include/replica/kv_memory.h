@@ -4,6 +4,7 @@
 #define REPLICA_KV_MEMORY_H
 
 #include "replica/kv.h"
+#include "replica/space_reserve.h"
 
 /* Errors: NOMEM. */
 int replica_kv_memory_new(struct replica_kv **ret_kv);
@@ -33,5 +34,13 @@ bool replica_kv_memory_is_damaged(const struct replica_kv *kv);
 
 /* A copy of what is durable; damage is left behind. Errors: NOMEM. */
 int replica_kv_memory_copy(const struct replica_kv *kv, struct replica_kv **ret_copy);
+
+/* The disk below a memory kv, for tests of a full disk. */
+struct replica_kv_memory_space {
+    const struct replica_space_reserve *reserve;
+    int (*take)(void *context, uint64_t bytes); /* before each batch; an error fails the write */
+    void *context;
+};
+void replica_kv_memory_set_space(struct replica_kv *kv, struct replica_kv_memory_space space);
 
 #endif

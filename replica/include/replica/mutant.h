@@ -170,6 +170,11 @@
     X(SYNC_DRAFT_WITHOUT_NAME, "the sync of a draft covers its directory")                                   \
     X(SETTLE_BEFORE_CONTENT_SYNCED, "a durable draft is replaced only by a durable content")                 \
     X(FORGET_FAILED_DRAFTS, "a draft's writeback error outlasts a restart")                                  \
+    X(LOG_WITHOUT_RESERVE, "a database write releases the reserve if the disk is full")                      \
+    X(KEEP_RESERVE_ON_ENOSPC, "a file operation that finds the disk full releases the reserve")              \
+    X(GRANT_THE_FLOOR, "file data leaves the floor to the databases")                                        \
+    X(RESERVE_TWICE, "space that is promised to one fetch is not granted to another")                        \
+    X(BELIEVE_CONTENDED_REFUSAL, "a refusal is final only if nobody else has used the ledger")               \
     X(PUNCH_EXPOSED_FILES, "a file that was handed out is never punched")                                    \
     X(WRITE_BEFORE_PUNCH, "a slot is written again only after its pending punch")
 #define REPLICA_MUTANT_TABLE_BUCKET(X)                                                                       \

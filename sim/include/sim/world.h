@@ -15,6 +15,7 @@
 #define SIM_WORLD_H
 
 #include "gossip/peer.h"
+#include "replica/space.h"
 
 #define WORLD_NODE_NONE SIZE_MAX
 #define WORLD_NODES_MAX 65535 /* as their addresses are given */
@@ -291,6 +292,12 @@ struct world_call *world_edit_remove_start(struct world *world, size_t node, con
 /* Parents are made as they are for a put. */
 struct world_call *world_edit_rename_start(struct world *world, size_t node, const struct replica_id *view,
                                            const char *from, const char *to);
+/* Gives the disk of a stopped node a size, a reserve and a floor. The world fails if its databases ever find no space. */
+void world_space_set_size(struct world *world, size_t node, uint64_t bytes);
+/* Another program takes all free space of such a disk at once, or returns all that it took. */
+void world_space_fill(struct world *world, size_t node, bool fills);
+struct replica_space world_space_read(struct world *world, size_t node); /* The node is running. */
+
 enum world_durability {
     WORLD_DRAFT_SYNCED, /* The bytes are synced, so the put survives a power loss if its record does. */
     WORLD_UNSYNCED,     /* like write() and close() */

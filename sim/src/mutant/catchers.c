@@ -180,6 +180,13 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SYNC_DRAFT_WITHOUT_NAME] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_SETTLE_BEFORE_CONTENT_SYNCED] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_FORGET_FAILED_DRAFTS] = "test_draft_crash/an_operation_fails_before_a_restart",
+    [REPLICA_MUTANT_LOG_WITHOUT_RESERVE] =
+        "test_world_space/a_disk_that_fills_at_any_moment_does_not_fail_the_store",
+    [REPLICA_MUTANT_KEEP_RESERVE_ON_ENOSPC] = "test_space_ledger/a_full_disk_releases_the_reserve",
+    [REPLICA_MUTANT_GRANT_THE_FLOOR] = "test_world_space/writes_evict_cached_data_and_leave_the_floor",
+    [REPLICA_MUTANT_RESERVE_TWICE] = "test_space_ledger/a_reservation_leaves_what_is_promised",
+    [REPLICA_MUTANT_BELIEVE_CONTENDED_REFUSAL] =
+        "test_space_ledger/a_refusal_is_final_when_the_ledger_is_unchanged",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

@@ -68,22 +68,53 @@ static int edit(void *context, struct replica_view *view, struct replica_kv_batc
     return rv;
 }
 
-static struct world_call *start_edit(struct world *world, struct world_call *call,
-                                     const struct replica_id *view, const char *path)
+static void ask_for_edit(struct world *world, struct world_call *call)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT,
-                                          .view = *view,
+                                          .view = call->view,
                                           .edit = edit,
                                           .context = call,
                                           .durable = call->durability == WORLD_FSYNCED};
-    call->view = *view;
-    call->path = copy_text(path);
-    world_trace(world, "node %zu %s %s%s%s, %zu bytes (%llu)", call->node, edit_names[call->edit], path,
+    world_trace(world, "node %zu %s %s%s%s, %zu bytes (%llu)", call->node, edit_names[call->edit], call->path,
                 call->to == NULL ? "" : " to ", call->to == NULL ? "" : call->to, call->size,
                 (unsigned long long)call->token);
-    if (call->code == WORLD_PENDING)
-        call_ask(world, call, &request);
+    call_ask(world, call, &request);
+}
+
+static struct world_call *start_edit(struct world *world, struct world_call *call,
+                                     const struct replica_id *view, const char *path)
+{
+    call->view = *view;
+    call->path = copy_text(path);
+    ask_for_edit(world, call);
     return call;
+}
+
+static void on_space(struct replica_space_waiter *waiter, int code);
+
+static void write_draft(struct world_call *call)
+{
+    struct world *world = call->world;
+    struct node *node = node_at(world, call->node);
+    const int rv = drafts_write(node, call);
+    call->space_waiter.disk_bytes = call->size + REPLICA_DISK_MEMORY_BLOCK;
+    call->space_waiter.done = on_space;
+    call->space_waiter.context = call;
+    if (rv == 0)
+        ask_for_edit(world, call);
+    else if (rv != REPLICA_E_NOSPACE || !space_wait(node, &call->space_waiter))
+        call->code = storage_ends_life(world, call->node, 0) ? WORLD_GONE : rv;
+}
+
+static void on_space(struct replica_space_waiter *waiter, int code)
+{
+    struct world_call *call = waiter->context;
+    if (call->code != WORLD_PENDING || code == REPLICA_E_CANCELLED)
+        return;
+    if (code == 0)
+        write_draft(call);
+    else
+        call->code = code;
 }
 
 struct world_call *world_edit_write_start(struct world *world, size_t node, const struct replica_id *view,
@@ -100,13 +131,13 @@ struct world_call *world_edit_write_start(struct world *world, size_t node, cons
     call->mtime_ms = clock_wall(&node_at(world, node)->clock, world->now_ms);
     replica_merkle_content(bytes, n, &call->content);
     call->durability = durability;
-    if ((n > REPLICA_INLINE_MAX || !draw_chance(&random, INLINE_SHARE)) &&
-        node_at(world, node)->peer != NULL) {
-        const int rv = drafts_write(node_at(world, node), call);
-        if (rv != 0)
-            call->code = storage_ends_life(world, node, 0) ? WORLD_GONE : rv;
-    }
-    return start_edit(world, call, view, path);
+    call->world = world;
+    if ((n <= REPLICA_INLINE_MAX && draw_chance(&random, INLINE_SHARE)) || node_at(world, node)->peer == NULL)
+        return start_edit(world, call, view, path);
+    call->view = *view;
+    call->path = copy_text(path);
+    write_draft(call);
+    return call;
 }
 
 struct world_call *world_edit_put_start(struct world *world, size_t node, const struct replica_id *view,

@@ -5,7 +5,8 @@
  *   node.c     … by hand, as a scenario wants them
  *   disk.c     what disks do to stores
  *   storage.c  the store of contents of a running node
- * drafts.c   its drafts: written, settled, removed and recovered
+ *   drafts.c   its drafts: written, settled, removed and recovered
+ *   space.c    a disk of limited size, with the shipped ledger
  *   range.c    reads of ranges of contents
  *   open.c     files that stay open
  *   draw.c     chance
@@ -32,6 +33,7 @@
 #include "replica/disk_memory.h"
 #include "replica/kv_memory.h"
 #include "replica/set.h"
+#include "replica/space_queue.h"
 
 #include <assert.h>
 
@@ -55,6 +57,7 @@ enum event_kind {
     EVENT_SETTLE,  /* a draft is hashed … */
     EVENT_SETTLED, /* … and its node hears so */
     EVENT_DAMAGED, /* a content was found so */
+    EVENT_SPACE,   /* the next round of the operations that wait for space */
     EVENT_LEFT,
     EVENT_RENEW,
     EVENT_BUCKET /* the next stage of an order */
@@ -127,6 +130,17 @@ struct disk {
     size_t drafts_n, drafts_capacity;
 };
 
+/* A disk of limited size. The reserve, the databases and other programs lower the limit of the memory disk. */
+struct space {
+    uint64_t size; /* 0: unlimited, and the rest is unused */
+    uint64_t reserve_bytes, database_bytes, foreign_bytes;
+    struct replica_space_reserve reserve;
+    enum replica_space_level level;
+    bool was_released, is_busy;
+    struct replica_space_queue queue;
+    struct world_call *eviction; /* that the queue waits for; NULL: none */
+};
+
 /* What one thing after the other passes through. */
 struct lane {
     uint64_t bytes_per_s; /* 0: no matter */
@@ -183,6 +197,7 @@ struct node {
     } disk_fault;                /* It lasts until the process ends. */
     uint64_t cache_bytes;        /* 0: no limit */
     uint64_t evictions, punches; /* as last seen, for marks */
+    struct space space;
     bool is_flush_planned;
     uint64_t first_draft;             /* of this life */
     struct replica_buffer lost_names; /* that drafts have lost since the last sync began */
@@ -230,6 +245,8 @@ struct world_call {
     size_t size;
     uint64_t draft; /* 0: inline */
     enum world_durability durability;
+    struct replica_space_waiter space_waiter; /* of a put */
+    struct world *world;                      /* of a put */
     uint64_t mtime_ms;
     struct replica_content_id content;  /* of bytes, also when they are inline */
     struct replica_range range;         /* of a read of a range; otherwise empty */
@@ -355,6 +372,13 @@ int storage_peek_ops(const struct node *node, const struct replica_delta *delta,
                      const uint8_t **ret_ops, size_t *ret_n);
 void storage_after_step(struct world *world, size_t node); /* plans a flush if one is needed */
 int storage_flush(struct node *node);
+
+uint64_t space_floor(const struct node *node);
+void space_after_step(struct node *node);
+/* As node_make_space. It returns false on a disk of unlimited size. */
+bool space_wait(struct node *node, struct replica_space_waiter *waiter);
+void space_event(struct world *world, const struct event *event);
+void space_close(struct node *node);
 
 void range_answered(struct world *world, struct world_call *call);
 void range_release_all(struct world *world, size_t node);

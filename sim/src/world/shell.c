@@ -309,6 +309,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     gossip_outbox_check_invariants(&node->outbox, node->synced);
     sync_if_needed(world, at);
     storage_after_step(world, at);
+    space_after_step(node);
     if (gossip_purge_begin_wipe(node->peer)) /* The oracles look only at records and contents. */
         gossip_purge_end_wipe(node->peer, true);
     if (world->update.renew)
@@ -441,19 +442,13 @@ static void left(struct world *world, const struct event *event)
 void shell_event(struct world *world, const struct event *event)
 {
     static void (*const handlers[])(struct world * world, const struct event *event) = {
-        [EVENT_WAKE] = wake,
-        [EVENT_MESSAGE] = message,
-        [EVENT_PIECE] = piece,
-        [EVENT_UPLOADED] = uploaded,
-        [EVENT_SYNCED] = synced,
-        [EVENT_MAP_SYNCED] = map_synced,
-        [EVENT_SETTLE] = settle,
-        [EVENT_SETTLED] = settled,
-        [EVENT_DAMAGED] = damaged,
-        [EVENT_LEFT] = left,
-        [EVENT_RENEW] = renew,
-        [EVENT_FLUSH] = flush,
-        [EVENT_BUCKET] = transfer_event,
+        [EVENT_WAKE] = wake,       [EVENT_MESSAGE] = message,
+        [EVENT_PIECE] = piece,     [EVENT_UPLOADED] = uploaded,
+        [EVENT_SYNCED] = synced,   [EVENT_MAP_SYNCED] = map_synced,
+        [EVENT_SETTLE] = settle,   [EVENT_SETTLED] = settled,
+        [EVENT_DAMAGED] = damaged, [EVENT_SPACE] = space_event,
+        [EVENT_LEFT] = left,       [EVENT_RENEW] = renew,
+        [EVENT_FLUSH] = flush,     [EVENT_BUCKET] = transfer_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

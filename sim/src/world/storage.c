@@ -73,8 +73,11 @@ static void inspect(struct node *node, bool is_starting)
 
 int storage_open(struct node *node)
 {
-    struct replica_contents_options options = {
-        .log = node->disk.log, .capacity = node->cache_bytes, .on_damage = on_damage, .context = node};
+    struct replica_contents_options options = {.log = node->disk.log,
+                                               .capacity = node->cache_bytes,
+                                               .kept_free = space_floor(node),
+                                               .on_damage = on_damage,
+                                               .context = node};
     assert(node->disk.contents == NULL);
     int rv = replica_draft_store_open(node->disk.files, &options, &node->disk.contents);
     node->is_flush_planned = false;
@@ -92,6 +95,7 @@ void storage_close(struct node *node)
     if (!node->world->failed)
         inspect(node, false);
     range_release_all(node->world, (size_t)(node - node->world->nodes));
+    space_close(node);
     drafts_close(node);
     replica_contents_destroy(&node->disk.contents);
     if (stats_of(node)->handles != 0)

@@ -3,6 +3,7 @@
 #include "backends/store/record.h"
 #include "backends/store/store.h"
 #include "replica/error.h"
+#include "replica/space.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -41,12 +42,15 @@ uint64_t node_store_space(const struct node_store *store)
     return fstatvfs(store->directory, &disk) != 0 ? 0 : (uint64_t)disk.f_bavail * disk.f_frsize;
 }
 
-struct node_store_inodes node_store_inodes(const struct node_store *store)
+void node_store_sample(const struct node_store *store, struct replica_space *space)
 {
     struct statvfs disk;
-    if (fstatvfs(store->directory, &disk) != 0 || disk.f_files == 0)
-        return (struct node_store_inodes){.total = UINT64_MAX, .free = UINT64_MAX};
-    return (struct node_store_inodes){.total = disk.f_files, .free = disk.f_favail};
+    if (fstatvfs(store->directory, &disk) != 0)
+        disk = (struct statvfs){0};
+    space->reserve = store->reserve.size;
+    space->available = (uint64_t)disk.f_bavail * disk.f_frsize;
+    space->inodes = disk.f_files;
+    space->free_inodes = disk.f_favail;
 }
 
 int node_store_reserve_make(struct node_store *store, uint64_t size)
@@ -75,4 +79,42 @@ void node_store_reserve_release(struct node_store *store)
 bool node_store_reserve_is_made(const struct node_store *store)
 {
     return faccessat(store->directory, RESERVE_NAME, F_OK, 0) == 0;
+}
+
+static uint64_t get_available(void *store)
+{
+    return node_store_space(store);
+}
+
+/* Returns whether the reserve was larger. */
+static bool shrink_to_half(const struct node_store *store)
+{
+    const int fd = openat(store->directory, RESERVE_NAME, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    const off_t half = (off_t)(store->reserve.size / 2);
+    struct stat status;
+    const bool has_shrunk =
+        fd >= 0 && fstat(fd, &status) == 0 && status.st_size > half && ftruncate(fd, half) == 0;
+    if (fd >= 0)
+        close(fd);
+    return has_shrunk;
+}
+
+/* The program that is filling the disk may take the released space too, before anything was evicted. A cache keeps half
+ * of its reserve for that case: with it, the store can be reopened, and can evict again. */
+static void release(void *context)
+{
+    struct node_store *store = context;
+    if (store->keeps_half_reserve ? shrink_to_half(store) : unlinkat(store->directory, RESERVE_NAME, 0) == 0)
+        atomic_store(&store->was_reserve_released, true);
+}
+
+void node_store_reserve_init(struct node_store *store, bool is_cache)
+{
+    store->reserve = (struct replica_space_reserve){.size = node_store_reserve_size(store),
+                                                    .available = get_available,
+                                                    .release = release,
+                                                    .context = store};
+    if (node_store_space(store) < store->reserve.size / 2)
+        node_store_reserve_release(store); /* A start writes too, and a cache needs its other half now. */
+    store->keeps_half_reserve = is_cache;
 }

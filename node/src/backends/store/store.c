@@ -37,6 +37,7 @@ static int open_database(struct node_store *store, const char *name,
     char path[PATH_MAX];
     int rv;
     options.path = path;
+    options.reserve = &store->reserve;
     options.write_buffer_size = buffer > BUFFER_LEAST ? buffer : BUFFER_LEAST;
     if ((size_t)snprintf(path, sizeof path, "%s/%s", store->path, name) >= sizeof path)
         return node_complain_once(ret_message, REPLICA_E_INVALID,
@@ -124,6 +125,7 @@ static int open_contents(struct node_store *store, const struct node_store_optio
                                              .capacity = options->capacity,
                                              .kept_free = options->kept_free,
                                              .is_cache = options->is_cache,
+                                             .reserve = &store->reserve,
                                              .on_damage = options->on_damage,
                                              .context = options->context};
     int rv;
@@ -149,8 +151,8 @@ static int open_contents(struct node_store *store, const struct node_store_optio
 static int open_all(struct node_store *store, const struct node_store_options *options, char **ret_message)
 {
     int rv = store_directory_open(store, ret_message);
-    if (rv == 0 && node_store_space(store) < node_store_reserve_size(store) / 2)
-        node_store_reserve_release(store); /* the disk is nearly full, and a start writes, too */
+    if (rv == 0)
+        node_store_reserve_init(store, options->is_cache);
     if (rv == 0)
         rv = store_directory_load_identity(store, ret_message);
     if (rv == 0)

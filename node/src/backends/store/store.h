@@ -18,6 +18,9 @@
 #include "platform/process/loop.h"
 #include "replica/contents.h"
 #include "replica/kv.h"
+#include "replica/space_reserve.h"
+
+#include <stdatomic.h>
 
 #define NODE_STORE_VERSION      6 /* docs/internals/storage-format.md, "Versions" */
 #define NODE_STORE_VERSION_MIN  2 /* the first one that was released */
@@ -43,6 +46,9 @@ struct node_store {
     uint8_t curve_secret[NODE_STORE_CURVE_SIZE];
     struct replica_kv *log, *map;
     struct replica_contents *contents;
+    struct replica_space_reserve reserve;
+    bool keeps_half_reserve;
+    atomic_bool was_reserve_released; /* by an adapter; the reader clears it */
     char *path;
     int directory, lock; /* descriptors */
     char aside
@@ -67,13 +73,13 @@ bool node_store_map_is_damaged(const struct node_store *store);
 
 /* Bytes that are free on the store's disk, for whoever is not root. */
 uint64_t node_store_space(const struct node_store *store);
-/* Inodes of the store's disk. Both figures are UINT64_MAX if the file system has no limit. */
-struct node_store_inodes {
-    uint64_t total, free;
-};
-struct node_store_inodes node_store_inodes(const struct node_store *store);
+/* Fills in what the ledger says of the disk. */
+struct replica_space;
+void node_store_sample(const struct node_store *store, struct replica_space *space);
 /* How many bytes of log a volume may have on a disk of this size. */
 uint64_t node_store_log_size(const struct node_store *store);
+/* Call this once the directory is open. */
+void node_store_reserve_init(struct node_store *store, bool is_cache);
 /* How large a reserve fits the disk. */
 uint64_t node_store_reserve_size(const struct node_store *store);
 /* Errors: NOSPACE, IO (also where a file system cannot reserve space): then there is none. Any thread, one at

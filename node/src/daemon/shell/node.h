@@ -9,6 +9,7 @@
 #include "platform/process/loop.h"
 #include "platform/process/workers.h"
 #include "replica/list.h"
+#include "replica/space_queue.h"
 
 struct node;
 struct node_assembly; /* node_service.h */
@@ -139,17 +140,8 @@ void node_uncommitted_add(struct node *node, const struct replica_id *view, bool
 /* What is pinned, as `remora unpin` takes it ("weights /llama, data /"), for whoever may know of all volumes;
  * "" if nothing is. */
 void node_space_name_pins(struct node *node, char *ret_text, size_t n);
-/* A cache may be full of what others are reading just now, and have space again in a moment. This is what
- * somebody has seen since he first found none; {0} before. */
-struct node_space_wait {
-    uint64_t progress_ms, received; /* when bytes last came in, and how many had by then */
-    unsigned refused;               /* times that nobody had any to give back, since then */
-};
-#define NODE_SPACE_AGAIN_MS 50 /* between his tries */
-/* After a request to the peer that ended with code. True: it found no space, but others will give some back,
- * so it is worth another try. They are believed to do so as long as any bytes come in, and patience_ms
- * longer. */
-bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int code, uint32_t patience_ms);
+/* As replica_space_queue_may_retry, with the node's ledger. */
+bool node_space_is_coming(struct node *node, struct replica_space_wait *wait, int code, uint32_t patience_ms);
 /* A voter that is full (node_full.c) */
 #define NODE_FULL_TEXT 160
 void node_full_note_put(struct node *node);
@@ -173,39 +165,8 @@ void node_metrics_write(void *node, struct replica_buffer *page);
 void node_metrics_gauge(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
 void node_metrics_counter(struct replica_buffer *page, const char *name, const char *help, uint64_t value);
 
-/* node_make_space.c: an operation that found no space waits here while cached data is evicted, and then tries again.
- *
- * Writes, puts, commits and copies for a descriptor all use it. They hold no lock and no thread while they wait. Loop
- * only. */
-
-/* Starts zeroed. An operation keeps one waiter for all its attempts, which bounds their number. */
-struct node_space_waiter {
-    /* The caller's; borrowed until done. */
-    uint64_t disk_bytes;     /* that the operation needs above the floor; may be 0 */
-    uint64_t capacity_bytes; /* that it needs of --capacity or --cache-size; may be 0 */
-    uint32_t timeout_ms;     /* without progress; 0: NODE_SPACE_TIMEOUT_MS */
-    bool is_read;            /* A voter frees no history for it. */
-    /* Called once, and never from within node_make_space. 0: try again. Errors: NOSPACE (nothing more can be evicted),
-     * CANCELLED (the node is stopping, or is_abandoned returned true). */
-    void (*done)(struct node_space_waiter *waiter, int code);
-    bool (*is_abandoned)(struct node_space_waiter *waiter); /* polled; may be NULL */
-    void *context;
-
-    /* private */
-    struct replica_link link;
-    struct replica_list *list;
-    struct node_space_wait wait;
-    uint64_t least_lacking, least_lacking_ms; /* The fewest bytes that were lacking so far, and when. */
-    unsigned attempts;
-    bool is_stalled; /* Others take the space as fast as it is freed. */
-    bool must_evict, is_asked, has_freed, is_refused;
-};
-
-#define NODE_SPACE_TIMEOUT_MS 30000
-
-/* Returns false if eviction cannot help: the operation fails with NOSPACE, and done is not called. */
-bool node_make_space(struct node *node, struct node_space_waiter *waiter);
-/* done is not called any more. It has no effect on a waiter that is not waiting. */
-void node_make_space_cancel(struct node_space_waiter *waiter);
+/* node_make_space.c: an operation that found no space waits in the ledger's queue, and then tries again. Loop only.
+ * Returns false if eviction cannot help: the operation fails with NOSPACE, and done is not called. */
+bool node_make_space(struct node *node, struct replica_space_waiter *waiter);
 
 #endif

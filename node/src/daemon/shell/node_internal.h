@@ -25,6 +25,7 @@
  *   node_wipe.c      the remains of purged data are destroyed
  *   node_scrub.c     contents are read through, slowly, for damage that nobody has met
  *   node_space.c     free space on the disk: what is refused when there is little, and the way back
+ *   node_space_text.c  the explanations of a refusal
  *   node_make_space.c  operations that wait while cached data is evicted for them
  *   node_uncommitted.c  locally written data, which a cache keeps beside its size
  *   node_full.c      reports that this voter refuses commits for lack of space
@@ -162,8 +163,6 @@ struct node_uploads {
     uint64_t lifetime_ms; /* After this time, an upload begins no further piece. */
 };
 
-#define NODE_SPACE_ENOUGH 2 /* times the reserve: free again, it can be made anew */
-
 struct node_full {
     uint64_t puts;       /* Puts on this node whose file did not fit; the peer counts commits. */
     uint64_t seen;       /* node_full_refusals at the last check. */
@@ -174,37 +173,21 @@ struct node_full {
 void node_full_check(struct node *node);
 
 struct node_space {
-    uint64_t kept_free;  /* bytes to leave free on the disk */
-    uint64_t reserve;    /* bytes of the reserve */
-    uint64_t looked_ms;  /* when, last */
+    enum replica_space_level level;
+    uint64_t updated_ms; /* When node_space_update last ran. */
     uint64_t watched_ms; /* When node_space_watch last measured. */
     uint64_t target;     /* The size that the peer was last told to evict down to. */
     bool is_watch_posted;
     struct node_post watch;
-    bool low, critical;
     bool restoring; /* a job makes the reserve anew */
     bool no_files;  /* none can be opened: the process has as many open as it may */
     struct node_full full;
 };
 
-/* The disk and the store at one moment, in bytes. */
-struct node_usage {
-    uint64_t held;         /* by contents, reservations included */
-    uint64_t reserved;     /* the latter alone, which are not on the disk yet */
-    uint64_t configured;   /* The limit that the settings put on `held`; 0: none. */
-    uint64_t available;    /* free on the disk */
-    uint64_t releasing;    /* evicted or removed, and still on the disk */
-    uint64_t floor;        /* Writes leave this much free. */
-    uint64_t headroom;     /* Eviction frees this much more, so that writers seldom wait for it. */
-    uint64_t for_inodes;   /* Evicting this much is expected to free the inodes that are lacking. */
-    bool is_low_on_inodes; /* The peer evicts in the background. */
-    bool is_out_of_inodes; /* The store refuses new data. */
-};
-
 struct node_make_space {
-    struct replica_list waiters; /* the newest first */
-    struct node_timer *timer;    /* of the next round */
-    bool is_busy;                /* A round is due or under way. */
+    struct replica_space_queue queue;
+    struct node_timer *timer; /* of the next round */
+    bool is_busy;             /* A round is due or under way. */
 };
 
 struct node_uncommitted {
@@ -512,18 +495,25 @@ void node_keys_exchange(struct node *node);                  /* the file has cha
 
 /* node_space.c */
 int node_space_init(struct node *node);
-void node_space_look(struct node *node);                  /* once a millisecond: a disk fills no faster */
-void node_space_tell(struct node *node, uint64_t now_ms); /* others, if what can be taken in has changed */
-void node_space_tell_target(struct node *node);           /* the peer, at once, even during a step */
-struct node_usage node_space_usage(struct node *node);    /* also updates the states low and critical */
+struct replica_space node_space_read(struct node *node);   /* the ledger, with a fresh sample of the disk */
+struct replica_space node_space_update(struct node *node); /* the same, after it has updated the level */
+void node_space_tell(struct node *node, uint64_t now_ms);  /* others, if what can be taken in has changed */
+void node_space_tell_target(struct node *node);            /* the peer, at once, even during a step */
 /* Starts eviction soon if the disk has filled. It is cheap enough for every step. */
 void node_space_watch(struct node *node);
-/* Whether files of deleted or committed drafts are about to leave the disk. */
-bool node_space_is_returning(const struct node *node);
+/* Removes the files of deleted or committed drafts now, instead of with one of the next ticks. */
+void node_space_hasten_returns(struct node *node);
 /* The limit on contents that the configuration means; 0: what the disk has. */
 uint64_t node_space_limit(const struct node_config *config, bool votes);
 /* After a failure: whether there is space to open the store again; then the loop ends. */
 void node_space_reopen(struct node *node);
+
+/* node_space_text.c */
+void node_space_text_warn_of_small_cache(const struct node *node);
+/* The sum of `measure` over the first `files_max` entries of a directory of the store. */
+struct stat;
+uint64_t node_space_sum_files(const struct node *node, const char *directory, size_t files_max,
+                              uint64_t (*measure)(const char *name, const struct stat *status));
 
 /* node_make_space.c */
 int node_make_space_init(struct node *node);

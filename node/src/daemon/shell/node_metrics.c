@@ -306,8 +306,9 @@ static void write_store(struct replica_buffer *page, struct node *node)
     node_metrics_gauge(page, "remora_disk_free_bytes", "Free space on the disk of --data.",
                        node_store_space(node->store));
     node_metrics_gauge(page, "remora_disk_floor_bytes", "Disk space that --free-space reserves.",
-                       node->space.kept_free);
-    node_metrics_gauge(page, "remora_disk_full", "1 while writes fail with NOSPACE.", node->space.low);
+                       node_config_free_space(node->config));
+    node_metrics_gauge(page, "remora_disk_full", "1 while writes fail with NOSPACE.",
+                       node->space.level != REPLICA_SPACE_NORMAL);
     node_metrics_gauge(page, "remora_store_failed",
                        "1 after a write or sync failed: the node no longer votes.", node->failed != 0);
     node_metrics_counter(page, "remora_space_refusals_total",

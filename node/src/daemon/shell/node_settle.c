@@ -36,7 +36,7 @@ struct settle {
     struct replica_draft_settling draft;
     int code;
     uint64_t expected; /* node_uncommitted_expect */
-    struct node_space_waiter space_waiter;
+    struct replica_space_waiter space_waiter;
     unsigned fetches; /* of parts of the draft's base, so far */
 };
 
@@ -102,7 +102,7 @@ static bool fetch_base(struct settle *settle)
 
 static void report(struct settle *settle);
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     struct settle *settle = waiter->context;
     if (code == 0)
@@ -115,17 +115,17 @@ static void on_space(struct node_space_waiter *waiter, int code)
  * copy did not fit into the free space, so the next attempt gets twice as much, as far as eviction can provide it. */
 static uint64_t estimate_disk_bytes(const struct settle *settle)
 {
-    const struct node_usage usage = node_space_usage(settle->node);
-    const uint64_t spare = usage.available - MIN(usage.available, usage.floor),
-                   copied = settle->draft.has_base
-                                ? MIN(settle->draft.data_bytes, spare + MIN(spare, usage.held))
-                                : 0;
+    const struct replica_space space = node_space_update(settle->node);
+    const uint64_t spare = replica_space_spare(&space),
+                   copied = settle->draft.has_base ? MIN(settle->draft.data_bytes,
+                                                         spare + MIN(spare, replica_space_held(&space)))
+                                                   : 0;
     return MAX(copied, MIN(settle->draft.size, REPLICA_CHUNK_SIZE));
 }
 
 static bool wait_for_space(struct settle *settle)
 {
-    struct node_space_waiter *waiter = &settle->space_waiter;
+    struct replica_space_waiter *waiter = &settle->space_waiter;
     waiter->disk_bytes = estimate_disk_bytes(settle);
     waiter->capacity_bytes = node_votes(settle->node) ? settle->draft.data_bytes : 0;
     waiter->done = on_space;

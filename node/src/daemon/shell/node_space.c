@@ -1,53 +1,33 @@
-/* Free space on the disk. Three states beyond the usual:
+/* The node's side of the ledger of disk space (replica/space.h): it samples the disk, follows the level, and tells the peer
+ * how much to evict.
  *
- *   low       less is free than --free-space keeps: what makes the store grow is refused, on this node; the
- *             log goes on
- *   critical  next to nothing is free: the reserve was let go, and only what readers need is written any more
- *   failed    a write or sync failed all the same: nothing is written, nothing voted; what is here can be
- *             read (gossip/peer.h). Once there is space the store is closed, opened and verified again, as at
- *             a start
+ *   low       Whatever makes the store grow is refused on this node; the log goes on.
+ *   critical  The reserve was released, and only what readers need is written.
+ *   failed    A write or sync failed all the same. Nothing is written or voted on, but local data can be read
+ *             (gossip/peer.h). Once there is space, the store is reopened and verified, as at a start.
  *
- * All of it ends by itself when there is space again. Cached data is evicted before any of these states refuses an
- * operation (node_make_space.c), and in the background as soon as the free space comes near the floor.
- * A shortage of inodes triggers eviction in the same two ways. */
+ * Each state ends by itself when there is space again. */
 #include "daemon/shell/node_internal.h"
 #include "platform/process/descriptors.h"
 
 #include "gossip/cache.h"
 #include "replica/contents_files.h"
-#include "replica/disk.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
-#include "replica/pin_path.h"
 
 #include <assert.h>
 #include <dirent.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define MIB         ((uint64_t)1 << 20)
-#define PINS_NAMED  5     /* of them, in a sentence */
-#define OTHERS_TEXT 40    /* … and bytes for how many others there are */
 #define CAPACITY_MS 60000 /* between hints to others about free capacity … */
 #define CHANGED_MS  3000  /* … and when it has changed much */
-/* After so many in a row it is believed that no space is to come. */
-#define REFUSALS_MAX 3
 /* That opening the databases takes besides their logs: descriptors, manifests. */
 #define REOPEN_SPACE (2 * MIB)
-/* The headroom is this part of the space that contents may take on the disk … */
-#define HEADROOM_PART 16
-#define HEADROOM_MAX  (1024 * MIB) /* … and at most what a fast writer writes in a second. */
-#define WATCH_MS      10           /* between measurements while the node is busy */
-/* Eviction keeps this many inodes free, but at most this part of all inodes. */
-#define INODES_KEPT      64
-#define INODES_KEPT_PART 4
-/* A read that crosses the boundary of a chunk needs two chunks. */
-#define CACHE_SIZE_MIN (2 * (uint64_t)REPLICA_CHUNK_SIZE)
-#define DRAFTS_COUNTED 1024 /* for an error message; the loop waits meanwhile */
+#define WATCH_MS     10 /* between measurements while the node is busy */
 
 /* On a worker: some file systems can only reserve space by writing zeros. */
 struct reserve_job {
@@ -58,7 +38,7 @@ struct reserve_job {
 static void run_reserve(struct node_job *job)
 {
     struct node *node = ((struct reserve_job *)job)->node;
-    (void)node_store_reserve_make(node->store, node->space.reserve);
+    (void)node_store_reserve_make(node->store, node->store->reserve.size);
 }
 
 static void reserve_made(struct node_job *job)
@@ -79,22 +59,6 @@ static void restore_reserve(struct node *node)
     node_workers_submit(node->workers, &job->job);
 }
 
-static void enter_critical(struct node *node, uint64_t free_bytes)
-{
-    assert(!node->space.restoring); /* that job would take the space back */
-    node->space.critical = true;
-    /* The program that is filling the disk may take the released space too, before anything was evicted. A cache keeps
-     * half of its reserve for that case: with it, node_space_reopen gets a store that can evict again. */
-    if (!node_votes(node) && node_store_reserve_is_made(node->store))
-        (void)node_store_reserve_make(node->store, node->space.reserve / 2);
-    else
-        node_store_reserve_release(node->store);
-    node_log(NODE_LOG_ERROR, "disk_full",
-             "free=%llu data=\"%s\" text=\"this node accepts no data or commits until disk space is freed; "
-             "reads continue\"",
-             (unsigned long long)free_bytes, node->config->data);
-}
-
 /* A node without free descriptors is treated like one with a full disk: whatever needs one is refused. */
 static void look_at_descriptors(struct node_space *space)
 {
@@ -108,123 +72,97 @@ static void look_at_descriptors(struct node_space *space)
     space->no_files = none;
 }
 
-static void update_states(struct node *node, uint64_t free_bytes, uint64_t releasing)
+static bool is_returning(const struct node *node)
 {
-    struct node_space *space = &node->space;
-    const bool was_low = space->low;
-    space->looked_ms = node_now_ms();
-    look_at_descriptors(space);
-    if (!space->critical && !space->restoring && free_bytes < space->reserve / 2)
-        enter_critical(node, free_bytes);
-    else if (space->critical && free_bytes >= NODE_SPACE_ENOUGH * space->reserve &&
-             free_bytes >= space->kept_free) {
-        space->critical = false;
-        restore_reserve(node);
-        node_log(NODE_LOG_INFO, "disk_has_room", "free=%llu data=\"%s\"", (unsigned long long)free_bytes,
-                 node->config->data);
-    }
-    space->low = space->critical || free_bytes + releasing < space->kept_free;
-    if (space->low && !was_low && !space->critical)
-        node_log(NODE_LOG_WARNING, "disk_low", "free=%llu floor=%llu data=\"%s\"",
-                 (unsigned long long)free_bytes, (unsigned long long)space->kept_free, node->config->data);
+    return node->lost_names.size > 0 || node->unnamed != NULL || node->removing > 0 || node->retiring != NULL;
 }
 
-static uint64_t releasing_bytes(const struct node *node)
+/* Both counters only rise, so their sum changes with either. */
+static uint64_t count_progress(const struct node *node)
 {
-    return replica_contents_status(node->store->contents).releasing;
+    struct gossip_swarm_status swarm;
+    gossip_swarm_status(gossip_peer_swarm(node->peer), &swarm);
+    return swarm.received_bytes + gossip_cache_status(node->peer).progress;
 }
 
-void node_space_look(struct node *node)
+static struct replica_space read_ledger(const struct node *node)
 {
+    struct replica_space space = replica_contents_space(node->store->contents);
     assert(node_loop_is_here(node->loop));
-    if (node_now_ms() != node->space.looked_ms)
-        update_states(node, node_store_space(node->store), releasing_bytes(node));
+    node_store_sample(node->store, &space);
+    space.level = node->space.level;
+    space.has_failed = node->failed != 0;
+    space.is_returning = is_returning(node);
+    return space;
 }
 
-static bool is_cache_too_small(const struct node *node)
+struct replica_space node_space_read(struct node *node)
 {
-    return !node_votes(node) && node->config->cache_size > 0 && node->config->cache_size < CACHE_SIZE_MIN;
+    struct replica_space space = read_ledger(node);
+    space.progress = count_progress(node);
+    return space;
 }
 
-static void describe_small_cache(const struct node *node, char *ret_text, size_t n)
+static void change_level(struct node *node, const struct replica_space *space, enum replica_space_level level)
 {
-    snprintf(ret_text, n,
-             "--cache-size is only %llu bytes, and a read needs up to %llu MiB; restart the node with a "
-             "larger size and a unit, such as --cache-size 10G",
-             (unsigned long long)node->config->cache_size, (unsigned long long)(CACHE_SIZE_MIN / MIB));
+    const unsigned long long available = space->available;
+    node->space.level = level;
+    if (level == REPLICA_SPACE_CRITICAL) {
+        node_log(
+            NODE_LOG_ERROR, "disk_full",
+            "free=%llu data=\"%s\" text=\"this node accepts no data or commits until disk space is freed; "
+            "reads continue\"",
+            available, node->config->data);
+    } else if (space->level == REPLICA_SPACE_CRITICAL) {
+        restore_reserve(node);
+        node_log(NODE_LOG_INFO, "disk_has_room", "free=%llu data=\"%s\"", available, node->config->data);
+    } else if (level == REPLICA_SPACE_LOW) {
+        node_log(NODE_LOG_WARNING, "disk_low", "free=%llu floor=%llu data=\"%s\"", available,
+                 (unsigned long long)space->floor, node->config->data);
+    }
 }
 
-static void warn_of_small_cache(const struct node *node)
+/* While a job makes the reserve, it would take released space back, so the critical level waits for its end. */
+struct replica_space node_space_update(struct node *node)
 {
-    char text[NODE_SPACE_TEXT];
-    if (!is_cache_too_small(node))
-        return;
-    describe_small_cache(node, text, sizeof text);
-    node_log(NODE_LOG_WARNING, "cache_too_small", "text=\"%s\"", text);
+    struct replica_space space = read_ledger(node);
+    const bool was_released =
+        !node->space.restoring && atomic_exchange(&node->store->was_reserve_released, false);
+    enum replica_space_level level = replica_space_next_level(&space, was_released);
+    node->space.updated_ms = node_now_ms();
+    look_at_descriptors(&node->space);
+    if (level == REPLICA_SPACE_CRITICAL && node->space.restoring)
+        level = REPLICA_SPACE_LOW;
+    if (level == REPLICA_SPACE_CRITICAL)
+        replica_space_reserve_claim(&node->store->reserve, 0);
+    if (level != space.level)
+        change_level(node, &space, level);
+    space.level = level;
+    return space;
 }
 
 /* Makes the reserve if there is none: this is the first start, or an earlier one had to let go of it. */
 int node_space_init(struct node *node)
 {
-    struct node_space *space = &node->space;
-    uint64_t free_bytes = node_store_space(node->store);
+    const struct replica_space space = read_ledger(node);
     struct node_capacity capacity;
-    warn_of_small_cache(node);
-    space->kept_free = node_config_free_space(node->config);
-    space->reserve = node_store_reserve_size(node->store);
-    if (free_bytes >=
-        NODE_SPACE_ENOUGH * space->reserve) /* Some file systems cannot; then the node runs without. */
-        (void)node_store_reserve_make(node->store, space->reserve);
+    node_space_text_warn_of_small_cache(node);
+    if (replica_space_can_make_reserve(&space)) /* Some file systems cannot; then the node runs without. */
+        (void)node_store_reserve_make(node->store, space.reserve);
     else if (!node_store_reserve_is_made(node->store))
-        enter_critical(node, free_bytes);
-    node_space_look(node);
+        change_level(node, &space, REPLICA_SPACE_CRITICAL);
+    (void)node_space_update(node);
     node->capacity_told_ms = node_now_ms();
     capacity = node_space_measure(node);
     node->capacity_told = capacity.free;
-    space->target = capacity.target;
+    node->space.target = capacity.target;
     return 0;
-}
-
-int node_space_refuses(struct node *node, bool grows, char *ret_text, size_t n)
-{
-    const struct node_space *space = &node->space;
-    node_space_look(node);
-    if (node->failed == REPLICA_E_NOSPACE && space->no_files) {
-        snprintf(ret_text, n,
-                 "the store in %s could not be written: too many open files; raise the node's limit "
-                 "(LimitNOFILE), and the node resumes automatically",
-                 node->config->data);
-        return node->failed;
-    }
-    if (node->failed != 0) {
-        snprintf(ret_text, n, "the store in %s could not be written: %s; %s", node->config->data,
-                 replica_error_text(node->failed),
-                 node->failed == REPLICA_E_NOSPACE ? "free disk space, and the node resumes automatically"
-                                                   : "repair the disk and restart the node");
-        return node->failed;
-    }
-    if (space->critical)
-        snprintf(ret_text, n,
-                 "no space left on the disk of %s; free disk space, and the node resumes automatically",
-                 node->config->data);
-    else if (grows && space->no_files)
-        snprintf(ret_text, n,
-                 "the node has too many open files; try again, or raise its limit (LimitNOFILE)");
-    else if (grows && space->low)
-        snprintf(ret_text, n,
-                 "no space: less than the %llu MiB that --free-space keeps is free on the disk of %s; free "
-                 "disk space, or lower --free-space",
-                 (unsigned long long)((space->kept_free + MIB - 1) / MIB), node->config->data);
-    else
-        return 0;
-    return REPLICA_E_NOSPACE;
 }
 
 /* Opening */
 
-/* The sum of `measure` over the first `files_max` entries of a directory of the store. */
-static uint64_t sum_files(const struct node *node, const char *directory, size_t files_max,
-                          uint64_t (*measure)(const char *name, const struct stat *status))
+uint64_t node_space_sum_files(const struct node *node, const char *directory, size_t files_max,
+                              uint64_t (*measure)(const char *name, const struct stat *status))
 {
     int fd = openat(node->store->directory, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *stream = fd < 0 ? NULL : fdopendir(fd);
@@ -253,7 +191,7 @@ static uint64_t measure_log(const char *name, const struct stat *status)
 /* Bytes of the database's log files: opening it may write them out as tables, which takes as much again. */
 static uint64_t log_bytes(const struct node *node, const char *database)
 {
-    return sum_files(node, database, SIZE_MAX, measure_log);
+    return node_space_sum_files(node, database, SIZE_MAX, measure_log);
 }
 
 void node_space_reopen(struct node *node)
@@ -284,230 +222,28 @@ static uint64_t excess(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
-/* The bytes that contents may take on the disk if `floor` bytes stay free. */
-static uint64_t disk_limit(const struct node_usage *usage, uint64_t floor)
-{
-    return excess(usage->held - usage->reserved + usage->available + usage->releasing, floor);
-}
-
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-/* The estimate is one content of average size for each inode. Small contents share a file, so it may be too low; then the
- * next measurement evicts more. */
-static void measure_inodes(const struct node *node, uint64_t contents, struct node_usage *usage)
-{
-    const struct node_store_inodes inodes = node_store_inodes(node->store);
-    const uint64_t kept = min_u64(INODES_KEPT, REPLICA_DISK_INODES_MIN + inodes.total / INODES_KEPT_PART),
-                   stored = usage->held - usage->reserved,
-                   average = REPLICA_CHUNK_SIZE + excess(stored / (contents + 1), REPLICA_CHUNK_SIZE);
-    usage->is_low_on_inodes = inodes.free < kept;
-    usage->is_out_of_inodes = inodes.free < REPLICA_DISK_INODES_MIN;
-    usage->for_inodes = min_u64(stored, excess(excess(kept, inodes.free) * average, usage->releasing));
-}
-
-static struct node_usage measure_usage(struct node *node, uint64_t free_bytes)
-{
-    const struct node_space *space = &node->space;
-    struct node_usage usage = {.configured = node_space_limit(node->config, node_votes(node)),
-                               .available = free_bytes,
-                               .releasing = releasing_bytes(node),
-                               .floor = space->kept_free};
-    struct replica_contents_totals totals;
-    assert(node_loop_is_here(node->loop));
-    replica_contents_totals(node->store->contents, &totals);
-    usage.held = totals.bytes;
-    usage.reserved = totals.reserved;
-    measure_inodes(node, totals.count, &usage);
-    if (usage.configured > 0)
-        usage.configured += node->uncommitted.allowance;
-    if (space->critical && usage.floor < NODE_SPACE_ENOUGH * space->reserve)
-        usage.floor = NODE_SPACE_ENOUGH * space->reserve; /* Only so much ends that state. */
-    usage.headroom = disk_limit(&usage, usage.floor) / HEADROOM_PART;
-    if (usage.headroom > HEADROOM_MAX)
-        usage.headroom = HEADROOM_MAX;
-    /* With a low --free-space, cached data alone would otherwise lead to the critical state. */
-    usage.headroom += excess(space->reserve, usage.floor);
-    return usage;
-}
-
-struct node_usage node_space_usage(struct node *node)
-{
-    const uint64_t free_bytes = node_store_space(node->store);
-    update_states(node, free_bytes, releasing_bytes(node));
-    return measure_usage(node, free_bytes);
-}
-
-static uint64_t within_configured(const struct node_usage *usage, uint64_t bytes)
-{
-    return usage->configured > 0 && usage->configured < bytes ? usage->configured : bytes;
-}
-
-static uint64_t eviction_target(const struct node_usage *usage)
-{
-    const uint64_t target = within_configured(usage, disk_limit(usage, usage->floor + usage->headroom));
-    return usage->is_low_on_inodes ? min_u64(target, usage->held - usage->for_inodes) : target;
-}
-
 struct node_capacity node_space_measure(struct node *node)
 {
-    const struct node_usage usage = measure_usage(node, node_store_space(node->store));
-    const uint64_t of_disk = disk_limit(&usage, usage.floor), limit = within_configured(&usage, of_disk);
-    return (struct node_capacity){.held = usage.held,
-                                  .limit = limit,
-                                  .free = excess(limit, usage.held),
-                                  .writable = node_votes(node) ? excess(limit, usage.held)
-                                                               : excess(of_disk, node->uncommitted.stored),
-                                  .uncommitted = node->uncommitted.stored,
-                                  .is_disk_bound = limit != usage.configured || limit == 0,
-                                  .target = eviction_target(&usage)};
+    const struct replica_space space = read_ledger(node);
+    const uint64_t held = replica_space_held(&space), limit = replica_space_limit(&space);
+    return (struct node_capacity){
+        .held = held,
+        .limit = limit,
+        .free = excess(limit, held),
+        .writable = node_votes(node) ? excess(limit, held)
+                                     : excess(replica_space_disk_limit(&space), node->uncommitted.stored),
+        .uncommitted = node->uncommitted.stored,
+        .is_disk_bound = limit != space.capacity || limit == 0,
+        .target = replica_space_target(&space)};
 }
 
-static bool has_pins(const struct node *node)
-{
-    const size_t n = gossip_peer_pins(node->peer);
-    size_t i = 0;
-    while (i < n && gossip_peer_pin_at(node->peer, i).rests)
-        i++;
-    return i < n;
-}
-
-void node_space_name_pins(struct node *node, char *ret_text, size_t n)
-{
-    const struct gossip_control *control = gossip_peer_control(node->peer);
-    size_t named = 0, others = 0, at = 0;
-    assert(node_loop_is_here(node->loop));
-    assert(n > 0);
-    ret_text[0] = '\0';
-    for (size_t i = 0; i < gossip_peer_pins(node->peer); i++) {
-        const struct gossip_pin pin = gossip_peer_pin_at(node->peer, i);
-        const struct gossip_volume *volume = gossip_control_volume(control, &pin.volume);
-        const struct replica_pin_path parts = replica_pin_path_split(pin.path);
-        if (pin.rests || volume == NULL)
-            continue;
-        if (named == PINS_NAMED || strlen(volume->name) + pin.path.size + OTHERS_TEXT > n - at) {
-            others++;
-            continue;
-        }
-        at += (size_t)snprintf(ret_text + at, n - at, "%s%s%s%s /%.*s", named > 0 ? ", " : "", volume->name,
-                               parts.root.size > 0 ? "@" : "", parts.version, (int)parts.path.size,
-                               parts.path.text);
-        named++;
-    }
-    if (others > 0)
-        snprintf(ret_text + at, n - at, "%s%zu more", named > 0 ? " and " : "", others);
-}
-
-/* A draft with a second name has become a content, and is counted as one. */
-static uint64_t measure_draft(const char *name, const struct stat *status)
-{
-    (void)name;
-    return status->st_nlink == 1 ? (uint64_t)status->st_blocks * S_BLKSIZE : 0;
-}
-
-/* A lower bound of the disk space that uncommitted data takes. */
-static uint64_t uncommitted_bytes(const struct node *node)
-{
-    return node->uncommitted.stored + sum_files(node, "contents/draft", DRAFTS_COUNTED, measure_draft);
-}
-
-void node_space_advise(struct node *node, bool is_write, char *ret_text, size_t n)
-{
-    const struct node_capacity capacity = node_space_measure(node);
-    const bool votes = node_votes(node);
-    const char *unpin =
-        has_pins(node) ? "release pinned data (`remora pin` lists it, `remora unpin` releases it), or " : "";
-    const bool is_size_bound = !capacity.is_disk_bound && (votes || !is_write);
-    const uint64_t uncommitted = votes || is_size_bound ? 0 : uncommitted_bytes(node);
-    if (node_store_inodes(node->store).free < REPLICA_DISK_INODES_MIN)
-        snprintf(ret_text, n,
-                 "the node's disk is out of inodes (see `df -i`), and eviction cannot free enough; %sdelete "
-                 "other files on that disk",
-                 unpin);
-    else if (is_size_bound && is_cache_too_small(node))
-        describe_small_cache(node, ret_text, n);
-    else if (is_size_bound)
-        snprintf(ret_text, n,
-                 "the node may store %llu MiB, and eviction cannot free enough of that; %sraise its %s",
-                 (unsigned long long)(capacity.limit / MIB), unpin, votes ? "--capacity" : "--cache-size");
-    else if (uncommitted >= MIB)
-        snprintf(
-            ret_text, n,
-            "the node's disk is full, and at least %llu MiB on it are not committed yet; a cache must hold a "
-            "whole commit, so %sfree disk space, or commit the data in smaller parts",
-            (unsigned long long)(uncommitted / MIB), unpin);
-    else
-        snprintf(ret_text, n,
-                 "the node's disk has %llu MiB free, of which --free-space keeps %llu MiB, and eviction "
-                 "cannot free enough; %sfree disk space",
-                 (unsigned long long)(node_store_space(node->store) / MIB),
-                 (unsigned long long)(node->space.kept_free / MIB), unpin);
-}
-
-void node_space_explain(struct node *node, uint64_t length, bool whole, char *ret_text, size_t n)
-{
-    const bool votes = node_votes(node);
-    const uint64_t configured = node_space_limit(node->config, votes);
-    const unsigned long long mib = (length + MIB - 1) / MIB;
-    char advice[NODE_SPACE_TEXT];
-    if (is_cache_too_small(node)) {
-        describe_small_cache(node, ret_text, n);
-        return;
-    }
-    if (whole && configured > 0 && length > configured) {
-        snprintf(ret_text, n,
-                 "it has %llu MiB, and this node keeps no more than %llu MiB: raise its %s, or read it in "
-                 "parts, as `remora cat`, `get` and a mount do",
-                 mib, (unsigned long long)(configured / MIB), votes ? "--capacity" : "--cache-size");
-        return;
-    }
-    node_space_advise(node, false, advice, sizeof advice);
-    snprintf(ret_text, n, "it has %llu MiB, and %.250s, or read it on another node", mib, advice);
-}
-
-bool node_space_is_returning(const struct node *node)
-{
-    return node->lost_names.size > 0 || node->unnamed != NULL || node->removing > 0 || node->retiring != NULL;
-}
-
-/* They would otherwise leave with the next tick, or the one after it. */
-static void hasten_returns(struct node *node)
+void node_space_hasten_returns(struct node *node)
 {
     node_drafts_look(node);
     if (node->retiring != NULL)
         node_derived_look(node);
     if (node->written > node->synced)
         node_step_contents_filled(node);
-}
-
-bool node_space_is_coming(struct node *node, struct node_space_wait *wait, int code, uint32_t patience_ms)
-{
-    const uint64_t now_ms = node_now_ms();
-    struct gossip_swarm_status swarm;
-    uint64_t done;
-    bool gets_on; /* whoever has the space */
-    assert(node_loop_is_here(node->loop));
-    gossip_swarm_status(gossip_peer_swarm(node->peer), &swarm);
-    /* Both counters only rise, so their sum changes with either. */
-    done = swarm.received_bytes + gossip_cache_status(node->peer).progress;
-    gets_on = wait->progress_ms == 0 || done != wait->received;
-    if (gets_on)
-        wait->progress_ms = now_ms;
-    wait->received = done;
-    if (code == REPLICA_E_NOSPACE && node_space_is_returning(node)) {
-        hasten_returns(node);
-        code = REPLICA_E_BUSY;
-    }
-    /* Of two that see the same space, one takes it, and the other is refused though there may be more. So he
-     * asks again before he believes it. */
-    if (code == REPLICA_E_NOSPACE)
-        wait->refused++;
-    else if (gets_on)
-        wait->refused = 0;
-    return (code == REPLICA_E_BUSY || code == REPLICA_E_NOSPACE) && wait->refused < REFUSALS_MAX &&
-           now_ms < wait->progress_ms + patience_ms;
 }
 
 /* Whether it is worth telling others: they only plan by it, and an eighth more or less changes nothing. */
@@ -537,16 +273,14 @@ static void tell_others(struct node *node)
 static void update_target(void *context)
 {
     struct node *node = context;
-    struct node_usage usage;
-    uint64_t target;
     node->space.is_watch_posted = false;
     if (node->ending)
         return;
-    usage = measure_usage(node, node_store_space(node->store));
-    target = eviction_target(&usage);
-    if (target != node->space.target && (usage.held > target || usage.held > node->space.target))
+    const struct replica_space space = node_space_update(node);
+    const uint64_t target = replica_space_target(&space), held = replica_space_held(&space);
+    if (target != node->space.target && (held > target || held > node->space.target))
         tell_peer(node, target);
-    if (usage.is_low_on_inodes && releasing_bytes(node) > 0)
+    if (replica_space_is_low_on_inodes(&space) && space.releasing > 0)
         node_step_contents_filled(node); /* The sync deletes the evicted files. */
 }
 
@@ -572,7 +306,7 @@ void node_space_tell(struct node *node, uint64_t now_ms)
     node_space_watch(node);
     if (now_ms < node->capacity_told_ms + CHANGED_MS)
         return;
-    if (now_ms >= node->capacity_told_ms + CAPACITY_MS || node->space.low ||
+    if (now_ms >= node->capacity_told_ms + CAPACITY_MS || node->space.level != REPLICA_SPACE_NORMAL ||
         changed_much(node->capacity_told, node_space_measure(node).free))
         tell_others(node);
 }

@@ -86,7 +86,6 @@ static void request_sync(struct node *node)
     assert(node->batch >= node->requested);
     node->contents_dirty = false;
     node->requested = node->batch;
-    node_space_look(node); /* A sync writes to the log too, so it may need the reserve. */
     node_syncer_request(node->syncer, node->batch);
 }
 
@@ -182,10 +181,8 @@ static int apply(struct node *node)
         service->hooks->before_write(self, &update->log);
     if (update->log.failed || update->map.failed) /* Its first write may have failed, so it can look empty. */
         return REPLICA_E_NOMEM;
-    if (update->log.count > 0) {
-        node_space_look(node); /* before the last of it is gone */
+    if (update->log.count > 0)
         rv = replica_kv_write(node->store->log, &update->log);
-    }
     if (rv == 0 && update->map.count > 0)
         rv = replica_kv_write(node->store->map, &update->map);
     return rv;
@@ -337,7 +334,6 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     event->batch = node->batch + 1;
     event->synced = node->synced;
     gossip_update_clear(&node->update);
-    node_space_look(node); /* Modules write during the step, and may need the reserve. */
     rv = gossip_peer_step(node->peer, event, &node->update);
     NODE_SERVICES_EACH (node, stepped)
         rv = service->hooks->stepped(self, rv);

@@ -15,7 +15,7 @@ static void on_tick(void *context)
         service->hooks->tick(self);
     node_alarm_look(node);
     node_history_look(node);
-    node_space_look(node);
+    (void)node_space_update(node);
     node_full_check(node);
     node_drafts_look(node);
     node_derived_look(node);

@@ -25,8 +25,8 @@
 enum begin_state { BEGIN_WAITING, BEGIN_FETCHING, BEGIN_MAKING, BEGIN_NAMING };
 
 struct file_begin {
-    struct node_job job;                   /* MAKING */
-    struct node_space_waiter space_waiter; /* MAKING */
+    struct node_job job;                      /* MAKING */
+    struct replica_space_waiter space_waiter; /* MAKING */
     struct file_base_fetch fetch;
     bool is_fetched;                       /* the parts of the base that the change needs */
     struct node_file_beginning *beginning; /* NULL: it was cancelled */
@@ -231,7 +231,7 @@ static void run_make(struct node_job *job)
     begin->code = replica_draft_new(begin->file->files->contents, &base, &begin->draft);
 }
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     if (code == 0)
         look(waiter->context);

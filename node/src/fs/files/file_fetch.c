@@ -54,12 +54,12 @@ struct node_file_fetch {
     struct replica_content_id content; /* that has its bytes, or those that a draft has not written */
     bool has_content;
     enum fetch_state state;
-    unsigned round;                          /* of looks, in which it was looked at */
-    uint64_t token;                          /* of the request to the peer; 0: none */
-    uint64_t at_ms;                          /* WAITING: when to look again */
-    uint64_t progress_ms, present, received; /* when bytes last came, and how many there were */
-    struct node_space_wait space;            /* WAITING */
-    struct node_space_waiter space_waiter;   /* MAKING_SPACE */
+    unsigned round;                           /* of looks, in which it was looked at */
+    uint64_t token;                           /* of the request to the peer; 0: none */
+    uint64_t at_ms;                           /* WAITING: when to look again */
+    uint64_t progress_ms, present, received;  /* when bytes last came, and how many there were */
+    struct replica_space_wait space;          /* WAITING */
+    struct replica_space_waiter space_waiter; /* MAKING_SPACE */
     bool unreached;               /* the swarm has given up on the holders, and nothing has come since */
     struct replica_buffer reason; /* of the swarm's last failure, until something has come */
     unsigned damaged;
@@ -74,7 +74,7 @@ static void go_on(struct node_file_fetch *fetch);
 static void remove_fetch(struct node_file_fetch *fetch)
 {
     replica_list_remove(&fetch->file->files->fetches, &fetch->link);
-    node_make_space_cancel(&fetch->space_waiter);
+    replica_space_queue_cancel(&fetch->space_waiter);
     files_version_release(fetch->version);
     replica_buffer_close(&fetch->reason);
     node_files_release(&fetch->file);
@@ -288,7 +288,7 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
     else if (fetch->unreached && fetch->fetching->timeout_ms > 0 && !has_stalled(fetch))
         wait(fetch, FETCH_WAITING, LOOK_MS);
     else if (node_space_is_coming(fetch->file->files->node, &fetch->space, code, patience_ms(fetch)))
-        wait(fetch, FETCH_WAITING, NODE_SPACE_AGAIN_MS);
+        wait(fetch, FETCH_WAITING, REPLICA_SPACE_AGAIN_MS);
     else
         finish(fetch, code);
 }
@@ -335,7 +335,7 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
 
 /* Space for the copy that a descriptor needs */
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     if (code == 0)
         go_on(waiter->context);
@@ -345,7 +345,7 @@ static void on_space(struct node_space_waiter *waiter, int code)
 
 static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint64_t capacity_bytes)
 {
-    struct node_space_waiter *waiter = &fetch->space_waiter;
+    struct replica_space_waiter *waiter = &fetch->space_waiter;
     waiter->disk_bytes = disk_bytes;
     waiter->capacity_bytes = capacity_bytes;
     waiter->is_read = true;

@@ -71,12 +71,12 @@ static void run_act(struct node_job *job)
     change->code = change->act(change);
 }
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     resume(waiter->context, code);
 }
 
-static bool is_wait_interrupted(struct node_space_waiter *waiter)
+static bool is_wait_interrupted(struct replica_space_waiter *waiter)
 {
     struct mount_change *change = waiter->context;
     return mount_interrupt_poll(&change->interrupt, change->req);
@@ -84,7 +84,7 @@ static bool is_wait_interrupted(struct node_space_waiter *waiter)
 
 static bool wait_for_space(struct mount_change *change)
 {
-    struct node_space_waiter *waiter = &change->space_waiter;
+    struct replica_space_waiter *waiter = &change->space_waiter;
     waiter->disk_bytes = change->mode & FALLOC_FL_PUNCH_HOLE ? 0 : change->n;
     waiter->done = on_space;
     waiter->is_abandoned = is_wait_interrupted;

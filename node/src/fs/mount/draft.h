@@ -33,7 +33,7 @@ struct mount_change {
     struct node_file_beginning beginning;
     struct mount_interrupt interrupt;
     struct node_job job;
-    struct node_space_waiter space_waiter;
+    struct replica_space_waiter space_waiter;
     struct mount_tracker tracker;
     int attempts, code;
     bool copied;

@@ -122,7 +122,7 @@ static void answered(void *context, int code, const uint8_t *result, size_t n, b
     mount_edit_free(edit);
 }
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     struct mount_edit *edit = waiter->context;
     if (code == 0) /* This may be inside a step. */
@@ -172,7 +172,7 @@ void mount_edit_begin(struct mount_edit *edit)
         mount_writers_note(&edit->mount->writers, fuse_req_ctx(edit->req)->uid);
     edit->is_repeated =
         edit->intent != MOUNT_INTENT_NONE && mount_requests_is_applied(edit->mount, edit->request);
-    edit->space_waiter = (struct node_space_waiter){.done = on_space, .context = edit};
+    edit->space_waiter = (struct replica_space_waiter){.done = on_space, .context = edit};
     edit->post = (struct node_post){.call = begin, .context = edit};
     if (!begin_here(edit, loop))
         node_loop_post(loop, &edit->post);

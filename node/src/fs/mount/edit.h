@@ -39,7 +39,7 @@ struct mount_edit {
 
     /* private */
     struct node_post post;
-    struct node_space_waiter space_waiter;
+    struct replica_space_waiter space_waiter;
 };
 
 /* For a request that is about `name` in the directory `parent`, which is held; or about an inode (name NULL).

@@ -48,7 +48,7 @@ void api_call_destroy(struct api_call *call)
     close_fds(call->api, call->fds, call->fds_n);
     api_request_free_all(call);
     node_mounts_wait_cancel(&call->mount_waiter);
-    node_make_space_cancel(&call->space_waiter);
+    replica_space_queue_cancel(&call->space_waiter);
     replica_buffer_close(&call->held_reply);
     replica_buffer_close(&call->result.bytes);
     replica_buffer_close(&call->page.bytes);

@@ -132,7 +132,7 @@ struct api_call {
     int (*edit)(void *state, struct replica_view *view, struct replica_kv_batch *log);
     uint64_t edit_told_ms, edit_steps; /* when progress was last said */
     /* call_wait.c: while cached data is evicted for the call */
-    struct node_space_waiter space_waiter;
+    struct replica_space_waiter space_waiter;
     /* call_wait.c: the content whose sync the call waits for */
     struct replica_content_id complete_content;
     uint64_t complete_from_ms;
@@ -207,8 +207,8 @@ void api_request_cancel_all(struct api_call *call); /* what can be taken back: n
 void api_request_free_all(struct api_call *call);   /* the node has ended */
 /* call_wait.c */
 /* Whether a request that ended with code lacked space that others will free, so that it is worth repeating after
- * NODE_SPACE_AGAIN_MS. */
-bool api_call_space_is_coming(struct api_call *call, struct node_space_wait *wait, int code);
+ * REPLICA_SPACE_AGAIN_MS. */
+bool api_call_space_is_coming(struct api_call *call, struct replica_space_wait *wait, int code);
 /* Operation: evicts cached data until `bytes` fit, as node_make_space does. Its outcome is 0 (try again) or an error. */
 void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity);
 /* The call has made progress, so its next api_call_make_space is a first attempt. */

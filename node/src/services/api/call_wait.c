@@ -12,20 +12,20 @@
 
 /* Free space */
 
-bool api_call_space_is_coming(struct api_call *call, struct node_space_wait *wait, int code)
+bool api_call_space_is_coming(struct api_call *call, struct replica_space_wait *wait, int code)
 {
     return node_space_is_coming(api_node(call->api), wait, code,
                                 call->timeout_ms != 0 ? call->timeout_ms : SPACE_WAIT_MS);
 }
 
-static void on_space(struct node_space_waiter *waiter, int code)
+static void on_space(struct replica_space_waiter *waiter, int code)
 {
     api_task_resume(waiter->context, code, NULL, 0);
 }
 
 void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity)
 {
-    struct node_space_waiter *waiter = &call->space_waiter;
+    struct replica_space_waiter *waiter = &call->space_waiter;
     waiter->disk_bytes = bytes;
     waiter->capacity_bytes = needs_capacity ? bytes : 0;
     waiter->is_read = call->method->effect == API_READS;
@@ -40,7 +40,7 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
 void api_call_reset_space(struct api_call *call)
 {
     assert(!replica_list_is_linked(&call->space_waiter.link));
-    call->space_waiter = (struct node_space_waiter){0};
+    call->space_waiter = (struct replica_space_waiter){0};
 }
 
 /* A sync */

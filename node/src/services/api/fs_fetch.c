@@ -30,7 +30,7 @@ struct fetching {
     /* All that contents may take on this node, and what has been asked for. If a tree needs more, its last
      * files would push out the first ones before anybody has read them: so it is refused. */
     uint64_t limit_bytes, asked_bytes;
-    struct node_space_wait space; /* that others have */
+    struct replica_space_wait space; /* that others have */
     uint64_t report_at_ms;
     struct node_fetch_queue *queue;
     struct replica_content_id refused; /* for lack of space, while the call waits for some */
@@ -90,7 +90,7 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
         report(fetching);
         api_task_wake(call);
     } else if (!fetching->recursive && api_call_space_is_coming(call, &fetching->space, code)) {
-        api_call_later(call, NODE_SPACE_AGAIN_MS, ask_again);
+        api_call_later(call, REPLICA_SPACE_AGAIN_MS, ask_again);
         fetching->refused = result->content;
     } else {
         api_fs_fail_content(call, result->path, &result->content,

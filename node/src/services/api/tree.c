@@ -162,7 +162,7 @@ void api_tree_commit(struct api_call *call)
             if (call->code != REPLICA_E_NOSPACE ||
                 !api_call_space_is_coming(call, &tree->space_wait, call->code))
                 return;
-            API_AWAIT(call, api_task_sleep(call, NODE_SPACE_AGAIN_MS));
+            API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
     }
 }

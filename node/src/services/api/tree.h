@@ -23,7 +23,7 @@ struct api_tree {
     api_tree_read_fn read;
     struct node_api *api; /* whose op_list_bytes include counted_bytes */
     size_t counted_bytes;
-    struct node_space_wait space_wait;
+    struct replica_space_wait space_wait;
 };
 void api_tree_close(struct api_tree *tree);
 

@@ -46,7 +46,7 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
 }
 
 struct committing {
-    struct node_space_wait wait; /* what this call has seen of the free space */
+    struct replica_space_wait wait; /* what this call has seen of the free space */
     struct replica_message message;
 };
 
@@ -79,7 +79,7 @@ void api_view_commit(struct api_call *call)
             if (call->code != REPLICA_E_NOSPACE ||
                 !api_call_space_is_coming(call, &committing->wait, call->code))
                 break;
-            API_AWAIT(call, api_task_sleep(call, NODE_SPACE_AGAIN_MS));
+            API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
         api_view_commit_reply(call, call->code, call->answer, call->answer_n);
     }

@@ -49,9 +49,9 @@ struct warming {
     uint64_t claimed_bytes;           /* … and those that had their space already */
     uint64_t own_kept_bytes;          /* own_kept_bytes(), when the peer was asked what it can evict */
     uint64_t space_from_ms;
-    size_t pinned;                  /* paths whose pins are made */
-    struct node_fetch_queue *queue; /* NULL: FETCHING has not begun */
-    struct node_space_wait space;   /* that others have */
+    size_t pinned;                   /* paths whose pins are made */
+    struct node_fetch_queue *queue;  /* NULL: FETCHING has not begun */
+    struct replica_space_wait space; /* that others have */
     bool awaits_space;
     uint64_t report_at_ms;
     uint64_t absent; /* contents that nobody has, and the first of them */
@@ -182,7 +182,7 @@ static bool is_put_off(struct warming *warming, const struct replica_content_id 
         return false;
     assert(warming->next > 0);
     if (!warming->awaits_space)
-        api_call_later(warming->call, NODE_SPACE_AGAIN_MS, fetch_again);
+        api_call_later(warming->call, REPLICA_SPACE_AGAIN_MS, fetch_again);
     warming->awaits_space = true;
     warming->missing[--warming->next] = *content; /* it was taken from there, or from before */
     return true;

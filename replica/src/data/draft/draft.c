@@ -251,7 +251,7 @@ static int copy_base(struct replica_draft *draft, const struct replica_draft_bas
     if (rv == 0 && got < n)
         rv = REPLICA_E_IO;
     if (rv == 0)
-        rv = store_space_check_disk(&draft->files->store, n);
+        rv = store_space_check_disk(&draft->files->store, REPLICA_SPACE_DRAFT, n);
     if (rv == 0)
         rv = files_write(draft->files, draft->fd, bytes, n, 0);
     free(bytes);

@@ -310,7 +310,8 @@ static int take_over(struct replica_draft *draft, uint64_t chunk, uint64_t size)
     uint64_t at = chunk * REPLICA_CHUNK_SIZE;
     size_t n = size - at < REPLICA_CHUNK_SIZE ? (size_t)(size - at) : (size_t)REPLICA_CHUNK_SIZE;
     uint8_t *bytes = malloc(n);
-    int rv = bytes == NULL ? REPLICA_E_NOMEM : store_space_check_disk(&draft->files->store, n);
+    int rv = bytes == NULL ? REPLICA_E_NOMEM
+                           : store_space_check_disk(&draft->files->store, REPLICA_SPACE_DRAFT, n);
     assert(draft_is_alone(draft));
     if (rv == 0)
         rv = draft_base_read(draft->base, bytes, n, at, true);

@@ -120,7 +120,7 @@ static int enter(struct replica_draft *draft, uint64_t offset, uint64_t n, uint6
                  : draft_enter(draft, alone);
     if (rv != 0)
         return rv;
-    rv = takes > 0 ? store_space_check_disk(&draft->files->store, takes) : 0;
+    rv = takes > 0 ? store_space_check_disk(&draft->files->store, REPLICA_SPACE_DRAFT, takes) : 0;
     if (rv != 0)
         draft_leave(draft);
     return rv;

@@ -85,7 +85,7 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
     }
     if (whole->cloned ? shared : replica_is_zero(whole->bytes, n))
         return 0;
-    rv = store_space_check_disk(&draft->files->store, n);
+    rv = store_space_check_disk(&draft->files->store, REPLICA_SPACE_COMMIT, n);
     if (rv == 0)
         rv = files_write(draft->files, whole->to, whole->bytes, n, at);
     files_disk(draft->files)->ops->write_back(files_disk(draft->files), whole->to, at, n);

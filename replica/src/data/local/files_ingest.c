@@ -65,7 +65,7 @@ static int on_progress(void *context, uint64_t bytes)
 static int write_copy(void *context, uint64_t offset, const uint8_t *bytes, size_t n)
 {
     struct intake *intake = context;
-    int rv = store_space_check_disk(&intake->files->store, n);
+    int rv = store_space_check_disk(&intake->files->store, REPLICA_SPACE_COMMIT, n);
     if (rv == 0)
         rv = replica_file_write(&intake->writer, intake->to, bytes, n, offset);
     if (rv == 0)

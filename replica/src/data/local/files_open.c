@@ -8,6 +8,7 @@ int replica_contents_files_open(const char *path, const struct replica_contents_
     int rv = replica_disk_posix_open(path, &disk);
     if (rv != 0)
         return rv;
+    disk->reserve = options->reserve;
     rv = replica_draft_store_open(disk, options, ret_contents);
     if (rv == 0)
         files_of(*ret_contents)->is_local = true;

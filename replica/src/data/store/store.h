@@ -458,8 +458,8 @@ bool store_space_is_exceeded(const struct store *store);
 void store_space_set_copying(struct store *store, uint64_t *remaining, uint64_t bytes);
 void store_space_note_copied(struct store *store, uint64_t *remaining, uint64_t bytes);
 /* Checks the floor of free space before bytes are written, and reclaims space if that is needed. No lock is held. */
-int store_space_check_disk(struct store *store, uint64_t bytes);
-/* Both checks. No lock is held. */
+int store_space_check_disk(struct store *store, enum replica_space_class class, uint64_t bytes);
+/* Both checks, for an ingest. No lock is held. */
 int store_space_check(struct store *store, uint64_t bytes);
 /* Counts bytes that are about to be written in store->unsaved, at the expense of the item's reservation. */
 int store_space_take(struct store *store, struct store_item *item, uint64_t bytes);

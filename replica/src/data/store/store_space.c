@@ -1,31 +1,55 @@
-/* Space is limited by the store's capacity, and by the floor of free space on the disk. A reservation counts against the
- * capacity and against other reservations. It takes nothing from the disk, so every chunk checks the floor again. */
+/* The store's accounts in the ledger (replica/space.h). A reservation takes nothing from the disk, so every chunk claims
+ * its space again when it is written. */
 #include "data/store/store.h"
-
-/* Released space that may wait for the next sync: this part of the capacity. Beyond it, writers reclaim it themselves. */
-#define RELEASING_SHARE 16
 
 static uint64_t excess(uint64_t needed, uint64_t available)
 {
     return needed > available ? needed - available : 0;
 }
 
-static uint64_t lacking_capacity(const struct store *store, uint64_t bytes)
+/* All that a claim on the disk needs. No lock is held. */
+static struct replica_space read_limits(const struct store *store)
 {
-    const uint64_t capacity = atomic_load(&store->capacity);
-    return capacity == 0 ? 0
-                         : excess(store->totals.bytes + store->unsaved + store->reserved + bytes, capacity);
+    return (struct replica_space){.capacity = atomic_load(&store->capacity),
+                                  .floor = store->options.kept_free,
+                                  .is_cache = store->options.is_cache,
+                                  .releasing = atomic_load(&store->releasing)};
+}
+
+static struct replica_space read_ledger(const struct store *store)
+{
+    struct replica_space space = read_limits(store);
+    space.contents = store->totals.count;
+    space.stored = store->totals.bytes + store->unsaved;
+    space.writing = store->writing;
+    space.reserved = store->reserved;
+    space.copying = store->copying;
+    return space;
+}
+
+struct replica_space replica_contents_space(struct replica_contents *contents)
+{
+    struct store *store = store_of(contents);
+    pthread_mutex_lock(&store->lock);
+    const struct replica_space space = read_ledger(store);
+    pthread_mutex_unlock(&store->lock);
+    return space;
+}
+
+static bool exceeds_capacity(const struct store *store, enum replica_space_class class, uint64_t bytes)
+{
+    const struct replica_space space = read_ledger(store);
+    return replica_space_lacking_capacity(&space, class, bytes) > 0;
 }
 
 int store_space_check_capacity(struct store *store, uint64_t bytes)
 {
-    return bytes > 0 && !store->options.is_cache && lacking_capacity(store, bytes) > 0 ? REPLICA_E_NOSPACE
-                                                                                       : 0;
+    return bytes > 0 && exceeds_capacity(store, REPLICA_SPACE_COMMIT, bytes) ? REPLICA_E_NOSPACE : 0;
 }
 
 bool store_space_is_exceeded(const struct store *store)
 {
-    return lacking_capacity(store, 0) > 0;
+    return exceeds_capacity(store, REPLICA_SPACE_CACHE, 0);
 }
 
 void replica_contents_set_capacity(struct replica_contents *contents, uint64_t bytes)
@@ -33,17 +57,15 @@ void replica_contents_set_capacity(struct replica_contents *contents, uint64_t b
     atomic_store(&store_of(contents)->capacity, bytes);
 }
 
-int store_space_check_disk(struct store *store, uint64_t bytes)
+int store_space_check_disk(struct store *store, enum replica_space_class class, uint64_t bytes)
 {
-    const uint64_t needed = store->options.kept_free + bytes, releasing = atomic_load(&store->releasing),
-                   capacity = atomic_load(&store->capacity);
-    uint64_t space;
-    int rv = store->disk->ops->free_bytes(store->disk, &space);
-    if (rv == 0 && releasing > 0 &&
-        (space < needed || (capacity > 0 && releasing > capacity / RELEASING_SHARE)) &&
+    struct replica_space space = read_limits(store);
+    int rv = store->disk->ops->free_bytes(store->disk, &space.available);
+    if (rv == 0 && replica_space_should_reclaim(&space, class, bytes) &&
         replica_contents_reclaim(&store->base) == 0)
-        rv = store->disk->ops->free_bytes(store->disk, &space);
-    return rv == 0 && space < needed ? REPLICA_E_NOSPACE : rv;
+        rv = store->disk->ops->free_bytes(store->disk, &space.available);
+    space.releasing = 0; /* The caller writes now. */
+    return rv == 0 && replica_space_lacking_disk(&space, class, bytes) > 0 ? REPLICA_E_NOSPACE : rv;
 }
 
 int store_space_check(struct store *store, uint64_t bytes)
@@ -52,7 +74,7 @@ int store_space_check(struct store *store, uint64_t bytes)
     pthread_mutex_lock(&store->lock);
     rv = store_space_check_capacity(store, bytes);
     pthread_mutex_unlock(&store->lock);
-    return rv != 0 ? rv : store_space_check_disk(store, bytes);
+    return rv != 0 ? rv : store_space_check_disk(store, REPLICA_SPACE_COMMIT, bytes);
 }
 
 void store_space_set_copying(struct store *store, uint64_t *remaining, uint64_t bytes)
@@ -79,7 +101,7 @@ void store_space_set_reserved(struct store *store, struct store_item *item, uint
 
 int store_space_take(struct store *store, struct store_item *item, uint64_t bytes)
 {
-    if (bytes > item->reserved && lacking_capacity(store, bytes - item->reserved) > 0)
+    if (bytes > item->reserved && exceeds_capacity(store, REPLICA_SPACE_CACHE, bytes - item->reserved))
         return REPLICA_E_NOSPACE;
     store_space_set_reserved(store, item, excess(item->reserved, bytes));
     store->unsaved += bytes;
@@ -105,16 +127,12 @@ static uint64_t still_needed(const struct store_item *item)
 static int reserve(struct store *store, struct store_item *item, uint64_t bytes, uint64_t *ret_lacking)
 {
     const uint64_t more = excess(bytes, item->reserved);
-    uint64_t space, on_disk, in_capacity;
-    int rv;
     if (more > 0) {
-        rv = store->disk->ops->free_bytes(store->disk, &space);
+        struct replica_space space = read_ledger(store);
+        const int rv = store->disk->ops->free_bytes(store->disk, &space.available);
         if (rv != 0)
             return rv;
-        on_disk = excess(store->options.kept_free + store->reserved + store->copying + more,
-                         space + atomic_load(&store->releasing));
-        in_capacity = lacking_capacity(store, more);
-        *ret_lacking = on_disk > in_capacity ? on_disk : in_capacity;
+        *ret_lacking = replica_space_lacking_to_reserve(&space, more);
         if (*ret_lacking > 0)
             return REPLICA_E_NOSPACE;
     }

@@ -200,7 +200,7 @@ static int replace_file(struct wipe *wipe, const struct wiped_file *file)
 {
     struct store *store = wipe->store;
     char copy[STORE_PATH_MAX];
-    int rv = store_space_check_disk(store, count_used(file));
+    int rv = store_space_check_disk(store, REPLICA_SPACE_COMMIT, count_used(file));
     store_add_temporary(store, copy);
     if (rv == 0)
         rv = write_copy(wipe, file, copy);

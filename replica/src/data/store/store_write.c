@@ -105,7 +105,7 @@ int store_write_packed(struct store *store, struct store_item *item, const void 
     assert(item->id.length <= REPLICA_CHUNK_SIZE);
     pthread_mutex_unlock(&store->lock);
     checksum = replica_chunk_checksum(0, data, (size_t)item->id.length);
-    rv = is_new ? store_space_check_disk(store, item->id.length) : 0;
+    rv = is_new ? store_space_check_disk(store, REPLICA_SPACE_CACHE, item->id.length) : 0;
     pthread_mutex_lock(&store->pack_lock);
     pthread_mutex_lock(&store->lock);
     if (rv == 0)
@@ -154,7 +154,7 @@ int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode 
 {
     struct replica_disk *disk = store->disk;
     const uint64_t at = chunk * REPLICA_CHUNK_SIZE;
-    int handle, rv = store_space_check_disk(store, n);
+    int handle, rv = store_space_check_disk(store, REPLICA_SPACE_CACHE, n);
     if (rv == 0)
         rv = open_slot(store, file, mode, at + n, &handle);
     if (rv != 0)

@@ -2,6 +2,7 @@
 #include "io/disk/disk_memory.h"
 
 #include "replica/error.h"
+#include "replica/space_reserve.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -157,7 +158,9 @@ static int memory_write(struct replica_disk *disk, int file, const void *data, s
         (void)disk_memory_data_write(m, handle->inode, data, disk_memory_draw(&seed) % n, offset);
     }
     int rv = begin_change(m, file);
-    return rv != 0 ? rv : disk_memory_data_write(m, handle->inode, data, n, offset);
+    return rv != 0 ? rv
+                   : replica_space_reserve_check(disk->reserve,
+                                                 disk_memory_data_write(m, handle->inode, data, n, offset));
 }
 
 static void memory_write_back(struct replica_disk *disk, int file, uint64_t offset, size_t n)

@@ -2,6 +2,7 @@
 #include "replica/contents_files_write.h"
 #include "replica/disk.h"
 #include "replica/error.h"
+#include "replica/space_reserve.h"
 #include "replica/timespec.h"
 
 #include <dirent.h>
@@ -42,6 +43,12 @@ static int check(int result)
                                                : replica_error_of_errno(errno);
 }
 
+/* For operations that allocate blocks. */
+static int check_space(const struct replica_disk *disk, int code)
+{
+    return replica_space_reserve_check(disk->reserve, code);
+}
+
 /* Files */
 
 static int open_file(struct replica_disk *disk, const char *path, enum replica_disk_mode mode, int *ret_file)
@@ -55,7 +62,7 @@ static int open_file(struct replica_disk *disk, const char *path, enum replica_d
     if (fd < 0)
         return errno == EACCES && (mode == REPLICA_DISK_WRITE || mode == REPLICA_DISK_UPDATE)
                    ? REPLICA_E_DENIED
-                   : check(fd);
+                   : check_space(disk, check(fd));
     *ret_file = fd;
     return 0;
 }
@@ -99,9 +106,10 @@ static int write_file(struct replica_disk *disk, int file, const void *data, siz
 {
     struct stat status;
     if (n < LARGE_WRITE_MIN || fstat(file, &status) != 0 || (uint64_t)status.st_size < offset + n)
-        return replica_file_write_all(file, data, n, offset);
-    return replica_file_write(&((struct posix_disk *)disk)->writers[status.st_ino % WRITERS], file, data, n,
-                              offset);
+        return check_space(disk, replica_file_write_all(file, data, n, offset));
+    return check_space(disk,
+                       replica_file_write(&((struct posix_disk *)disk)->writers[status.st_ino % WRITERS],
+                                          file, data, n, offset));
 }
 
 static void write_back(struct replica_disk *disk, int file, uint64_t offset, size_t n)
@@ -123,8 +131,8 @@ static int await_write_back(struct replica_disk *disk, int file, uint64_t offset
 static int allocate(struct replica_disk *disk, int file, uint64_t offset, uint64_t n, bool keeps_size)
 {
     const int result = fallocate(file, keeps_size ? FALLOC_FL_KEEP_SIZE : 0, (off_t)offset, (off_t)n);
-    (void)disk;
-    return result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS) ? REPLICA_E_REFUSED : check(result);
+    return result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS) ? REPLICA_E_REFUSED
+                                                                   : check_space(disk, check(result));
 }
 
 static bool clone_file(struct replica_disk *disk, int file, int from)
@@ -146,11 +154,17 @@ static int resize(struct replica_disk *disk, int file, uint64_t size)
     return check(ftruncate(file, (off_t)size));
 }
 
-static int punch(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+static int try_punch(int file, uint64_t offset, uint64_t n)
 {
     const int result = fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)n);
-    (void)disk;
     return result != 0 && (errno == EOPNOTSUPP || errno == ENOSYS) ? REPLICA_E_REFUSED : check(result);
+}
+
+/* Splitting an extent can need a block. This is how eviction frees space, so it may use the reserve. */
+static int punch(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    const int rv = check_space(disk, try_punch(file, offset, n));
+    return rv == REPLICA_E_NOSPACE ? try_punch(file, offset, n) : rv;
 }
 
 static bool has_data(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
@@ -168,8 +182,7 @@ static int seek(struct replica_disk *disk, int file, uint64_t offset, bool finds
 
 static int sync_file(struct replica_disk *disk, int file)
 {
-    (void)disk;
-    return fsync(file) == 0 ? 0 : replica_error_of_errno(errno);
+    return fsync(file) == 0 ? 0 : check_space(disk, replica_error_of_errno(errno));
 }
 
 static void drop_cache(struct replica_disk *disk, int file)

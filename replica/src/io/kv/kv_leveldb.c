@@ -38,6 +38,7 @@ struct level {
     leveldb_writeoptions_t *write_options;
     leveldb_cache_t *cache;
     leveldb_filterpolicy_t *filter;
+    const struct replica_space_reserve *reserve;
     struct leveldb_sync sync;
     struct leveldb_wipe wipe;
     struct replica_kv_leveldb_dropped dropped;
@@ -141,6 +142,7 @@ static int level_write(struct replica_kv *kv, const struct replica_kv_batch *bat
     rv = atomic_load(&level->failed);
     if (rv != 0)
         return rv;
+    replica_space_reserve_claim(level->reserve, batch->bytes.size);
     operations.batch = leveldb_writebatch_create();
     replica_kv_batch_each(batch, add_operation, &operations);
     leveldb_snapshot_begin_write(&level->snapshots, batch);
@@ -154,8 +156,11 @@ static int level_write(struct replica_kv *kv, const struct replica_kv_batch *bat
 static int level_sync(struct replica_kv *kv)
 {
     struct level *level = (struct level *)kv;
-    int rv = atomic_load(&level->failed);
-    return rv != 0 ? rv : remember_failure(level, remember_damage(level, leveldb_sync_all(&level->sync)));
+    const int rv = atomic_load(&level->failed);
+    if (rv != 0)
+        return rv;
+    replica_space_reserve_claim(level->reserve, 0); /* Some file systems allocate blocks only now. */
+    return remember_failure(level, remember_damage(level, leveldb_sync_all(&level->sync)));
 }
 
 static uint64_t size_of_all(const struct level *level)
@@ -386,6 +391,7 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
     if (level == NULL)
         return REPLICA_E_NOMEM;
     level->base.ops = &level_ops;
+    level->reserve = options->reserve;
     leveldb_sync_init(&level->sync);
     leveldb_snapshot_init(&level->snapshots, &level->base, level_cursor_error);
     set_options(level, options);

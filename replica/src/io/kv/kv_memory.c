@@ -268,6 +268,9 @@ static int memory_write(struct replica_kv *kv, const struct replica_kv_batch *ba
     struct memory *memory = (struct memory *)kv;
     struct pending *pending;
     int rv = planned_failure(memory);
+    replica_space_reserve_claim(memory->space.reserve, batch->bytes.size);
+    if (rv == 0 && memory->space.take != NULL)
+        rv = memory->space.take(memory->space.context, batch->bytes.size);
     if (rv == 0)
         rv = detach_all(memory);
     if (rv != 0)

@@ -74,3 +74,8 @@ int replica_kv_memory_copy(const struct replica_kv *kv, struct replica_kv **ret_
             kv_memory_restore((struct memory *)*ret_copy, undo);
     return 0;
 }
+
+void replica_kv_memory_set_space(struct replica_kv *kv, struct replica_kv_memory_space space)
+{
+    kv_memory_of(kv)->space = space;
+}

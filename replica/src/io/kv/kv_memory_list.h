@@ -39,6 +39,7 @@ struct memory {
     struct replica_list pending; /* newest first */
     size_t synced_n;             /* batches that have become durable so far */
     struct replica_list cursors; /* those that are open */
+    struct replica_kv_memory_space space;
     size_t fail_countdown;
     int fail_code; /* 0: no failure is planned */
     bool failed;

@@ -29,6 +29,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a write to its disk failed"
           description: "The node no longer votes or accepts commits. Check the disk (dmesg, SMART) and the log event store_failed; then restart the node, on another disk if necessary."
+      - alert: RemoraVoterStoreUnhealthy
+        expr: max by (state) (remora_voter_stores{state!="ok"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "voters whose store is in the state {{ $labels.state }}: {{ $value }}"
+          description: "Such a voter is alive but accepts no commits. `remora cluster status` on any node names it."
+      - alert: RemoraAuditLogFillsUp
+        expr: remora_audit_limit_bytes > 0 and remora_audit_size_bytes >= 0.8 * remora_audit_limit_bytes
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: its audit log is near --audit-max-size"
+          description: "At the limit, access to audited volumes fails. Raise the limit, set --audit-keep, or archive the oldest files."
       - alert: RemoraDiskFull
         expr: remora_disk_full == 1
         for: 1m

@@ -44,3 +44,26 @@ tests:
             exp_annotations:
               summary: "volume weights: its bucket lags by 12m 0s"
               description: "The newer commits are only on the voters. `remora doctor` names the error, and `remora volume bucket` shows the backlog."
+  - interval: 1m
+    input_series:
+      - {series: 'remora_voter_stores{instance="a", state="ok"}', values: "3x5 2x20"}
+      - {series: 'remora_voter_stores{instance="a", state="failed"}', values: "0x5 1x20"}
+      - {series: 'remora_audit_limit_bytes{instance="a"}', values: "1000x25"}
+      - {series: 'remora_audit_size_bytes{instance="a"}', values: "0+50x25"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: RemoraVoterStoreUnhealthy, exp_alerts: []}
+      - eval_time: 12m
+        alertname: RemoraVoterStoreUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, state: failed}
+            exp_annotations:
+              summary: "voters whose store is in the state failed: 1"
+              description: "Such a voter is alive but accepts no commits. `remora cluster status` on any node names it."
+      - {eval_time: 15m, alertname: RemoraAuditLogFillsUp, exp_alerts: []}
+      - eval_time: 16m
+        alertname: RemoraAuditLogFillsUp
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a: its audit log is near --audit-max-size"
+              description: "At the limit, access to audited volumes fails. Raise the limit, set --audit-keep, or archive the oldest files."

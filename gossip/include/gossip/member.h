@@ -46,6 +46,9 @@ enum gossip_member_state {
 /* A member announces this bit with its features if its data directory is encrypted. */
 #define GOSSIP_MEMBER_ENCRYPTED (1u << 31)
 
+enum gossip_store_state { GOSSIP_STORE_OK, GOSSIP_STORE_FULL, GOSSIP_STORE_FAILED };
+const char *gossip_member_store_state_name(enum gossip_store_state state); /* "ok", "full" or "failed" */
+
 /* What is known of a member. The texts are borrowed until the next step; NULL is taken for an empty one. */
 struct gossip_member_record {
     struct replica_id store;
@@ -54,7 +57,9 @@ struct gossip_member_record {
     enum gossip_member_state state;
     uint32_t roles;
     uint64_t capacity_free; /* bytes; a hint for placement */
-    const char *name;       /* for people; the host name by default */
+    enum gossip_store_state
+        store_state;  /* An older member is FULL without free capacity, and never FAILED. */
+    const char *name; /* for people; the host name by default */
     const char *zone;
     const char *endpoint; /* control address: tcp://host:port; data is on port + 1 */
     const char *version;  /* of the software */
@@ -110,7 +115,7 @@ enum gossip_member_event_kind {
     GOSSIP_MEMBER_EVENT_TIMER,
     GOSSIP_MEMBER_EVENT_MESSAGE,
     GOSSIP_MEMBER_EVENT_JOIN,     /* the join addresses as resolved anew: endpoints, endpoints_n */
-    GOSSIP_MEMBER_EVENT_CAPACITY, /* capacity_free changed */
+    GOSSIP_MEMBER_EVENT_CAPACITY, /* capacity_free or store_state changed */
     GOSSIP_MEMBER_EVENT_LEAVE,    /* tell everybody that we are not here until our next generation */
 };
 struct gossip_member_event {
@@ -119,6 +124,7 @@ struct gossip_member_event {
     struct gossip_message message;
     const char *const *endpoints;
     size_t endpoints_n;
+    enum gossip_store_state store_state;
     uint64_t capacity_free;
 };
 /* Errors: MALFORMED for a bad message (nothing changed). */
@@ -144,6 +150,9 @@ uint64_t gossip_member_changes(const struct gossip_member *member);
  * returned. */
 bool gossip_member_next(const struct gossip_member *member, size_t *cursor,
                         struct gossip_member_record *ret_record);
+/* The same for the live storage nodes whose store is full or has failed. */
+bool gossip_member_next_unhealthy(const struct gossip_member *member, size_t *cursor,
+                                  struct gossip_member_record *ret_record);
 /* A random alive member that is not self; false if alone. */
 bool gossip_member_pick(const struct gossip_member *member, struct gossip_random *random,
                         struct replica_id *ret_store);

@@ -59,7 +59,7 @@ enum gossip_peer_event_kind {
     GOSSIP_PEER_EVENT_RESOLVED,   /* endpoints of the --join names, resolved anew */
     GOSSIP_PEER_EVENT_MAP_SYNCED, /* the map kv is durable as of when the update's map_mark was taken */
     /* size: cached data is evicted while the store holds more; bytes: how many more it can take, a hint for placement */
-    GOSSIP_PEER_EVENT_CAPACITY,
+    GOSSIP_PEER_EVENT_CAPACITY, /* code: NOSPACE while the store counts as full */
     /* content: the shell found its bytes damaged, and let go of them. Said again now and then until it is
      * whole */
     GOSSIP_PEER_EVENT_DAMAGED,

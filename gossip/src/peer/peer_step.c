@@ -27,7 +27,10 @@ static int to_member(struct gossip_peer *peer, enum gossip_member_event_kind kin
                                     .message = event->message,
                                     .endpoints = event->endpoints,
                                     .endpoints_n = event->endpoints_n,
-                                    .capacity_free = event->bytes};
+                                    .capacity_free = event->bytes,
+                                    .store_state = peer->running.failed != 0          ? GOSSIP_STORE_FAILED
+                                                   : event->code == REPLICA_E_NOSPACE ? GOSSIP_STORE_FULL
+                                                                                      : GOSSIP_STORE_OK};
     return gossip_member_step(peer->member, &e, update);
 }
 
@@ -372,7 +375,8 @@ static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event
 static int fail(struct gossip_peer *peer, const struct gossip_peer_event *event, struct gossip_update *update)
 {
     peer_failed_begin(peer, event->code, update);
-    return to_quorum(peer, GOSSIP_QUORUM_EVENT_FAILED, event, NULL, update);
+    const int rv = to_member(peer, GOSSIP_MEMBER_EVENT_CAPACITY, event, update);
+    return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_FAILED, event, NULL, update);
 }
 
 static int damaged(struct gossip_peer *peer, const struct gossip_peer_event *event,

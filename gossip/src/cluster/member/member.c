@@ -32,6 +32,38 @@ static uint32_t at_most(uint32_t value, uint32_t max)
     return value < max ? value : max;
 }
 
+/* The state of a store travels in the two lowest bits of its free capacity. Older nodes would drop a field of its own when
+ * they relay the record, but they pass these bits on, and take them for a few bytes of capacity. */
+#define STORE_STATE_MASK ((uint64_t)3)
+
+static bool has_store_state(const struct description *about)
+{
+    return (about->features & GOSSIP_FEATURE_LIFETIMES) != 0;
+}
+
+static uint64_t join_capacity(const struct description *about, uint64_t bytes, enum gossip_store_state state)
+{
+    return has_store_state(about) ? (bytes & ~STORE_STATE_MASK) | state : bytes;
+}
+
+static uint64_t capacity_of(const struct member_entry *entry)
+{
+    return has_store_state(entry->about) ? entry->capacity_free & ~STORE_STATE_MASK : entry->capacity_free;
+}
+
+static enum gossip_store_state store_state_of(const struct member_entry *entry)
+{
+    const uint64_t state = entry->capacity_free & STORE_STATE_MASK;
+    if (!has_store_state(entry->about))
+        return entry->capacity_free == 0 ? GOSSIP_STORE_FULL : GOSSIP_STORE_OK;
+    return state < GOSSIP_STORE_FAILED ? (enum gossip_store_state)state : GOSSIP_STORE_FAILED;
+}
+
+const char *gossip_member_store_state_name(enum gossip_store_state state)
+{
+    return state == GOSSIP_STORE_OK ? "ok" : state == GOSSIP_STORE_FULL ? "full" : "failed";
+}
+
 static int add_self(struct gossip_member *member, const struct gossip_member_record *record)
 {
     const struct description *about;
@@ -41,7 +73,8 @@ static int add_self(struct gossip_member *member, const struct gossip_member_rec
     if (rv != 0)
         return rv;
     member->entries[member->self].incarnation = record->incarnation;
-    member->entries[member->self].capacity_free = record->capacity_free;
+    member->entries[member->self].capacity_free =
+        join_capacity(about, record->capacity_free, record->store_state);
     member->entries[member->self].vouched = true;
     member_table_sum_in(member, &member->entries[member->self]);
     return group_add(member, &member->entries[member->self]);
@@ -93,17 +126,21 @@ void gossip_member_destroy(struct gossip_member **ref)
 
 /* Steps */
 
-/* A hint for placement: told to others only when it changed by more than an eighth, so that writing causes no
- * gossip. */
-static void set_capacity(struct gossip_member *member, uint64_t capacity_free, uint64_t now_ms,
-                         struct gossip_update *update)
+/* The capacity is a hint for placement. Others are told only if it changed by more than an eighth, so that writing causes no
+ * gossip. A failed store stays failed until the next generation. */
+static void set_capacity(struct gossip_member *member, const struct gossip_member_event *event,
+                         uint64_t now_ms, struct gossip_update *update)
 {
     struct member_entry *self = &member->entries[member->self];
-    uint64_t difference = capacity_free > self->capacity_free ? capacity_free - self->capacity_free
-                                                              : self->capacity_free - capacity_free;
-    if (difference <= self->capacity_free / 8)
+    const uint64_t before = capacity_of(self), difference = event->capacity_free > before
+                                                                ? event->capacity_free - before
+                                                                : before - event->capacity_free;
+    const uint64_t joined = join_capacity(self->about, event->capacity_free, event->store_state);
+    const bool is_same_state = !has_store_state(self->about) || event->store_state == store_state_of(self);
+    if (store_state_of(self) == GOSSIP_STORE_FAILED || joined == self->capacity_free ||
+        (is_same_state && difference <= before / 8))
         return;
-    self->capacity_free = capacity_free;
+    self->capacity_free = joined;
     member_merge_raise_self(member, self->about->generation, self->incarnation, now_ms, update);
 }
 
@@ -246,7 +283,7 @@ int gossip_member_step(struct gossip_member *member, const struct gossip_member_
         rv = member_join_set(member, event->endpoints, event->endpoints_n);
         break;
     case GOSSIP_MEMBER_EVENT_CAPACITY:
-        set_capacity(member, event->capacity_free, now_ms, update);
+        set_capacity(member, event, now_ms, update);
         break;
     case GOSSIP_MEMBER_EVENT_LEAVE:
         member_probe_leave(member, now_ms, update);
@@ -268,7 +305,8 @@ static void describe_member(const struct member_entry *entry, struct gossip_memb
                                                 .state = (enum gossip_member_state)entry->state,
                                                 .roles = entry->vouched ? about->roles
                                                                         : about->roles & ~GOSSIP_MEMBER_VOTE,
-                                                .capacity_free = entry->capacity_free,
+                                                .capacity_free = capacity_of(entry),
+                                                .store_state = store_state_of(entry),
                                                 .name = about->name,
                                                 .zone = about->zone,
                                                 .endpoint = about->endpoint,
@@ -351,4 +389,14 @@ bool gossip_member_pick(const struct gossip_member *member, struct gossip_random
         return false;
     *ret_store = member->entries[member->order[gossip_random_below(random, member->up_n)]].about->store;
     return true;
+}
+
+bool gossip_member_next_unhealthy(const struct gossip_member *member, size_t *cursor,
+                                  struct gossip_member_record *ret_record)
+{
+    while (gossip_member_next(member, cursor, ret_record))
+        if (ret_record->store_state != GOSSIP_STORE_OK && (ret_record->roles & GOSSIP_MEMBER_VOTE) != 0 &&
+            gossip_member_is_alive(member, &ret_record->store))
+            return true;
+    return false;
 }

@@ -103,6 +103,7 @@ int audit_life_new(const struct audit_anchor_options *options, struct node_audit
                                                                     .node = config->name,
                                                                     .store = options->store,
                                                                     .file_size = config->audit_file_size,
+                                                                    .max_size = config->audit_max_size,
                                                                     .keep_days = config->audit_keep_days});
     if (audit->directory == NULL || audit->anchor == NULL || audit->writer == NULL) {
         audit_life_destroy(&audit);
@@ -161,6 +162,9 @@ static void on_write_metrics(void *audit, struct replica_buffer *page)
     node_metrics_counter(page, "remora_audit_bytes_total", "Bytes written to the audit log.", status.bytes);
     node_metrics_counter(page, "remora_audit_errors_total", "Failed attempts to write to the audit log.",
                          status.failures);
+    node_metrics_gauge(page, "remora_audit_size_bytes", "Size of all files of the audit log.", status.size);
+    node_metrics_gauge(page, "remora_audit_limit_bytes",
+                       "The value of --audit-max-size; 0 if there is no limit.", status.max_size);
     node_metrics_gauge(page, "remora_audit_failed", "1 while the audit log cannot be written.",
                        status.error != 0);
     node_metrics_gauge(page, "remora_audit_unanchored_records",

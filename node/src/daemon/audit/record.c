@@ -124,7 +124,7 @@ int audit_record_end(struct node_audit *audit, struct audit_record *record)
     pthread_mutex_lock(&audit->lock);
     memset(audit->recent, 0, sizeof audit->recent); /* Not all of them have been written. */
     pthread_mutex_unlock(&audit->lock);
-    return replica_error_of_errno(error);
+    return error == AUDIT_AT_LIMIT ? REPLICA_E_NOSPACE : replica_error_of_errno(error);
 }
 
 void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_MAX])
@@ -133,9 +133,7 @@ void audit_record_explain(struct node_audit *audit, char ret_text[AUDIT_PROBLEM_
     snprintf(ret_text, AUDIT_PROBLEM_MAX,
              "the volume is audited, and node %s cannot write its audit log in %.200s: %s; %s",
              node_get_config(audit->node)->name, audit->directory,
-             audit_writer_error_text(error != 0 ? error : EIO),
-             error == ENOSPC || error == EDQUOT ? "free space on that disk, and try again"
-                                                : "repair that directory, or set --audit-dir");
+             audit_writer_error_text(error != 0 ? error : EIO), audit_writer_remedy(error));
 }
 
 void audit_record_tick(struct node_audit *audit)

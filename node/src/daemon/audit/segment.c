@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define PREFIX    "audit-"
@@ -41,6 +42,22 @@ int audit_segment_list(const char *directory, struct audit_segments *ret_segment
     }
     free(entries);
     return ret_segments->firsts == NULL ? ENOMEM : 0;
+}
+
+int audit_segment_measure(const char *directory, uint64_t end, uint64_t *ret_bytes)
+{
+    struct audit_segments segments;
+    char path[PATH_MAX];
+    struct stat status;
+    const int error = audit_segment_list(directory, &segments);
+    if (error != 0)
+        return error;
+    *ret_bytes = 0;
+    for (size_t i = 0; i < segments.n && segments.firsts[i] < end; i++)
+        if (stat(audit_segment_path(directory, segments.firsts[i], path), &status) == 0)
+            *ret_bytes += (uint64_t)status.st_size;
+    free(segments.firsts);
+    return 0;
 }
 
 static int visit_lines(int fd, char *buffer, audit_segment_visit_fn visit, void *context)

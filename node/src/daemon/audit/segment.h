@@ -16,6 +16,9 @@ struct audit_segments {
 /* A directory that does not exist has no segments. */
 int audit_segment_list(const char *directory, struct audit_segments *ret_segments);
 
+/* The bytes of all segments before the one that starts at `end`. */
+int audit_segment_measure(const char *directory, uint64_t end, uint64_t *ret_bytes);
+
 /* Returns ret_path. */
 const char *audit_segment_path(const char *directory, uint64_t first, char ret_path[PATH_MAX]);
 

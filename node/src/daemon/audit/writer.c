@@ -14,6 +14,9 @@
 #include <unistd.h>
 
 #define FILE_SIZE_MIN 4096
+#define MAX_SIZE_MIN  ((uint64_t)64 << 10)
+#define FILES_MIN     16   /* within the limit, so that there are old files to expire or to archive */
+#define NOTES_BYTES   2048 /* of the limit, kept for the two `limit` records */
 #define TAIL_BYTES    4096
 #define RESUME_BYTES  ((uint64_t)256 << 10) /* With less free space, a new file would fail again at once. */
 
@@ -24,6 +27,7 @@ struct audit_writer {
     struct replica_buffer lines;
     int directory, file;            /* -1: not open. The directory is locked against other nodes. */
     uint64_t first, size, began_ms; /* of the file */
+    uint64_t older_bytes;           /* of the other files */
     uint64_t torn_bytes, reported_failures;
     bool is_recovered, may_expire;
 };
@@ -146,7 +150,14 @@ static int write_lines(struct audit_writer *writer)
     return 0;
 }
 
-static int write_records(struct audit_writer *writer, const struct replica_buffer *records)
+static bool fits_limit(const struct audit_writer *writer, uint64_t bytes)
+{
+    return writer->options.max_size == 0 ||
+           writer->older_bytes + writer->size + bytes <= writer->options.max_size;
+}
+
+static int write_within(struct audit_writer *writer, const struct replica_buffer *records,
+                        uint64_t kept_bytes)
 {
     struct audit_head head = writer->status.written;
     const uint64_t time_ms = node_wall_ms();
@@ -158,7 +169,9 @@ static int write_records(struct audit_writer *writer, const struct replica_buffe
         end = rawmemchr(at, '\n');
         audit_line_seal(&writer->lines, &head, time_ms, at, (size_t)(end - at));
     }
-    error = writer->lines.failed ? ENOMEM : write_lines(writer);
+    error = writer->lines.failed                                   ? ENOMEM
+            : !fits_limit(writer, writer->lines.size + kept_bytes) ? AUDIT_AT_LIMIT
+                                                                   : write_lines(writer);
     if (error != 0)
         return error;
     writer->size += writer->lines.size;
@@ -166,6 +179,27 @@ static int write_records(struct audit_writer *writer, const struct replica_buffe
     writer->status.records += head.seq - writer->status.written.seq;
     writer->status.written = head;
     return 0;
+}
+
+static int write_records(struct audit_writer *writer, const struct replica_buffer *records)
+{
+    return write_within(writer, records, NOTES_BYTES);
+}
+
+/* Shows in the log itself where recording ended, and at a stop how many records were refused since. */
+static void write_limit_note(struct audit_writer *writer)
+{
+    struct replica_buffer fields = {0};
+    if (writer->file < 0)
+        return;
+    audit_line_string(&fields, "node", writer->options.node);
+    audit_line_string(&fields, "route", "node");
+    audit_line_string(&fields, "event", "limit");
+    if (writer->status.failures > writer->reported_failures)
+        audit_line_number(&fields, "unwritten", writer->status.failures - writer->reported_failures);
+    replica_buffer_append(&fields, "\n", 1);
+    (void)write_within(writer, &fields, 0);
+    replica_buffer_close(&fields);
 }
 
 static int write_begin(struct audit_writer *writer, const char *reason)
@@ -195,6 +229,9 @@ static int create_segment(struct audit_writer *writer, const char *reason)
     writer->first = writer->status.written.seq + 1;
     writer->size = 0;
     writer->began_ms = node_wall_ms();
+    error = audit_segment_measure(writer->options.directory, writer->first, &writer->older_bytes);
+    if (error != 0)
+        return error;
     writer->file = open(audit_segment_path(writer->options.directory, writer->first, path),
                         O_WRONLY | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (writer->file < 0)
@@ -257,15 +294,54 @@ static bool notice_tampering(struct audit_writer *writer)
     return true;
 }
 
+static void check_size(struct audit_writer *writer)
+{
+    const uint64_t size = writer->older_bytes + writer->size, limit = writer->options.max_size;
+    const bool is_near = limit > 0 && size >= limit / 100 * AUDIT_WARNING_PERCENT;
+    if (is_near && !writer->status.is_near_limit)
+        node_log(NODE_LOG_WARNING, "audit_near_limit",
+                 "directory=\"%s\" size=%llu limit=%llu text=\"at --audit-max-size, access to audited "
+                 "volumes will fail; %s\"",
+                 writer->options.directory, (unsigned long long)size, (unsigned long long)limit,
+                 audit_writer_remedy(AUDIT_AT_LIMIT));
+    writer->status.is_near_limit = is_near;
+}
+
+/* Files may have expired or been archived. Releases the lock in between. */
+static void measure_older(struct audit_writer *writer)
+{
+    const uint64_t first = writer->first;
+    uint64_t bytes;
+    pthread_mutex_unlock(&writer->lock);
+    const int error = audit_segment_measure(writer->options.directory, first, &bytes);
+    pthread_mutex_lock(&writer->lock);
+    if (error == 0 && first == writer->first)
+        writer->older_bytes = bytes;
+}
+
+/* Right before the limit, the open file is kept for the `limit` records. */
+static bool may_rotate(const struct audit_writer *writer)
+{
+    return fits_limit(writer, 2 * NOTES_BYTES);
+}
+
+static bool can_resume(const struct audit_writer *writer)
+{
+    return has_space(writer->options.directory) &&
+           (writer->status.error != AUDIT_AT_LIMIT ||
+            fits_limit(writer, NOTES_BYTES + writer->options.file_size / 4));
+}
+
 static void rotate_if_due(struct audit_writer *writer)
 {
-    if (writer->status.error != 0 && has_space(writer->options.directory))
+    if (writer->status.error != 0 && can_resume(writer))
         rotate(writer, "resumed");
     else if (writer->status.error != 0 || writer->file < 0)
         return;
     else if (notice_tampering(writer))
         rotate(writer, "tampered");
-    else if (writer->size >= writer->options.file_size || node_wall_ms() >= writer->began_ms + AUDIT_DAY_MS)
+    else if (may_rotate(writer) &&
+             (writer->size >= writer->options.file_size || node_wall_ms() >= writer->began_ms + AUDIT_DAY_MS))
         rotate(writer, "rotated");
 }
 
@@ -311,12 +387,20 @@ void audit_writer_maintain(struct audit_writer *writer)
     bool expires;
     pthread_mutex_lock(&writer->lock);
     sync_segment(writer); /* This leaves little for a rotation to sync under the lock. */
+    const bool is_full = writer->status.error == ENOSPC || writer->status.error == AUDIT_AT_LIMIT;
+    if (is_full || writer->status.is_near_limit)
+        measure_older(writer);
     rotate_if_due(writer);
-    expires = writer->may_expire || (writer->status.error == ENOSPC && writer->options.keep_days > 0);
+    check_size(writer);
+    expires = writer->may_expire || (is_full && writer->options.keep_days > 0);
     writer->may_expire = false;
     pthread_mutex_unlock(&writer->lock);
-    if (expires)
-        expire_segments(&writer->options);
+    if (!expires)
+        return;
+    expire_segments(&writer->options);
+    pthread_mutex_lock(&writer->lock);
+    measure_older(writer);
+    pthread_mutex_unlock(&writer->lock);
 }
 
 int audit_writer_append(struct audit_writer *writer, const struct replica_buffer *records)
@@ -324,10 +408,15 @@ int audit_writer_append(struct audit_writer *writer, const struct replica_buffer
     int error;
     pthread_mutex_lock(&writer->lock);
     /* audit_writer_maintain rotates, unless the file fills too quickly for that. */
-    if (writer->status.error == 0 && (writer->file < 0 || writer->size / 2 >= writer->options.file_size))
+    if (writer->status.error == 0 &&
+        (writer->file < 0 || (writer->size / 2 >= writer->options.file_size && may_rotate(writer))))
         rotate(writer, writer->file < 0 ? "started" : "rotated");
-    if (writer->status.error == 0)
+    if (writer->status.error == 0) {
         set_error(writer, write_records(writer, records));
+        if (writer->status.error == AUDIT_AT_LIMIT)
+            write_limit_note(writer);
+    }
+    check_size(writer);
     error = writer->status.error;
     writer->status.failures += error != 0;
     pthread_mutex_unlock(&writer->lock);
@@ -339,13 +428,24 @@ struct audit_writer_status audit_writer_status(struct audit_writer *writer)
     struct audit_writer_status status;
     pthread_mutex_lock(&writer->lock);
     status = writer->status;
+    status.size = writer->older_bytes + writer->size;
+    status.max_size = writer->options.max_size;
     pthread_mutex_unlock(&writer->lock);
     return status;
 }
 
 const char *audit_writer_error_text(int error)
 {
-    return error == EWOULDBLOCK ? "another node uses that directory" : strerror(error);
+    return error == EWOULDBLOCK      ? "another node uses that directory"
+           : error == AUDIT_AT_LIMIT ? "it has reached --audit-max-size"
+                                     : strerror(error);
+}
+
+const char *audit_writer_remedy(int error)
+{
+    return error == AUDIT_AT_LIMIT ? "raise that limit, set --audit-keep, or archive the oldest files"
+           : error == ENOSPC || error == EDQUOT ? "free space on that disk, and try again"
+                                                : "repair that directory, or set --audit-dir";
 }
 
 struct audit_writer *audit_writer_new(const struct audit_writer_options *options)
@@ -356,6 +456,11 @@ struct audit_writer *audit_writer_new(const struct audit_writer_options *options
     writer->options = *options;
     if (options->file_size < FILE_SIZE_MIN)
         writer->options.file_size = options->file_size == 0 ? UINT64_MAX : FILE_SIZE_MIN;
+    if (options->max_size > 0) {
+        writer->options.max_size = options->max_size < MAX_SIZE_MIN ? MAX_SIZE_MIN : options->max_size;
+        if (writer->options.file_size > writer->options.max_size / FILES_MIN)
+            writer->options.file_size = writer->options.max_size / FILES_MIN;
+    }
     writer->directory = writer->file = -1;
     pthread_mutex_init(&writer->lock, NULL);
     return writer;
@@ -367,6 +472,8 @@ void audit_writer_destroy(struct audit_writer **writer)
     if (gone == NULL)
         return;
     pthread_mutex_lock(&gone->lock);
+    if (gone->status.error == AUDIT_AT_LIMIT)
+        write_limit_note(gone);
     sync_segment(gone);
     pthread_mutex_unlock(&gone->lock);
     close_descriptor(&gone->file);

@@ -2,6 +2,9 @@
  *
  *   unused ──first record──▸ open ──a write or sync fails──▸ failed ──audit_writer_maintain starts a new file──▸ open
  *
+ * The size limit fails the writer like a full disk, with AUDIT_AT_LIMIT. It deletes nothing, because a log that drops its
+ * oldest records under load would let an intruder erase earlier records.
+ *
  * A record is in the kernel when audit_writer_append returns, and on the disk after the next audit_writer_maintain. An unused
  * writer creates nothing. Errors are errnos. Any thread. */
 #ifndef NODE_AUDIT_WRITER_H
@@ -9,16 +12,24 @@
 
 #include "daemon/audit/line.h"
 
+#include <errno.h>
+
+#define AUDIT_AT_LIMIT        EOVERFLOW
+#define AUDIT_WARNING_PERCENT 80 /* of the limit */
+
 struct audit_writer_options {
     const char *directory, *node; /* borrowed for the life of the writer */
     struct replica_id store;
     uint64_t file_size; /* 0: unlimited */
+    uint64_t max_size;  /* of all files; 0: unlimited */
     uint32_t keep_days; /* 0: forever */
 };
 
 struct audit_writer_status {
     struct audit_head written, synced;
-    int error;                         /* why the writer has failed, or 0 */
+    int error; /* why the writer has failed, or 0 */
+    bool is_near_limit;
+    uint64_t size, max_size;           /* size: of all files, once the writer is used */
     bool was_tampered;                 /* An open file was removed or resized since the start. */
     uint64_t records, bytes, failures; /* since the start; failures counts calls of audit_writer_append */
 };
@@ -38,5 +49,6 @@ void audit_writer_maintain(struct audit_writer *writer);
 
 struct audit_writer_status audit_writer_status(struct audit_writer *writer);
 const char *audit_writer_error_text(int error);
+const char *audit_writer_remedy(int error);
 
 #endif

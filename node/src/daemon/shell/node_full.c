@@ -61,6 +61,7 @@ void node_full_check(struct node *node)
         return;
     full->seen = refusals;
     full->refused_ms = now_ms;
+    full->free_then = node_space_measure(node).free;
     if (now_ms < full->log_at_ms)
         return;
     full->log_at_ms = now_ms + LOG_AGAIN_MS;
@@ -77,4 +78,14 @@ bool node_full_refused_recently(struct node *node)
     const struct node_full *full = &node->space.full;
     node_full_check(node);
     return full->refused_ms != 0 && node_now_ms() < full->refused_ms + RECENT_MS;
+}
+
+/* A refusal counts until noticeably more space is free. */
+bool node_full_is_full(struct node *node, const struct node_capacity *capacity)
+{
+    const uint64_t free_then = node->space.full.free_then;
+    if (node->space.level != REPLICA_SPACE_NORMAL)
+        return true;
+    return node_votes(node) && (capacity->free == 0 || (node_full_refused_recently(node) &&
+                                                        capacity->free <= free_then + free_then / 8));
 }

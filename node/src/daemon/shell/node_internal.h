@@ -167,10 +167,14 @@ struct node_full {
     uint64_t puts;       /* Puts on this node whose file did not fit; the peer counts commits. */
     uint64_t seen;       /* node_full_refusals at the last check. */
     uint64_t refused_ms; /* When that number last rose; 0: never. */
+    uint64_t free_then;  /* The free capacity at that time. */
+    bool is_told;        /* Other nodes know that the store is full. */
     uint64_t log_at_ms;  /* No further line is logged before this time. */
 };
 /* Logs new refusals, at most once a minute. Called every second. */
 void node_full_check(struct node *node);
+/* Whether other nodes should show this store as full. */
+bool node_full_is_full(struct node *node, const struct node_capacity *capacity);
 
 struct node_space {
     enum replica_space_level level;

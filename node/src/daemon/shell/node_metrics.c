@@ -127,6 +127,20 @@ static void write_members(struct replica_buffer *page, const struct gossip_membe
         say(page, "remora_members{state=\"%s\"} %zu\n", STATES[i], counts[i]);
 }
 
+static void write_voter_stores(struct replica_buffer *page, const struct gossip_member *member)
+{
+    size_t counts[GOSSIP_STORE_FAILED + 1] = {0}, cursor = 0;
+    struct gossip_member_record record;
+    while (gossip_member_next(member, &cursor, &record))
+        counts[record.store_state] +=
+            (record.roles & GOSSIP_MEMBER_VOTE) != 0 && gossip_member_is_alive(member, &record.store);
+    begin_family(page, "remora_voter_stores", "gauge",
+                 "Live storage nodes by the state of their store, as seen by this node.");
+    for (enum gossip_store_state state = 0; state <= GOSSIP_STORE_FAILED; state++)
+        say(page, "remora_voter_stores{state=\"%s\"} %zu\n", gossip_member_store_state_name(state),
+            counts[state]);
+}
+
 static void write_cluster(struct replica_buffer *page, const struct node *node)
 {
     const struct gossip_control *control = gossip_peer_control(node->peer);
@@ -145,6 +159,7 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
                        "States of volumes that this node keeps because the cluster has lost them.",
                        node->history.rescued);
     write_members(page, gossip_peer_member(node->peer));
+    write_voter_stores(page, gossip_peer_member(node->peer));
 }
 
 /* Volumes */

@@ -255,8 +255,10 @@ static bool changed_much(uint64_t before, uint64_t after)
 /* The peer passes capacity_told on to other nodes if it has changed. */
 static void tell_peer(struct node *node, uint64_t target)
 {
-    struct gossip_peer_event event = {
-        .kind = GOSSIP_PEER_EVENT_CAPACITY, .bytes = node->capacity_told, .size = target};
+    struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_CAPACITY,
+                                      .bytes = node->capacity_told,
+                                      .size = target,
+                                      .code = node->space.full.is_told ? REPLICA_E_NOSPACE : 0};
     node->space.target = target;
     node_step(node, &event);
 }
@@ -266,6 +268,7 @@ static void tell_others(struct node *node)
     const struct node_capacity capacity = node_space_measure(node);
     node->capacity_told_ms = node_now_ms();
     node->capacity_told = capacity.free;
+    node->space.full.is_told = node_full_is_full(node, &capacity);
     tell_peer(node, capacity.target);
 }
 
@@ -306,7 +309,9 @@ void node_space_tell(struct node *node, uint64_t now_ms)
     node_space_watch(node);
     if (now_ms < node->capacity_told_ms + CHANGED_MS)
         return;
+    const struct node_capacity capacity = node_space_measure(node);
     if (now_ms >= node->capacity_told_ms + CAPACITY_MS || node->space.level != REPLICA_SPACE_NORMAL ||
-        changed_much(node->capacity_told, node_space_measure(node).free))
+        changed_much(node->capacity_told, capacity.free) ||
+        node_full_is_full(node, &capacity) != node->space.full.is_told)
         tell_others(node);
 }

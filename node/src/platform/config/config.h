@@ -41,6 +41,7 @@ struct node_config {
     char *mountd;             /* the socket of remora-mountd; NULL: none */
     char *audit_dir;          /* of the audit log; NULL: `audit` in the data directory */
     uint64_t audit_file_size; /* bytes at which the audit log is rotated */
+    uint64_t audit_max_size;  /* of all its files; 0: unlimited */
     uint32_t audit_keep_days; /* retention of its rotated files */
     struct gossip_bucket_options bucket;
     struct node_hub_config hub;

@@ -146,22 +146,30 @@ void api_audit_nodes(struct api_call *call)
 
 void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
 {
-    const int error = audit_life_status(audit_of(call)).error;
+    const struct audit_writer_status status = audit_life_status(audit_of(call));
+    const int error = status.error;
     const char *directory = audit_life_directory(audit_of(call));
     struct gossip_member_record member;
     if (!audit_volumes_any(audit_of(call)))
         return;
     if (error != 0)
         doctor_say(report, "audit", DOCTOR_WRONG,
-                   "free space on that disk, repair the directory, or set --audit-dir",
+                   error == AUDIT_AT_LIMIT
+                       ? audit_writer_remedy(error)
+                       : "free space on that disk, repair the directory, or set --audit-dir",
                    "access to audited volumes fails, because %s cannot be written: %s", directory,
                    audit_writer_error_text(error));
-    else if (audit_life_status(audit_of(call)).was_tampered)
+    else if (status.was_tampered)
         doctor_say(report, "audit", DOCTOR_WARNING,
                    "run `remora audit --verify`, and keep logrotate away from that directory",
                    "another program has removed or changed a file of the audit log in %s", directory);
-    else
+    else if (!status.is_near_limit)
         doctor_say(report, "audit", DOCTOR_WELL, "", "the audit log is in %s", directory);
+    if (error == 0 && status.is_near_limit)
+        doctor_say(report, "audit", DOCTOR_WARNING, audit_writer_remedy(AUDIT_AT_LIMIT),
+                   "the audit log in %s has reached %llu %% of --audit-max-size; at the limit, access to "
+                   "audited volumes will fail",
+                   directory, (unsigned long long)(status.size / (status.max_size / 100)));
     for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)
         if (member.state == GOSSIP_MEMBER_ALIVE && (member.features & GOSSIP_FEATURE_SAFEGUARDS) == 0) {
             doctor_say(

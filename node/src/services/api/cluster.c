@@ -255,6 +255,20 @@ static void pack_unpublished(struct api_call *call, struct api_pack *out)
     api_pack_page(out, "unpublished", &call->page);
 }
 
+static void pack_unhealthy_stores(struct api_call *call, struct api_pack *out)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record record;
+    for (size_t cursor = 0; !api_pack_is_full(&call->page, UINT64_MAX) &&
+                            gossip_member_next_unhealthy(member, &cursor, &record);) {
+        api_pack_map(&call->page, NULL);
+        api_pack_cstr(&call->page, "name", record.name);
+        api_pack_cstr(&call->page, "state", gossip_member_store_state_name(record.store_state));
+        api_pack_end(&call->page);
+    }
+    api_pack_page(out, "unhealthy_stores", &call->page);
+}
+
 void api_cluster_status(struct api_call *call)
 {
     const struct gossip_peer *peer = api_peer(call);
@@ -273,6 +287,7 @@ void api_cluster_status(struct api_call *call)
     api_pack_end(&call->result);
     api_pack_uint(&call->result, "members", gossip_member_alive(member));
     pack_volumes(call, &call->result);
+    pack_unhealthy_stores(call, &call->result);
     pack_refusals(call, &call->result);
     pack_unpublished(call, &call->result);
     pack_contents(call, &call->result);

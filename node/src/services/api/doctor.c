@@ -21,6 +21,7 @@
 
 #define CLOCK_WELL_MS 1000 /* people compare times in listings; credentials end by the clock */
 #define NAMES_TEXT    300  /* of volumes that are told by name */
+#define STORES_MAX    16   /* that are full or have failed, and are named */
 #define DAMAGED_MAX   1000 /* contents that are counted, each at the price of a read */
 
 struct doctor {
@@ -361,6 +362,29 @@ static void look_at_voters(struct api_call *call, struct doctor_report *report)
         doctor_say(report, "voters", DOCTOR_WELL, "", "all voters of all volumes are alive");
 }
 
+/* The checks `writes` and `room` cover this node's own store. */
+static void look_at_stores(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record self, record;
+    gossip_member_self(member, &self);
+    for (size_t cursor = 0, n = 0;
+         n++ < STORES_MAX && gossip_member_next_unhealthy(member, &cursor, &record);) {
+        if (replica_id_equal(&record.store, &self.store))
+            continue;
+        if (record.store_state == GOSSIP_STORE_FAILED)
+            doctor_say(report, "stores", DOCTOR_WRONG,
+                       "run `remora doctor` on that node; free space on its disk, or repair the disk and "
+                       "restart the node",
+                       "the store of voter %s has failed, so that voter acknowledges no commits",
+                       record.name);
+        else
+            doctor_say(report, "stores", DOCTOR_WARNING,
+                       "run `remora doctor` on that node; free space on its disk, or raise its --capacity",
+                       "the store of voter %s is full", record.name);
+    }
+}
+
 /* What was written and cannot be published: the reason says what to do. */
 static void look_at_views(struct api_call *call, struct doctor_report *report)
 {
@@ -442,6 +466,7 @@ static void look_at_peers(struct api_call *call, struct doctor *doctor)
     look_at_isolation(call, &doctor->report);
     look_at_group(call, &doctor->report);
     look_at_voters(call, &doctor->report);
+    look_at_stores(call, &doctor->report);
 }
 
 /* What blocks */

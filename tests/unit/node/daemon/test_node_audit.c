@@ -10,6 +10,7 @@
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -111,6 +112,35 @@ static void the_chain_continues_after_a_cut_at_any_byte(void **state)
     }
 }
 
+static void the_limit_refuses_records_and_deletes_none(void **state)
+{
+    char directory[] = "/dev/shm/remora-audit-XXXXXX", first[PATH_MAX], archived[PATH_MAX];
+    const struct audit_writer_options options = {
+        .directory = mkdtemp(directory), .node = "n", .store = STORE, .max_size = 100000};
+    struct audit_writer *writer = audit_writer_new(&options);
+    uint64_t written = 0, size;
+    (void)state;
+    for (; append_one(writer) == 0; written++) {
+        const struct audit_writer_status status = audit_writer_status(writer);
+        assert_int_equal(status.is_near_limit, status.size >= 80000);
+    }
+    audit_writer_maintain(writer);
+    assert_int_equal(append_one(writer), AUDIT_AT_LIMIT);
+    audit_writer_destroy(&writer);
+    assert_int_equal(audit_segment_measure(directory, UINT64_MAX, &size), 0);
+    assert_in_range(size, 97000, options.max_size);
+
+    writer = audit_writer_new(&options);
+    assert_int_equal(append_one(writer), AUDIT_AT_LIMIT);
+    snprintf(archived, sizeof archived, "%s/archived", directory);
+    assert_int_equal(rename(audit_segment_path(directory, 1, first), archived), 0);
+    audit_writer_maintain(writer);
+    assert_int_equal(append_one(writer), 0);
+    audit_writer_destroy(&writer);
+    assert_int_equal(rename(archived, first), 0);
+    assert_int_equal(verify_and_remove(directory), written + 2 /* `limit` records */ + 1);
+}
+
 static void add_head(struct replica_kv *kv, struct audit_head head, uint64_t time_ms)
 {
     struct replica_kv_batch batch;
@@ -174,6 +204,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(threads_share_one_chain_and_nodes_do_not),
         cmocka_unit_test(the_chain_continues_after_a_cut_at_any_byte),
+        cmocka_unit_test(the_limit_refuses_records_and_deletes_none),
         cmocka_unit_test(a_head_is_never_replaced_and_expires_only_by_age),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

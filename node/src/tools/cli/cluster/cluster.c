@@ -193,6 +193,9 @@ static void print_status(const struct cli_value *status)
     }
     print_log(status);
     printf("members alive: %llu\n", cli_value_number(status, "members"));
+    CLI_EACH (store, status, "unhealthy_stores")
+        printf("the store of voter %s %s; run `remora doctor` on that node\n", cli_value_label(store, "name"),
+               strcmp(cli_value_label(store, "state"), "full") == 0 ? "is full" : "has failed");
     CLI_EACH (volume, status, "volumes")
         print_volume(volume);
     cli_print_warn_more(status, "volumes");

@@ -351,6 +351,34 @@ class Tampering(AuditTest):
         self.expect_problem(node, "records 1 to 999 are missing")
 
 
+class Limit(AuditTest):
+    def test_a_warning_comes_first_and_no_record_is_deleted(self):
+        port = remora.free_ports(1)[0]
+        node = self.start("--audit-max-size", "64K", "--metrics", f"127.0.0.1:{port}")
+        populate(node, "--audit")
+        with node.api() as api:
+            view = api.view("v")
+            while "audit_near_limit" not in node.tail():
+                api.read(view, "d/small")
+                api.call("fs.write", view=view, path=os.urandom(8).hex(), offset=0, data=b"", create=True)
+            self.assertRegex(node.cli("doctor", check=None).stdout, rb"has reached 8\d % of --audit-max-size")
+            with self.assertRaises(remora.ApiError) as refusal:
+                for _ in range(1000):
+                    api.call("fs.write", view=view, path=os.urandom(8).hex(), offset=0, data=b"", create=True)
+            self.assertEqual(refusal.exception.symbol, "NOSPACE")
+        self.assertRegex(node.cli("cat", "v", "/d/small", check=5).stderr, b"has reached --audit-max-size; raise that limit")
+        values = metrics.parse(metrics.get(port)[1])
+        self.assertEqual(values["remora_audit_size_bytes"], sum(path.stat().st_size for path in segments(node)))
+        self.assertLessEqual(values["remora_audit_size_bytes"], values["remora_audit_limit_bytes"])
+        node.cli("audit", "--verify")
+        self.assertEqual(node.stop(), 0)
+        node.arguments = ["--audit-max-size", "1M"]
+        node.start()
+        node.cli("cat", "v", "/d/small")
+        self.assertGreaterEqual(records(node, event="limit")[-1]["unwritten"], 2)
+        node.cli("audit", "--verify")
+
+
 @unittest.skipIf(disks.REFUSED, disks.REFUSED)
 class FullDisk(AuditTest):
     def give_disk(self, node):

@@ -116,6 +116,9 @@ class Capacity(unittest.TestCase):
                          rb"raise --capacity .* history .* takes up to 6 MiB on a voter; .*remora volume gc --history NAME")
         remora.wait_for("a majority of the voters reports its refusal", lambda: reporting() >= 2)
         self.assertNotIn("voter_full", writer.tail())
+        remora.wait_for("the cache names them", lambda: writer.cli("cluster", "status").stdout.count(b" is full;") >= 2)
+        self.assertRegex(writer.cli("doctor", check=None).stdout, rb"the store of voter \S+ is full")
+        remora.wait_for("a metric counts them", lambda: metrics.parse(metrics.get(ports[0])[1])['remora_voter_stores{state="full"}'] >= 2)
 
     def test_a_voter_that_refuses_its_own_writes_says_so(self):
         node = remora.Node(self.directory, "n", remora.free_ports(1)[0], ["--capacity", "8M"]).start()
@@ -403,6 +406,9 @@ class Full(unittest.TestCase):
         cluster[1].cli("put", "v", self.file("first", 3 * MIB), "/first")
         self.until(cluster[3], "cat", "v", "/first")
         disk.fill_until_fails(cluster[3])
+        failed = f"the store of voter {cluster[3].name} has failed".encode()
+        remora.wait_for("another voter shows the failure", lambda: failed in cluster[1].cli("cluster", "status").stdout)
+        self.assertIn(failed, cluster[1].cli("doctor", check=1).stdout)
         for i in range(5):
             cluster[1 + i % 2].cli("put", "v", self.file(f"f{i}", MIB * i + 1000), f"/f{i}")
             self.soon(cluster[3], 5, "put", "v", self.directory + "/f0", "/never")
@@ -412,6 +418,7 @@ class Full(unittest.TestCase):
         disk.empty()
         expected = sorted([b"first"] + [f"f{i}".encode() for i in range(5)])
         self.assertEqual(sorted(self.until(cluster[3], "ls", "v").stdout.split()), expected)
+        remora.wait_for("the failure is over", lambda: b"the store of" not in cluster[1].cli("cluster", "status").stdout)
         # It votes again: with another one gone it is needed.
         cluster[1].kill()
         self.until(cluster[3], "put", "v", self.directory + "/f4", "/again")

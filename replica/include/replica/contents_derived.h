@@ -32,7 +32,7 @@ struct replica_derived_request {
 };
 
 /* Hashes the changed chunks of a draft that is frozen and at rest, and makes the draft and the result durable.
- * Errors: REFUSED (use replica_draft_settle_content: no chunk is missing, or a limit is reached), ABSENT (fetch
+ * Errors: REFUSED (use replica_draft_adopt: no chunk is missing, or a limit is reached), ABSENT (fetch
  * request->missing and call again), CANCELLED, NOSPACE, IO, NOMEM. */
 int replica_derived_make(struct replica_draft *draft, struct replica_derived_request *request,
                          struct replica_content_id *ret_id);

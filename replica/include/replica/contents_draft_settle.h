@@ -20,7 +20,7 @@ struct replica_draft_settling {
 };
 
 /* Freezes a draft, and makes it an inline blob, a derived content or a content. The draft stays until it is removed.
- * Errors: NOTFOUND, and those of replica_draft_settle_content. */
+ * Errors: NOTFOUND, and those of replica_draft_adopt. */
 int replica_draft_settle(struct replica_contents *contents, uint64_t number,
                          struct replica_draft_settling *settling);
 

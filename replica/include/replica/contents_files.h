@@ -47,9 +47,9 @@ int replica_draft_files_sync(struct replica_contents *contents);
  * the draft all its chunks. The draft stays until draft_remove: to be called once the record that names the
  * content in its place is durable. progress as for ingest_fd. Errors: those of ingest_fd; ABSENT (bytes of
  * what it began with are not here). */
-int replica_draft_settle_content(struct replica_contents *contents, uint64_t number,
-                                 int (*progress)(void *context, uint64_t bytes), void *context,
-                                 struct replica_content_id *ret_id);
+int replica_draft_adopt(struct replica_contents *contents, uint64_t number,
+                        int (*progress)(void *context, uint64_t bytes), void *context,
+                        struct replica_content_id *ret_id);
 /* Chunks that were hashed for that since the contents were opened: those that were not written since the
  * draft began keep their ids, and those that the backlog hashed (contents_backlog.h) do not count. */
 uint64_t replica_contents_files_hashed(const struct replica_contents *contents);

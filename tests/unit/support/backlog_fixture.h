@@ -153,8 +153,7 @@ static inline struct commit commit(struct subject *subject)
     size_t n;
     atomic_store(&bytes_read, 0);
     assert_int_equal(
-        replica_draft_settle_content(contents, replica_draft_number(subject->draft), NULL, NULL, &result.id),
-        0);
+        replica_draft_adopt(contents, replica_draft_number(subject->draft), NULL, NULL, &result.id), 0);
     result.bytes_read = atomic_load(&bytes_read);
     result.chunks_hashed = replica_contents_files_hashed(contents) - hashed_before;
     replica_draft_look(subject->draft, &size, &mtime_ns);

@@ -12,7 +12,7 @@
  *   draft_whole.c   all chunks in one file: for a content, or a descriptor
  *   draft_derive.c  the content id of a draft whose base is not on this node
  *   draft_derived.c such contents, until the voters have them
- * draft_settle.c  a draft becomes a content
+ * draft_adopt.c   a draft becomes a content
  *   draft_store.c   opening and closing the store
  *   draft_files.c   their end, and those of earlier lives of the node */
 #ifndef REPLICA_SRC_CONTENTS_FILES_DRAFT_H
@@ -274,7 +274,7 @@ int draft_derived_load(struct files *files, uint64_t number);
 void draft_files_path(uint64_t number, char ret_path[FILES_NAME_MAX]);
 
 /* draft_whole.c */
-/* A draft at rest that has a base becomes a content. Errors: those of replica_draft_settle_content;
+/* A draft at rest that has a base becomes a content. Errors: those of replica_draft_adopt;
  * ABSENT. */
 int draft_whole_adopt(struct replica_draft *draft, int (*progress)(void *context, uint64_t bytes),
                       void *context, struct replica_content_id *ret_id);

@@ -226,7 +226,7 @@ static void test_a_draft_heals(void **state)
     path_of(f, &id, path);
     assert_int_equal(truncate(path, 7), 0);
     draft = make_draft(f->contents, f->path, f->bytes, LARGE, 0);
-    assert_int_equal(replica_draft_settle_content(f->contents, draft, NULL, NULL, &adopted), 0);
+    assert_int_equal(replica_draft_adopt(f->contents, draft, NULL, NULL, &adopted), 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
     assert_true(replica_content_id_equal(&id, &adopted));
     assert_int_equal(read_at(f, &id, 0, LARGE), 0);

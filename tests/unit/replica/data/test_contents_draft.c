@@ -82,7 +82,7 @@ static void a_frozen_draft_takes_no_writes(void **state)
     assert_true(replica_draft_resume(draft));
     assert_int_equal(replica_draft_write(draft, fixture->bytes, 1, 0), 0);
     assert_int_equal(replica_draft_fd(draft, &fd), REPLICA_E_AGAIN);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), 0);
     assert_true(replica_draft_became(draft, &became) && replica_content_id_equal(&became, &id));
     assert_false(replica_draft_resume(draft));
     expect_draft(draft, fixture->bytes, 100000);

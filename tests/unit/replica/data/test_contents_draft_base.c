@@ -48,8 +48,7 @@ static void adopt_over(struct over *over, uint64_t hashed, struct replica_conten
     struct replica_contents *contents = over->fixture->contents;
     uint64_t before = replica_contents_files_hashed(contents);
     struct replica_content_id expected;
-    assert_int_equal(
-        replica_draft_settle_content(contents, replica_draft_number(over->draft), NULL, NULL, ret_id), 0);
+    assert_int_equal(replica_draft_adopt(contents, replica_draft_number(over->draft), NULL, NULL, ret_id), 0);
     replica_merkle_content(over->expected, over->size, &expected);
     assert_true(replica_content_id_equal(ret_id, &expected));
     assert_int_equal(replica_contents_files_hashed(contents) - before, hashed);
@@ -142,9 +141,8 @@ static void changes_over_a_base_are_as_of_a_file(void **state)
             change_at_random(&over, &random);
             expect_draft(over.draft, over.expected, over.size);
         }
-        assert_int_equal(replica_draft_settle_content(fixture->contents, replica_draft_number(over.draft),
-                                                      NULL, NULL, &id),
-                         0);
+        assert_int_equal(
+            replica_draft_adopt(fixture->contents, replica_draft_number(over.draft), NULL, NULL, &id), 0);
         replica_merkle_content(over.expected, over.size, &expected);
         assert_true(replica_content_id_equal(&id, &expected));
         end_over(&over);
@@ -286,7 +284,7 @@ static void damage_of_a_base_is_not_taken_along(void **state)
     damage_at(over.fixture, &over.base, 2 * MIB, true);
     assert_int_equal(replica_draft_make_whole(over.draft), REPLICA_E_ABSENT); /* it is read for that */
     assert_int_equal(
-        replica_draft_settle_content(fixture->contents, replica_draft_number(over.draft), NULL, NULL, &id),
+        replica_draft_adopt(fixture->contents, replica_draft_number(over.draft), NULL, NULL, &id),
         REPLICA_E_ABSENT);
     assert_true(replica_contents_is_damaged(fixture->contents, &over.base));
     assert_true(replica_draft_base_content(over.draft, &id) && replica_content_id_equal(&id, &over.base));
@@ -465,8 +463,7 @@ static void drafts_go_at_the_same_time(void **state)
         removals[0].number = begin_next(&over);
         write_over(&over, "upper", 5, 2 * MIB);
         removals[1].number = begin_next(&over);
-        assert_int_equal(replica_draft_settle_content(fixture->contents, removals[0].number, NULL, NULL, &id),
-                         0);
+        assert_int_equal(replica_draft_adopt(fixture->contents, removals[0].number, NULL, NULL, &id), 0);
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
         for (int j = 0; j < 2; j++)
             assert_int_equal(pthread_create(&threads[j], NULL, remove_draft, &removals[j]), 0);

@@ -78,7 +78,7 @@ static void many_drafts_share_a_file_until_they_are_removed(void **state)
     assert_int_equal(count_files(fixture, "draft"), 2);
     restart(fixture, numbers, DRAFT_SLAB_SLOTS /* all but the last */);
     assert_int_equal(draft_state(fixture->contents, numbers[DRAFT_SLAB_SLOTS]), REPLICA_E_NOTFOUND);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, numbers[0], NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, numbers[0], NULL, NULL, &id), 0);
     assert_int_equal(id.length, DRAFT_SLOT_DATA);
     assert_int_equal(count_files(fixture, "draft"), 1);
     for (size_t i = 0; i < DRAFT_SLAB_SLOTS; i++) {
@@ -182,7 +182,7 @@ static void a_writeback_error_fails_every_draft_of_the_slab(void **state)
     fails_writeback = true;
     assert_int_equal(replica_draft_sync(draft), REPLICA_E_IO);
     finish(draft);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, closed, NULL, NULL, &id), REPLICA_E_IO);
+    assert_int_equal(replica_draft_adopt(fixture->contents, closed, NULL, NULL, &id), REPLICA_E_IO);
     draft = begin_small(fixture, 1000);
     assert_int_equal(replica_draft_sync(draft), 0);
     finish(draft);

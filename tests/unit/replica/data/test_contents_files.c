@@ -113,10 +113,10 @@ static void test_an_adopted_draft_stays(void **state)
     struct fixture *f = *state;
     struct replica_content_id id, again;
     uint64_t number = make_draft(f->contents, f->path, f->bytes, LARGE, 0);
-    assert_int_equal(replica_draft_settle_content(f->contents, number, NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(f->contents, number, NULL, NULL, &id), 0);
     assert_int_equal(replica_contents_sync(f->contents), 0);
     next_life(f);
-    assert_int_equal(replica_draft_settle_content(f->contents, number, NULL, NULL, &again), 0);
+    assert_int_equal(replica_draft_adopt(f->contents, number, NULL, NULL, &again), 0);
     assert_true(replica_content_id_equal(&id, &again));
     assert_int_equal(replica_draft_files_remove(f->contents, number), 0);
     assert_int_equal(draft_state(f->contents, number), REPLICA_E_NOTFOUND);

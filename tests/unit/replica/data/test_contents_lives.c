@@ -304,9 +304,9 @@ static void an_adopted_draft_is_not_lost_by_a_crash(void **state)
     struct fixture *fixture = *state;
     struct replica_content_id id, again;
     uint64_t number = make_draft(fixture->contents, fixture->path, fixture->bytes, 2 * MIB, 0);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), 0);
     reopen(fixture);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &again), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &again), 0);
     assert_true(replica_content_id_equal(&id, &again));
     assert_int_equal(replica_contents_sync(fixture->contents), 0);
     assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);

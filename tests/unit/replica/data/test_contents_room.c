@@ -52,8 +52,7 @@ static void limits_are_kept(struct fixture *fixture, uint64_t fits, uint64_t too
     close(fd);
     number = make_draft(fixture->contents, fixture->path, fixture->bytes, (size_t)too_much, 0);
     if (fixture->capacity > 0) { /* its bytes are on the disk already, so the floor does not matter */
-        assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id),
-                         REPLICA_E_NOSPACE);
+        assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), REPLICA_E_NOSPACE);
         assert_int_equal(draft_state(fixture->contents, number), 0); /* the draft is not lost */
     }
     assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);
@@ -134,7 +133,7 @@ static void holes_take_no_capacity(void **state)
     reopen(fixture);
     assert_int_equal(bytes_of(fixture->contents), 2 * MIB);
     number = make_draft(fixture->contents, fixture->path, fixture->bytes + 1, MIB, (off_t)(100 * MIB));
-    assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &same), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &same), 0);
     assert_int_equal(replica_contents_ingest(fixture->contents, "x", 1, &same), REPLICA_E_NOSPACE);
 
     assert_int_equal(begin_with_ids(fixture->contents, other->contents, &id), 0);
@@ -312,7 +311,7 @@ static void the_capacity_of_a_cache_refuses_only_what_is_fetched(void **state)
     assert_int_equal(replica_contents_files_ingest_fd(fixture->contents, fd, NULL, NULL, &id), 0);
     close(fd);
     draft = make_draft(fixture->contents, fixture->path, fixture->bytes + 2, 3 * MIB, 0);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, draft, NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, draft, NULL, NULL, &id), 0);
     assert_int_equal(bytes_of(fixture->contents), 9 * MIB);
     assert_int_equal(replica_contents_begin(fixture->contents, &fetched), 0);
     assert_int_equal(reserve_all(fixture->contents, &fetched), REPLICA_E_NOSPACE);

@@ -54,7 +54,7 @@ static struct replica_content_id change(struct fixture *fixture, const struct re
     number = replica_draft_number(draft);
     assert_int_equal(replica_draft_write(draft, data, n, offset), 0);
     replica_draft_close(&draft);
-    assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id), 0);
+    assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), 0);
     assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);
     memcpy(bytes + offset, data, n);
     replica_merkle_content(bytes, (size_t)base->length, &expected);

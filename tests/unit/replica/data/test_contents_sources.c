@@ -192,11 +192,11 @@ static void drafts_become_contents_without_a_copy(void **state)
         assert_int_equal(stat(path, &draft), 0);
         if (i == 4)
             reopen(fixture); /* a draft survives its node */
-        assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id), 0);
+        assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), 0);
         replica_merkle_content(fixture->bytes, sizes[i], &expected);
         assert_true(replica_content_id_equal(&id, &expected));
         expect_bytes(fixture->contents, &id, fixture->bytes);
-        assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &again),
+        assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &again),
                          0); /* a killed node asks again */
         assert_true(replica_content_id_equal(&id, &again));
         assert_int_equal(replica_contents_sync(fixture->contents), 0);
@@ -209,8 +209,7 @@ static void drafts_become_contents_without_a_copy(void **state)
         assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);
         assert_int_equal(replica_draft_files_remove(fixture->contents, other), 0);
         assert_int_equal(draft_state(fixture->contents, number), REPLICA_E_NOTFOUND);
-        assert_int_equal(replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id),
-                         REPLICA_E_NOTFOUND);
+        assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), REPLICA_E_NOTFOUND);
         expect_bytes(fixture->contents, &expected, fixture->bytes);
     }
     assert_int_equal(count_files(fixture, "draft"), 0);

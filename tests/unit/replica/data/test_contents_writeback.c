@@ -64,7 +64,7 @@ int __wrap_fsync(int fd)
 static int try_commit(struct fixture *fixture, uint64_t number)
 {
     struct replica_content_id id;
-    return replica_draft_settle_content(fixture->contents, number, NULL, NULL, &id);
+    return replica_draft_adopt(fixture->contents, number, NULL, NULL, &id);
 }
 
 /* Writes, hashes and closes a new draft of one chunk, and returns its number. */

@@ -1,9 +1,5 @@
-/* A draft that a commit needs is *settled*: its bytes go inline, or become a content. A draft that has all its chunks
- * becomes the content's file, without a copy. */
+/* A draft becomes a content. If it has all its chunks, its file becomes the content's file, without a copy. */
 #include "data/draft/draft.h"
-
-#include "replica/contents_draft_settle.h"
-#include "replica/mutant.h"
 
 #include <stdlib.h>
 
@@ -100,8 +96,8 @@ static int stop_writes(struct adoption *adoption)
     return replica_draft_look(adoption->draft, &adoption->size, &adoption->mtime_ns);
 }
 
-int replica_draft_settle_content(struct replica_contents *contents, uint64_t number,
-                                 replica_progress *progress, void *context, struct replica_content_id *ret_id)
+int replica_draft_adopt(struct replica_contents *contents, uint64_t number, replica_progress *progress,
+                        void *context, struct replica_content_id *ret_id)
 {
     struct adoption adoption = {.progress = progress, .context = context};
     int rv = replica_draft_open(contents, number, &adoption.draft);
@@ -112,63 +108,6 @@ int replica_draft_settle_content(struct replica_contents *contents, uint64_t num
         rv = adopt(&adoption, ret_id);
     if (rv == 0)
         draft_set_became(adoption.draft, ret_id);
-    replica_draft_close(&adoption.draft);
-    return rv;
-}
-
-/* The view is about to reference the content instead of the draft, and that record may reach the disk first. So the
- * content of a durable draft must be durable too. If the draft is synced after this check, the sync of its note covers
- * the content. */
-static int keep_durable(const struct replica_draft *draft)
-{
-    struct replica_contents *contents = &draft->files->store.base;
-    bool is_durable = draft->number <= draft->files->kept_draft;
-    const int rv =
-        is_durable ? 0 : replica_draft_note_get(contents, REPLICA_DRAFT_SYNCED, draft->number, &is_durable);
-    return rv == 0 && is_durable && !REPLICA_MUTANT(SETTLE_BEFORE_CONTENT_SYNCED)
-               ? replica_contents_sync(contents)
-               : rv;
-}
-
-static int settle(struct adoption *adoption, struct replica_draft_settling *settling)
-{
-    struct replica_draft *draft = adoption->draft;
-    struct replica_content_id base;
-    size_t n;
-    int rv = stop_writes(adoption);
-    if (rv != 0)
-        return rv;
-    settling->size = adoption->size;
-    settling->mtime_ns = adoption->mtime_ns;
-    settling->data_bytes = replica_draft_data_bytes(draft);
-    settling->has_base = replica_draft_base_content(draft, &base);
-    if (settling->size <= REPLICA_INLINE_MAX) {
-        settling->blob = (struct replica_blob){
-            .kind = REPLICA_BLOB_INLINE, .data = settling->bytes, .size = (size_t)settling->size};
-        return draft_bytes_read(draft, settling->bytes, sizeof settling->bytes, 0, true, &n);
-    }
-    settling->blob = (struct replica_blob){.kind = REPLICA_BLOB_CONTENT};
-    rv = settling->may_derive ? replica_derived_make(draft, &settling->derivation, &settling->blob.content)
-                              : REPLICA_E_REFUSED;
-    settling->needs_one_chunk = rv == REPLICA_E_ABSENT;
-    if (rv != REPLICA_E_REFUSED)
-        return rv;
-    rv = adopt(adoption, &settling->blob.content);
-    if (rv != 0)
-        return rv;
-    draft_set_became(draft, &settling->blob.content);
-    return keep_durable(draft);
-}
-
-int replica_draft_settle(struct replica_contents *contents, uint64_t number,
-                         struct replica_draft_settling *settling)
-{
-    struct adoption adoption = {.progress = settling->derivation.progress,
-                                .context = settling->derivation.context};
-    int rv = replica_draft_open(contents, number, &adoption.draft);
-    if (rv != 0)
-        return rv;
-    rv = settle(&adoption, settling);
     replica_draft_close(&adoption.draft);
     return rv;
 }

@@ -32,7 +32,7 @@ static void choose_options(const struct world *world, size_t at, struct gossip_p
     options->self.roles = life_may_vote(world, at) ? GOSSIP_MEMBER_VOTE : 0;
     options->self.features = GOSSIP_FEATURES | (node->principal.is_encrypted ? GOSSIP_MEMBER_ENCRYPTED : 0);
     options->self.capacity_free = WORLD_CAPACITY_FREE;
-    options->contents_limit = node->cache_bytes;
+    options->contents_limit = node->cache_bytes > 0 ? node->cache_bytes : node->space.size;
     options->self.endpoint = node->endpoint;
     options->directory = world->directory;
     options->seed = world->options.seed * 1000003 + at * 1009 + node->life;

@@ -1,5 +1,6 @@
 /* Several threads write one file: the mapped path gives the same bytes as pwrite, and its failures are error codes. */
 #include "contents_fixture.h"
+#include "replica/contents_files_write.h"
 
 #include "replica/error.h"
 

@@ -16,6 +16,7 @@
 
 struct collect_run {
     struct bucket_job job;
+    struct bucket_volume *volume;
     struct bucket_collector *collector;
     enum bucket_collect_mode mode;
     bool has_begun;
@@ -253,10 +254,15 @@ static void close_run(struct gossip_bucket *bucket, void *job)
     ((struct collect_run *)job)->collector->run = NULL;
 }
 
+/* The round that serves the run ends the job. */
 static int queue_run(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct collect_run *run = job;
     (void)answer;
+    BUCKET_TASK (job) {
+        BUCKET_AWAIT(job, bucket_owner_check(bucket, run->volume, bucket_job_resume, job));
+        BUCKET_AWAIT(job, bucket_job_reload(bucket, job, bucket_job_resume));
+    }
     /* A list comes from another archiver's round, for which this voter's own round may be waiting. */
     if (run->collector->run != NULL || (run->only_n > 0 && run->collector->round != NULL))
         return bucket_job_fail(bucket, job, REPLICA_E_BUSY, "it is still repacking objects");
@@ -266,12 +272,6 @@ static int queue_run(struct gossip_bucket *bucket, void *job, const struct bucke
     return 0;
 }
 
-static int reload_for_run(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    (void)answer;
-    return bucket_job_reload(bucket, job, bucket_job_then(job, queue_run));
-}
-
 /* run may be NULL, for lack of memory. */
 static int start_run(struct gossip_bucket *bucket, struct bucket_volume *volume, struct collect_run *run,
                      enum bucket_collect_mode mode)
@@ -279,8 +279,9 @@ static int start_run(struct gossip_bucket *bucket, struct bucket_volume *volume,
     if (run == NULL || open_collector(volume) == NULL)
         return REPLICA_E_NOMEM;
     run->collector = volume->collector;
+    run->volume = volume;
     run->mode = mode;
-    return bucket_owner_check(bucket, volume, bucket_job_then(&run->job, reload_for_run), run);
+    return bucket_job_run(bucket, run, queue_run);
 }
 
 int bucket_collect_run(struct gossip_bucket *bucket, struct bucket_volume *volume,

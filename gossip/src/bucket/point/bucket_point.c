@@ -193,8 +193,6 @@ static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volum
         points->is_cleaning = true;
         rv = bucket_point_clean_start(bucket, points, on_cleaned);
     }
-    if (rv == 0 && points->stop != NULL)
-        rv = bucket_point_stop_tick(bucket, points->stop);
     return rv != 0 ? rv : bucket_point_status_tick(bucket, points);
 }
 

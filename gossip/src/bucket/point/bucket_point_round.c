@@ -23,6 +23,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define PUTS_MAX 8 /* bounds the memory of an export to 24 MiB */
@@ -35,7 +36,7 @@ struct point_round {
     struct bucket_job job;
     struct bucket_points *points;
     bool is_forced, is_base;
-    struct replica_id mark;
+    bool is_stale; /* The export has found a commit that the last drain did not cover. */
     struct replica_stamp cut;
     struct replica_vector before_mark, at_export; /* what was applied then */
     struct replica_archive_export *export;        /* NULL before and after the export */
@@ -69,29 +70,26 @@ static void close_round(struct gossip_bucket *bucket, void *job)
     bucket_record_close_point(&round->point);
 }
 
-static int drain_then(struct gossip_bucket *bucket, struct point_round *round, bucket_done_fn *step)
+static int resume_with(struct gossip_bucket *bucket, struct point_round *round, int code)
+{
+    return bucket_job_resume(bucket, round, &(struct bucket_answer){.code = code, .reason = ""});
+}
+
+static int drain(struct gossip_bucket *bucket, struct point_round *round)
 {
     round->drained_seq = replica_volume_state(replica_of(bucket, round))->applied_seq;
     if (REPLICA_MUTANT(POINT_BEFORE_DATA))
-        return step(bucket, round, NULL);
-    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_then(&round->job, step), round);
+        return resume_with(bucket, round, 0);
+    return bucket_backlog_drain(bucket, round->points->volume, bucket_job_resume, round);
 }
 
-static bucket_done_fn choose_export;
+static int fail_fenced(struct gossip_bucket *bucket, struct point_round *round)
+{
+    return bucket_job_fail(bucket, round, REPLICA_E_READONLY, "%s",
+                           bucket_owner_error(bucket, round->points->volume));
+}
 
 /* The point */
-
-static int check_owner(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_round *round = job;
-    (void)answer;
-    if (round->is_base)
-        round->points->needs_base = false;
-    bucket_point_set_last(bucket, round->points, &round->point);
-    if (REPLICA_MUTANT(POINT_WITHOUT_CHECK))
-        return bucket_job_succeed(bucket, job, answer);
-    return bucket_owner_check(bucket, round->points->volume, bucket_job_then(job, bucket_job_succeed), job);
-}
 
 static int put_point(struct gossip_bucket *bucket, struct point_round *round)
 {
@@ -99,6 +97,8 @@ static int put_point(struct gossip_bucket *bucket, struct point_round *round)
     struct bucket_point *point = &round->point;
     const struct bucket_key key = bucket_record_point_key(point);
     struct replica_buffer record;
+    assert(round->export == NULL);
+    assert(round->puts_n == 0); /* The point may only refer to parts that are in the bucket. */
     memcpy(point->name, entry->name, sizeof point->name);
     point->version = entry->version;
     point->voters_wanted = entry->voters_wanted;
@@ -109,10 +109,10 @@ static int put_point(struct gossip_bucket *bucket, struct point_round *round)
     point->safeguards = entry->safeguards;
     replica_buffer_init(&record);
     bucket_record_pack_point(&record, point);
-    return bucket_job_put(bucket, &round->job, &key, &record, check_owner);
+    return bucket_job_put(bucket, &round->job, &key, &record, bucket_job_resume);
 }
 
-/* The export */
+/* The export. It advances in timer steps, and resumes the task once all parts are in the bucket, or with STALE. */
 
 static int begin_export(struct gossip_bucket *bucket, struct point_round *round, bool is_base)
 {
@@ -149,7 +149,7 @@ static int on_part(struct gossip_bucket *bucket, void *job, const struct bucket_
     (void)answer;
     round->puts_n--;
     bucket->update->again = true;
-    return round->export == NULL && round->puts_n == 0 ? put_point(bucket, round) : 0;
+    return round->export == NULL && round->puts_n == 0 ? resume_with(bucket, round, 0) : 0;
 }
 
 /* Takes the bytes. */
@@ -207,10 +207,9 @@ static int export_some(struct gossip_bucket *bucket, struct point_round *round)
 
 int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *round)
 {
-    const struct bucket_volume *volume = round->points->volume;
     int rv;
-    if (bucket_owner_is_fenced(bucket, volume))
-        return bucket_job_fail(bucket, round, REPLICA_E_READONLY, "%s", bucket_owner_error(bucket, volume));
+    if (bucket_owner_is_fenced(bucket, round->points->volume))
+        return fail_fenced(bucket, round);
     /* An export that starts over may drain first, and a job has one kind of call in flight at a time. */
     if (round->export == NULL || round->puts_n == PUTS_MAX || (!round->has_begun_export && round->puts_n > 0))
         return 0;
@@ -221,7 +220,7 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
     switch (rv) {
     case 0:
         end_export(bucket, round);
-        return round->puts_n == 0 ? put_point(bucket, round) : 0;
+        return round->puts_n == 0 ? resume_with(bucket, round, 0) : 0;
     case REPLICA_E_AGAIN:
         bucket->update->again = true;
         return 0;
@@ -230,7 +229,7 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
         return 0;
     case REPLICA_E_STALE:
         replica_archive_export_destroy(&round->export);
-        return drain_then(bucket, round, choose_export);
+        return resume_with(bucket, round, rv);
     case REPLICA_E_EXPIRED:
         return !round->is_base ? begin_export(bucket, round, true)
                                : bucket_job_fail(bucket, round, REPLICA_E_UNAVAILABLE,
@@ -263,25 +262,10 @@ static void visit_later_point(struct gossip_bucket *bucket, void *job, const str
     round->is_base |= bucket_key_has_newer_base(&listed->key, &own) && !REPLICA_MUTANT(POINT_ON_STALE_BASE);
 }
 
-static int export_as_listed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int list_later_points(struct gossip_bucket *bucket, struct point_round *round)
 {
-    struct point_round *round = job;
-    (void)answer;
-    return begin_export(bucket, round, round->is_base);
-}
-
-static int choose_export(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_round *round = job;
     const struct bucket_key own = bucket_record_point_key(&round->points->last);
-    (void)answer;
-    if (replica_volume_horizon_own(replica_of(bucket, round)).freed_hlc > round->cut.hlc)
-        return bucket_job_fail(
-            bucket, job, REPLICA_E_UNAVAILABLE,
-            "history was freed while a recovery point was being written; the voter retries automatically");
-    if (!may_extend(bucket, round))
-        return begin_export(bucket, round, true);
-    return bucket_job_list(bucket, job, BUCKET_KEY_POINT, &own, visit_later_point, export_as_listed);
+    return bucket_job_list(bucket, &round->job, BUCKET_KEY_POINT, &own, visit_later_point, bucket_job_resume);
 }
 
 /* The cut */
@@ -311,58 +295,36 @@ static int has_last_point(const struct gossip_bucket *bucket, const struct point
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int drain_cut(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int commit_mark(struct gossip_bucket *bucket, struct point_round *round)
 {
-    struct point_round *round = job;
-    bool has_last = true;
-    int rv = replica_volume_find_hlc(replica_of(bucket, round), &round->mark, &round->cut.hlc);
-    (void)answer;
-    if (rv == REPLICA_E_NOTFOUND)
-        return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
-                               "this voter lacks the commit that marks the recovery point; try again");
-    round->cut.commit = round->mark;
-    if (rv == 0)
-        rv = has_last_point(bucket, round, &has_last);
-    if (rv == 0 && !has_last) {
-        bucket_owner_yield_to_point(bucket, round->points->volume);
-        return bucket_point_round_tick(bucket, round);
-    }
-    return rv != 0 ? rv : drain_then(bucket, round, choose_export);
-}
-
-static int reload_volume(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_round *round = job;
-    round->mark = GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).commit;
-    if (REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
-        return drain_cut(bucket, job, answer);
-    return bucket_job_reload(bucket, job, bucket_job_then(job, drain_cut));
-}
-
-static int commit_mark(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_round *round = job;
     struct replica_op_list list = {.op_count = 0};
-    int rv;
-    (void)answer;
     hold_history(bucket, round, true);
     round->before_mark = replica_volume_state(replica_of(bucket, round))->applied;
-    rv = replica_catalog_edit_mark(&list);
+    int rv = replica_catalog_edit_mark(&list);
     if (rv == 0)
-        rv =
-            bucket_call_commit(bucket, &round->job.entry.id, &list, bucket_job_then(job, reload_volume), job);
+        rv = bucket_call_commit(bucket, &round->job.entry.id, &list, bucket_job_resume, round);
     replica_op_list_close(&list);
     return rv;
 }
 
-/* The beginning */
-
-static int drain_backlog(struct gossip_bucket *bucket, struct point_round *round)
+/* Looks the mark's stamp up, and drains the commits up to it. */
+static int drain_cut(struct gossip_bucket *bucket, struct point_round *round)
 {
-    if (!round->is_forced && !bucket_point_is_due(bucket, round->points))
-        return bucket_job_succeed(bucket, round, NULL);
-    return drain_then(bucket, round, commit_mark);
+    bool has_last = true;
+    int rv = replica_volume_find_hlc(replica_of(bucket, round), &round->cut.commit, &round->cut.hlc);
+    if (rv == REPLICA_E_NOTFOUND)
+        return bucket_job_fail(bucket, round, REPLICA_E_UNAVAILABLE,
+                               "this voter lacks the commit that marks the recovery point; try again");
+    if (rv == 0)
+        rv = has_last_point(bucket, round, &has_last);
+    if (rv == 0 && !has_last) {
+        bucket_owner_yield_to_point(bucket, round->points->volume);
+        return fail_fenced(bucket, round);
+    }
+    return rv != 0 ? rv : drain(bucket, round);
 }
+
+/* The round */
 
 /* A point that is missing or cannot be decoded is superseded by a new base. */
 static int on_loaded(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
@@ -376,15 +338,51 @@ static int on_loaded(struct gossip_bucket *bucket, void *job, const struct bucke
         return REPLICA_E_NOMEM;
     bucket_point_set_last(bucket, round->points, &found);
     round->points->is_loaded = true;
-    return drain_backlog(bucket, round);
+    return resume_with(bucket, round, 0);
 }
 
-static int load_last(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int run_round(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_round *round = job;
-    (void)answer;
-    return round->points->is_loaded ? drain_backlog(bucket, round)
-                                    : bucket_point_find(bucket, &round->job.entry, on_loaded, job);
+    struct bucket_points *points = round->points;
+    assert(points->round == round);
+    BUCKET_TASK (job) {
+        if (bucket_owner_is_fenced(bucket, points->volume))
+            return fail_fenced(bucket, round);
+        /* After a failure, the check also finds out whether the bucket works, so that an outage causes no marks. */
+        if (!bucket_owner_is_confirmed(points->volume) || points->error[0] != '\0')
+            BUCKET_AWAIT(job, bucket_owner_check(bucket, points->volume, bucket_job_resume, job));
+        if (!points->is_loaded)
+            BUCKET_AWAIT(job, bucket_point_find(bucket, &round->job.entry, on_loaded, job));
+        if (!round->is_forced && !bucket_point_is_due(bucket, points))
+            return bucket_job_succeed(bucket, job, NULL);
+        BUCKET_AWAIT(job, drain(bucket, round));
+        BUCKET_AWAIT(job, commit_mark(bucket, round));
+        round->cut.commit = GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).commit;
+        if (!REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
+            BUCKET_AWAIT(job, bucket_job_reload(bucket, job, bucket_job_resume));
+        BUCKET_AWAIT(job, drain_cut(bucket, round));
+        do {
+            if (replica_volume_horizon_own(replica_of(bucket, round)).freed_hlc > round->cut.hlc)
+                return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
+                                       "history was freed while a recovery point was being written; the "
+                                       "voter retries automatically");
+            if (may_extend(bucket, round))
+                BUCKET_AWAIT(job, list_later_points(bucket, round));
+            else
+                round->is_base = true;
+            BUCKET_TRY(job, begin_export(bucket, round, round->is_base));
+            round->is_stale = answer->code == REPLICA_E_STALE;
+            if (round->is_stale)
+                BUCKET_AWAIT(job, drain(bucket, round));
+        } while (round->is_stale);
+        BUCKET_AWAIT(job, put_point(bucket, round));
+        points->needs_base &= !round->is_base;
+        bucket_point_set_last(bucket, points, &round->point);
+        if (!REPLICA_MUTANT(POINT_WITHOUT_CHECK))
+            BUCKET_AWAIT(job, bucket_owner_check(bucket, points->volume, bucket_job_resume, job));
+    }
+    return bucket_job_succeed(bucket, job, NULL);
 }
 
 int bucket_point_round_start(struct gossip_bucket *bucket, struct bucket_points *points, bool is_forced,
@@ -398,10 +396,5 @@ int bucket_point_round_start(struct gossip_bucket *bucket, struct bucket_points 
     round->points = points;
     round->is_forced = is_forced;
     points->round = round;
-    if (bucket_owner_is_fenced(bucket, points->volume))
-        return bucket_point_round_tick(bucket, round);
-    /* After a failure, the check also finds out whether the bucket works, so that an outage causes no marks. */
-    if (bucket_owner_is_confirmed(points->volume) && points->error[0] == '\0')
-        return load_last(bucket, round, NULL);
-    return bucket_owner_check(bucket, points->volume, bucket_job_then(&round->job, load_last), round);
+    return bucket_job_run(bucket, round, run_round);
 }

@@ -69,7 +69,6 @@ int bucket_point_clean_start(struct gossip_bucket *bucket, struct bucket_points 
 
 /* These do a bounded piece of work in a timer step. A job may end in it. */
 int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *round);
-int bucket_point_stop_tick(struct gossip_bucket *bucket, struct point_stop *stop);
 int bucket_point_status_tick(struct gossip_bucket *bucket, struct bucket_points *points);
 void bucket_point_status_close(struct gossip_bucket *bucket, struct bucket_points *points);
 

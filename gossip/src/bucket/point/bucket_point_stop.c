@@ -1,9 +1,6 @@
-/* A voter's graceful stop.
+/* A voter's graceful stop. It flushes the volume unless the newest point has this voter's commits, and then polls the voters.
  *
- *   find ──▶ flush, unless the newest point has this voter's commits ──▶ poll ──▶ withdraw the sign of life
- *     ▲──────────────────────────────────────────────────────────────────┘
- *
- * The first step needs no majority, so the last of several voters that stop one after the other is not held up.
+ * Finding the point needs no majority, so the last of several voters that stop one after the other is not held up.
  *
  * The poll asks the other voters for their state. This voter stays while any of them is FLUSHING, since a point needs a
  * majority. If one is RUNNING, the volume lives on, and the stop is complete. Otherwise this voter is among the last: it
@@ -14,6 +11,8 @@
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/bucket_status.h"
 #include "volume/quorum/quorum.h"
+
+#include <assert.h>
 
 #define FLUSHES_MAX     4 /* A failure may be due to an archiver that has just left. */
 #define FLUSH_SILENT_MS 3000
@@ -31,8 +30,7 @@ struct point_stop {
     uint64_t token;
     bool is_covered, has_running_voter;
     unsigned flushes, silences;
-    size_t polled_n;     /* voters that need not be asked again */
-    uint64_t poll_at_ms; /* 0: no poll is waiting */
+    size_t polled_n; /* voters that need not be asked again */
 };
 
 int bucket_point_stop_state(struct gossip_bucket *bucket, struct bucket_volume *volume,
@@ -66,80 +64,37 @@ static int answer_stop(struct gossip_bucket *bucket, void *context, const struct
     return 0;
 }
 
-static int find_point(struct gossip_bucket *bucket, struct point_stop *stop);
-
 /* The poll */
 
-static int withdraw_sign(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_stop *stop = job;
-    (void)answer;
-    return bucket_owner_sign(bucket, &stop->job.entry, false, bucket_job_finish, job);
-}
-
-static int end_poll(struct gossip_bucket *bucket, struct point_stop *stop)
-{
-    if (stop->has_running_voter)
-        return bucket_job_succeed(bucket, stop, NULL);
-    if (!stop->is_covered)
-        return find_point(bucket, stop);
-    return bucket_owner_check(bucket, stop->points->volume, bucket_job_then(&stop->job, withdraw_sign), stop);
-}
-
-static bucket_done_fn on_state;
-
-static int poll_voters(struct gossip_bucket *bucket, struct point_stop *stop)
+/* Addresses the question to the voter whose turn it is. False: the poll is complete. */
+static bool choose_voter(const struct gossip_bucket *bucket, struct point_stop *stop,
+                         struct bucket_question *question)
 {
     const struct gossip_configuration *configuration = &stop->job.entry.configuration;
-    stop->points->is_flushed = true;
-    stop->poll_at_ms = 0;
     for (; stop->polled_n < configuration->voters_n; stop->polled_n++) {
-        const struct bucket_question question = {.volume = stop->job.entry.id,
-                                                 .to = configuration->voters[stop->polled_n],
-                                                 .method = BUCKET_METHOD_STOP_STATE,
-                                                 .silence_ms = POLL_SILENT_MS};
-        if (!replica_id_equal(&question.to, &bucket->self) &&
-            gossip_member_is_alive(bucket->member, &question.to))
-            return bucket_remote_ask(bucket, &question, on_state, stop);
+        question->to = configuration->voters[stop->polled_n];
+        if (!replica_id_equal(&question->to, &bucket->self) &&
+            gossip_member_is_alive(bucket->member, &question->to))
+            return true;
     }
-    return end_poll(bucket, stop);
+    return false;
 }
 
-static int on_state(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+/* False: the voter has to be asked again. */
+static bool count_state(struct point_stop *stop, const struct bucket_answer *answer)
 {
-    struct point_stop *stop = job;
     uint64_t state = STOP_FLUSHED;
     if (answer->code == 0)
         (void)BUCKET_READ(answer, bucket_wire_number, &state);
-    if (state == STOP_FLUSHING || (answer->code != 0 && ++stop->silences < SILENCES_MAX)) {
-        stop->poll_at_ms = bucket->time.now_ms + POLL_MS;
-        gossip_update_wake(bucket->update, stop->poll_at_ms);
-        return 0;
-    }
+    if (state == STOP_FLUSHING || (answer->code != 0 && ++stop->silences < SILENCES_MAX))
+        return false;
     stop->has_running_voter |= state == STOP_RUNNING;
     stop->silences = 0;
     stop->polled_n++;
-    return poll_voters(bucket, stop);
-}
-
-int bucket_point_stop_tick(struct gossip_bucket *bucket, struct point_stop *stop)
-{
-    if (stop->poll_at_ms != 0 && bucket->time.now_ms >= stop->poll_at_ms)
-        return poll_voters(bucket, stop);
-    if (stop->poll_at_ms != 0)
-        gossip_update_wake(bucket->update, stop->poll_at_ms);
-    return 0;
+    return true;
 }
 
 /* The flush */
-
-static int on_stop_flushed(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_stop *stop = job;
-    if (answer->code == 0)
-        return poll_voters(bucket, stop);
-    return stop->flushes < FLUSHES_MAX ? find_point(bucket, stop) : bucket_job_finish(bucket, job, answer);
-}
 
 static bool has_live_majority(const struct gossip_bucket *bucket,
                               const struct gossip_configuration *configuration)
@@ -164,7 +119,7 @@ static int flush_volume(struct gossip_bucket *bucket, struct point_stop *stop)
         return bucket_job_fail(bucket, stop, REPLICA_E_BUSY, "other nodes keep committing to the volume");
     stop->points->is_flushed = false;
     stop->polled_n = 0;
-    return bucket_remote_ask(bucket, &question, on_stop_flushed, stop);
+    return bucket_remote_ask(bucket, &question, bucket_job_resume, stop);
 }
 
 /* The newest point */
@@ -190,29 +145,45 @@ static bool covers_voter(struct gossip_bucket *bucket, const struct point_stop *
     return true;
 }
 
-/* A flush repairs the point. */
-static int on_verified(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+static int run_stop(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
 {
     struct point_stop *stop = job;
-    stop->is_covered = answer->code == 0;
-    if (stop->is_covered)
-        return poll_voters(bucket, stop);
-    return stop->flushes < FLUSHES_MAX && has_live_majority(bucket, &stop->job.entry.configuration)
-               ? flush_volume(bucket, stop)
-               : bucket_job_finish(bucket, job, answer);
-}
-
-static int on_found(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
-{
-    struct point_stop *stop = job;
-    stop->is_covered = answer->code == 0 && covers_voter(bucket, stop, (const void *)answer->data);
-    return stop->is_covered ? bucket_point_verify(bucket, stop->points->volume, 0, on_verified, job)
-                            : flush_volume(bucket, stop);
-}
-
-static int find_point(struct gossip_bucket *bucket, struct point_stop *stop)
-{
-    return bucket_point_find(bucket, &stop->job.entry, on_found, stop);
+    struct bucket_volume *volume = stop->points->volume;
+    const struct gossip_volume *entry = &stop->job.entry;
+    struct bucket_question poll = {
+        .volume = entry->id, .method = BUCKET_METHOD_STOP_STATE, .silence_ms = POLL_SILENT_MS};
+    assert(bucket->is_stopping);
+    assert(stop->flushes <= FLUSHES_MAX);
+    BUCKET_TASK (job) {
+        while (!stop->is_covered && !stop->has_running_voter) {
+            BUCKET_TRY(job, bucket_point_find(bucket, entry, bucket_job_resume, job));
+            if (answer->code == 0 && covers_voter(bucket, stop, (const void *)answer->data)) {
+                BUCKET_TRY(job, bucket_point_verify(bucket, volume, 0, bucket_job_resume, job));
+                stop->is_covered = answer->code == 0;
+                if (!stop->is_covered &&
+                    (stop->flushes == FLUSHES_MAX || !has_live_majority(bucket, &entry->configuration)))
+                    return bucket_job_finish(bucket, job, answer);
+            }
+            if (!stop->is_covered) { /* A flush also repairs a damaged point. */
+                BUCKET_TRY(job, flush_volume(bucket, stop));
+                if (answer->code != 0 && stop->flushes == FLUSHES_MAX)
+                    return bucket_job_finish(bucket, job, answer);
+                if (answer->code != 0)
+                    continue;
+            }
+            stop->points->is_flushed = true;
+            while (choose_voter(bucket, stop, &poll)) {
+                BUCKET_TRY(job, bucket_remote_ask(bucket, &poll, bucket_job_resume, job));
+                if (!count_state(stop, answer))
+                    BUCKET_AWAIT(job, bucket_job_sleep(bucket, job, POLL_MS));
+            }
+        }
+        if (!stop->has_running_voter) {
+            BUCKET_AWAIT(job, bucket_owner_check(bucket, volume, bucket_job_resume, job));
+            BUCKET_AWAIT(job, bucket_owner_sign(bucket, entry, false, bucket_job_resume, job));
+        }
+    }
+    return bucket_job_succeed(bucket, job, NULL);
 }
 
 int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_request *request)
@@ -241,5 +212,5 @@ int bucket_point_stop(struct gossip_bucket *bucket, const struct gossip_peer_req
     points->stop->points = points;
     points->stop->token = request->token;
     points->stop->is_covered = points->stop->job.entry.deleted; /* A deleted volume gets no more points. */
-    return points->stop->is_covered ? end_poll(bucket, points->stop) : find_point(bucket, points->stop);
+    return bucket_job_run(bucket, points->stop, run_stop);
 }

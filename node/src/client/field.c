@@ -40,6 +40,16 @@ struct field field_text(const char *key, const char *text)
     return field_if(text != NULL, (struct field){.key = key, .pack = pack_text, .data = text});
 }
 
+static void pack_chars(struct replica_buffer *out, const struct field *field)
+{
+    replica_pack_str(out, field->data, (size_t)field->n);
+}
+
+struct field field_chars(const char *key, const char *text, size_t n)
+{
+    return field_if(text != NULL, (struct field){.key = key, .pack = pack_chars, .data = text, .n = n});
+}
+
 static void pack_texts(struct replica_buffer *out, const struct field *field)
 {
     char *const *texts = field->data;

@@ -22,6 +22,7 @@ struct field field_bool(const char *key, bool value);
 struct field field_uint(const char *key, uint64_t value);
 struct field field_int(const char *key, int64_t value);
 struct field field_text(const char *key, const char *text); /* The key is left out if text is NULL. */
+struct field field_chars(const char *key, const char *text, size_t n); /* likewise, for n bytes of text */
 struct field field_texts(const char *key, char *const *texts, size_t n);
 struct field field_bytes(const char *key, const void *bytes, size_t n);
 struct field field_id(const char *key, const uint8_t id[REPLICA_ID_SIZE]);

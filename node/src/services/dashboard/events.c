@@ -113,12 +113,9 @@ static void on_transfers(void *context, const struct dashboard_answer *answer)
 static void ask(struct dashboard_visitor *visitor, enum dashboard_event event, dashboard_answer_fn answer)
 {
     struct dashboard_section *section = &visitor->events.sections[event];
-    struct replica_buffer params;
     if (section->asked) /* one that takes longer is asked less often */
         return;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 0);
-    section->asked = dashboard_visitor_ask(visitor, EVENTS[event].method, &params, answer, visitor) != 0;
+    section->asked = dashboard_visitor_ask(visitor, EVENTS[event].method, NULL, answer, visitor) != 0;
 }
 
 static void beat(struct dashboard_events *events)

@@ -29,26 +29,14 @@ struct download {
 static void ask(struct download *download, const char *method, uint64_t offset, uint64_t length,
                 dashboard_answer_fn answer)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, (size_t)3 + (download->at != NULL) + (length > 0 ? 2 : 0));
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, &download->view);
-    replica_pack_cstr(&params, "follow"); /* fs.stat then describes the file that fs.read reads. */
-    replica_pack_bool(&params, true);
-    replica_pack_cstr(&params, "path");
-    replica_pack_str(&params, download->path, download->path_n);
-    if (download->at != NULL) {
-        replica_pack_cstr(&params, "at");
-        replica_pack_str(&params, download->at, download->at_n);
-    }
-    if (length > 0) {
-        replica_pack_cstr(&params, "offset");
-        replica_pack_uint(&params, offset);
-        replica_pack_cstr(&params, "length");
-        replica_pack_uint(&params, length);
-    }
-    download->call = dashboard_visitor_ask(download->visitor, method, &params, answer, download);
+    /* With `follow`, fs.stat describes the file that fs.read reads. */
+    const struct field *params =
+        FIELDS(field_id("view", download->view.bytes), field_bool("follow", true),
+               field_chars("path", download->path, download->path_n),
+               field_chars("at", download->at, download->at_n),
+               field_if(length > 0,
+                        field_group(FIELDS(field_uint("offset", offset), field_uint("length", length)))));
+    download->call = dashboard_visitor_ask(download->visitor, method, params, answer, download);
 }
 
 /* Bytes */

@@ -2,6 +2,7 @@
 #ifndef NODE_DASHBOARD_INSIDE_H
 #define NODE_DASHBOARD_INSIDE_H
 
+#include "client/field.h"
 #include "platform/config/public_url.h"
 #include "platform/process/http.h"
 #include "replica/list.h"
@@ -50,10 +51,10 @@ struct dashboard_visitor *dashboard_visitor_of(struct node_dashboard *dashboard,
 struct dashboard_visitor *dashboard_visitor_apart(const struct dashboard_visitor *visitor);
 void dashboard_visitor_hold(struct dashboard_visitor *visitor);
 void dashboard_visitor_release(struct dashboard_visitor *visitor);
-/* Calls a method of docs/reference/api.md. params: a packed map, emptied. answer is called later, once, unless the call is
+/* Calls a method of docs/reference/api.md. answer is called later, once, unless the call is
  * forgotten. Returns its number, or 0: the node cannot be asked (it stops, or has no memory), and answer is not called. */
 uint64_t dashboard_visitor_ask(struct dashboard_visitor *visitor, const char *method,
-                               struct replica_buffer *params, dashboard_answer_fn answer, void *context);
+                               const struct field *params, dashboard_answer_fn answer, void *context);
 void dashboard_visitor_forget(struct dashboard_visitor *visitor, uint64_t call);
 
 /* dashboard.c */

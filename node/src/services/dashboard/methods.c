@@ -80,40 +80,22 @@ static bool read_number(const char *text, size_t n, uint64_t *ret_value)
     return n > 0;
 }
 
-static bool pack_value(struct replica_buffer *out, const struct param *param, const char *text, size_t n)
+/* Leaves *ret_field as it is if the request lacks the argument. False: the argument is invalid. */
+static bool read_argument(const struct query *query, const struct param *param, struct field *ret_field)
 {
+    const char *text;
     uint64_t value = 0;
+    size_t n;
+    if (!node_http_request_argument(query->request, param->name, &text, &n))
+        return true;
     if (param->type == NUMBER && !read_number(text, n, &value))
         return false;
-    replica_pack_cstr(out, param->name);
     if (param->type == NUMBER)
-        replica_pack_uint(out, value);
+        *ret_field = field_uint(param->name, value);
     else if (param->type == SWITCH)
-        replica_pack_bool(out, n == 1 && text[0] == '1');
+        *ret_field = field_bool(param->name, n == 1 && text[0] == '1');
     else
-        replica_pack_str(out, text, n);
-    return true;
-}
-
-/* view: NULL for methods that need none. False: one of them is wrong. */
-static bool pack_params(struct replica_buffer *out, const struct query *query, const struct replica_id *view)
-{
-    const struct param *params = query->method->params;
-    const char *text;
-    size_t n, given = 0;
-    for (size_t i = 0; i < PARAMS_MAX && params[i].name != NULL; i++)
-        given += node_http_request_argument(query->request, params[i].name, &text, &n);
-    replica_pack_map(out, given + 1 + (view != NULL));
-    replica_pack_cstr(out, "timeout_ms");
-    replica_pack_uint(out, TIMEOUT_MS);
-    if (view != NULL) {
-        replica_pack_cstr(out, "view");
-        replica_pack_id(out, view);
-    }
-    for (size_t i = 0; i < PARAMS_MAX && params[i].name != NULL; i++)
-        if (node_http_request_argument(query->request, params[i].name, &text, &n) &&
-            !pack_value(out, &params[i], text, n))
-            return false;
+        *ret_field = field_chars(param->name, n > 0 ? text : "", n);
     return true;
 }
 
@@ -126,16 +108,22 @@ static void on_answer(void *context, const struct dashboard_answer *answer)
     dashboard_serve_answer(query->request, answer);
 }
 
+/* view: NULL for methods that need none. */
 static void call(struct query *query, const struct replica_id *view)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    if (!pack_params(&params, query, view)) {
-        replica_buffer_close(&params);
-        dashboard_serve_refusal(query->request, 400, "INVALID", "a numeric argument is not a valid number");
-        return;
+    const struct param *known = query->method->params;
+    struct field given[PARAMS_MAX + 1] = {[PARAMS_MAX] = {.is_end = true}};
+    for (size_t i = 0; i < PARAMS_MAX && known[i].name != NULL; i++) {
+        if (!read_argument(query, &known[i], &given[i])) {
+            dashboard_serve_refusal(query->request, 400, "INVALID",
+                                    "a numeric argument is not a valid number");
+            return;
+        }
     }
-    query->call = dashboard_visitor_ask(query->visitor, query->method->name, &params, on_answer, query);
+    const struct field *params =
+        FIELDS(field_uint("timeout_ms", TIMEOUT_MS),
+               view == NULL ? (struct field){0} : field_id("view", view->bytes), field_group(given));
+    query->call = dashboard_visitor_ask(query->visitor, query->method->name, params, on_answer, query);
     if (query->call == 0)
         dashboard_serve_refusal(query->request, 503, "UNAVAILABLE", "the node is not available; try again");
 }

@@ -59,48 +59,32 @@ static void on_committed(void *context, const struct dashboard_answer *answer)
 static void on_changed(void *context, const struct dashboard_answer *answer)
 {
     struct restoring *restoring = context;
-    struct replica_buffer params;
     char message[2 * REPLICA_PATH_MAX];
     if (answer->symbol != NULL) {
         finish(restoring, answer);
         return;
     }
-    replica_buffer_init(&params);
     snprintf(message, sizeof message, "restore /%.*s", (int)restoring->path_n, restoring->path);
-    replica_pack_map(&params, 2);
-    replica_pack_cstr(&params, "default_message");
-    replica_pack_cstr(&params, message);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, &restoring->view);
-    if (dashboard_visitor_ask(restoring->visitor, "view.commit", &params, on_committed, restoring) == 0)
+    const struct field *params =
+        FIELDS(field_text("default_message", message), field_id("view", restoring->view.bytes));
+    if (dashboard_visitor_ask(restoring->visitor, "view.commit", params, on_committed, restoring) == 0)
         fail(restoring);
-}
-
-static void pack_text(struct replica_buffer *params, const char *key, const char *text, size_t n)
-{
-    replica_pack_cstr(params, key);
-    replica_pack_str(params, text, n);
 }
 
 static void on_opened(void *context, const struct dashboard_answer *error, const struct replica_id *view)
 {
     struct restoring *restoring = context;
-    struct replica_buffer params;
     restoring->opening = NULL;
     if (error != NULL) {
         finish(restoring, error);
         return;
     }
     restoring->view = *view;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, restoring->directory ? 3 : 4);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, view);
-    pack_text(&params, "at", restoring->at, restoring->at_n);
-    pack_text(&params, restoring->directory ? "path" : "from", restoring->path, restoring->path_n);
-    if (!restoring->directory)
-        pack_text(&params, "to", restoring->path, restoring->path_n);
-    if (dashboard_visitor_ask(restoring->visitor, restoring->directory ? "fs.restore" : "fs.copy", &params,
+    const struct field *params =
+        FIELDS(field_id("view", view->bytes), field_chars("at", restoring->at, restoring->at_n),
+               field_chars(restoring->directory ? "path" : "from", restoring->path, restoring->path_n),
+               field_if(!restoring->directory, field_chars("to", restoring->path, restoring->path_n)));
+    if (dashboard_visitor_ask(restoring->visitor, restoring->directory ? "fs.restore" : "fs.copy", params,
                               on_changed, restoring) == 0)
         fail(restoring);
 }

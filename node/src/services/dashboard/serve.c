@@ -125,13 +125,9 @@ static void tell_session(struct node_http_request *request, const struct dashboa
     if (link == NULL) {
         replica_pack_nil(&result);
     } else {
-        replica_pack_map(&result, 3);
-        replica_pack_cstr(&result, "writes");
-        replica_pack_bool(&result, !link->visitor->who.caller.reads);
-        replica_pack_cstr(&result, "uid");
-        replica_pack_uint(&result, link->visitor->who.uid);
-        replica_pack_cstr(&result, "ends_ms");
-        replica_pack_uint(&result, node_wall_ms() + (link->ends_ms - node_now_ms()));
+        field_pack(&result, FIELDS(field_bool("writes", !link->visitor->who.caller.reads),
+                                   field_uint("uid", link->visitor->who.uid),
+                                   field_uint("ends_ms", node_wall_ms() + (link->ends_ms - node_now_ms()))));
     }
     replica_pack_reader_init(&answer.result, result.data, result.size);
     dashboard_serve_answer(request, &answer);

@@ -93,18 +93,11 @@ static void on_opened(void *context, const struct dashboard_answer *answer);
 
 static bool ask_to_open(struct dashboard_opening *opening)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 4);
-    replica_pack_cstr(&params, "volume");
-    replica_pack_cstr(&params, opening->volume);
-    replica_pack_cstr(&params, "read_only");
-    replica_pack_bool(&params, opening->kind != DASHBOARD_VIEW_CHANGES);
-    replica_pack_cstr(&params, "local");
-    replica_pack_bool(&params, opening->kind == DASHBOARD_VIEW_LOCAL);
-    replica_pack_cstr(&params, "timeout_ms");
-    replica_pack_uint(&params, QUORUM_MS);
-    return dashboard_visitor_ask(opening->visitor, "view.open", &params, on_opened, opening) != 0;
+    const struct field *params = FIELDS(field_text("volume", opening->volume),
+                                        field_bool("read_only", opening->kind != DASHBOARD_VIEW_CHANGES),
+                                        field_bool("local", opening->kind == DASHBOARD_VIEW_LOCAL),
+                                        field_uint("timeout_ms", QUORUM_MS));
+    return dashboard_visitor_ask(opening->visitor, "view.open", params, on_opened, opening) != 0;
 }
 
 static void finish(struct dashboard_opening *opening, const struct dashboard_answer *error,
@@ -176,10 +169,6 @@ static void on_closed(void *context, const struct dashboard_answer *answer)
 
 void dashboard_views_close(struct dashboard_visitor *visitor, const struct replica_id *view)
 {
-    struct replica_buffer params;
-    replica_buffer_init(&params);
-    replica_pack_map(&params, 1);
-    replica_pack_cstr(&params, "view");
-    replica_pack_id(&params, view);
-    (void)dashboard_visitor_ask(visitor, "view.close", &params, on_closed, NULL);
+    (void)dashboard_visitor_ask(visitor, "view.close", FIELDS(field_id("view", view->bytes)), on_closed,
+                                NULL);
 }

@@ -91,13 +91,14 @@ static void connect_to_node(struct dashboard_visitor *visitor)
 }
 
 uint64_t dashboard_visitor_ask(struct dashboard_visitor *visitor, const char *method,
-                               struct replica_buffer *params, dashboard_answer_fn answer, void *context)
+                               const struct field *params, dashboard_answer_fn answer, void *context)
 {
+    struct replica_buffer packed = {0};
     connect_to_node(visitor);
-    if (visitor->calls != NULL)
-        return dashboard_calls_begin(visitor->calls, method, params, answer, context);
-    replica_buffer_close(params);
-    return 0;
+    if (visitor->calls == NULL)
+        return 0;
+    field_pack(&packed, params);
+    return dashboard_calls_begin(visitor->calls, method, &packed, answer, context);
 }
 
 void dashboard_visitor_forget(struct dashboard_visitor *visitor, uint64_t call)

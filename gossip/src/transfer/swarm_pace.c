@@ -9,6 +9,8 @@
  * formulas. */
 #include "transfer/swarm.h"
 
+#include "replica/number.h"
+
 /* Six keep a real link some 5 % fuller than four, but the beginning takes about ten chunks' time longer,
  * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
 #define LONG_AT_ONCE 6
@@ -39,11 +41,6 @@
  * turn costs three messages; with fewer, places stay free while the holders serve others. */
 #define WISHES_SPARE 4
 
-static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
-{
-    return value < low ? low : value > high ? high : value;
-}
-
 /* Measuring */
 
 void swarm_pace_answered(struct swarm_peer *peer, uint64_t took_ms)
@@ -55,8 +52,8 @@ void swarm_pace_answered(struct swarm_peer *peer, uint64_t took_ms)
 /* The rate is all that was delivered while this run was in flight, as in BBR. So idle periods do not lower it. */
 void swarm_pace_note(struct swarm_pace *pace, const struct swarm_sample *sample)
 {
-    const uint32_t round_trip_ms =
-        (uint32_t)clamp(sample->peer->round_trip_ms, 0, clamp(sample->took_ms, 0, ROUND_TRIP_MS_MAX));
+    const uint32_t round_trip_ms = (uint32_t)replica_clamp(
+        sample->peer->round_trip_ms, 0, replica_clamp(sample->took_ms, 0, ROUND_TRIP_MS_MAX));
     uint64_t rate;
     if (sample->content->length >= LONG_SIZE)
         pace->long_left = SWARM_PACE_MAX;
@@ -92,9 +89,9 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
                                         .took_ms = swarm->now_ms - request->asked_ms,
                                         .delivered = request->delivered};
     const uint64_t in_time = sample.chunks * (uint64_t)GOSSIP_RUN_REPORT_MS / (sample.took_ms + 1);
-    const uint64_t grown = clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
+    const uint64_t grown = replica_clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
-    peer->run = is_buffered ? 1 : (uint32_t)clamp(in_time, 1, grown);
+    peer->run = is_buffered ? 1 : (uint32_t)replica_clamp(in_time, 1, grown);
     swarm_pace_rescale(swarm, request->holder->fetch);
 }
 
@@ -102,13 +99,14 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
 
 uint32_t swarm_pace_streams(const struct swarm_pace *pace)
 {
-    return (uint32_t)clamp((uint64_t)pace->rate * (CHUNK_MS + pace->round_trip_ms) / 1000, 0, SWARM_PACE_MAX);
+    return (uint32_t)replica_clamp((uint64_t)pace->rate * (CHUNK_MS + pace->round_trip_ms) / 1000, 0,
+                                   SWARM_PACE_MAX);
 }
 
 uint32_t swarm_pace_at_once(const struct swarm_pace *pace)
 {
-    return (uint32_t)clamp(SWARM_PACE_MIN - 1 + swarm_pace_streams(pace),
-                           pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN, SWARM_PACE_MAX);
+    return (uint32_t)replica_clamp(SWARM_PACE_MIN - 1 + swarm_pace_streams(pace),
+                                   pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN, SWARM_PACE_MAX);
 }
 
 /* The length of runs */
@@ -116,7 +114,7 @@ uint32_t swarm_pace_at_once(const struct swarm_pace *pace)
 /* Runs that are aligned powers of two fit together, whichever lengths the nodes choose. */
 static uint32_t round_down(uint64_t chunks)
 {
-    return 1u << (63 - __builtin_clzll(clamp(chunks, 1, GOSSIP_RUN_MAX)));
+    return 1u << (63 - __builtin_clzll(replica_clamp(chunks, 1, GOSSIP_RUN_MAX)));
 }
 
 /* The chunks that each of the runs in flight delivers in that time. */
@@ -130,7 +128,7 @@ static uint32_t count_sources(const struct swarm_fetch *fetch)
     uint32_t n = 0;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         n += holder->state != SWARM_LACKS && holder->state != SWARM_SILENT;
-    return n <= 1 ? 1 : (uint32_t)clamp(n, SOURCES_MIN, SOURCES_MAX);
+    return n <= 1 ? 1 : (uint32_t)replica_clamp(n, SOURCES_MIN, SOURCES_MAX);
 }
 
 /* The data in flight is a smaller share of the job in a larger swarm, which has more hops. With one source nothing
@@ -141,28 +139,30 @@ static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fet
     const struct swarm_pace *pace = &swarm->taking[far];
     const uint64_t sources = count_sources(fetch), waits_ms = (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms;
     const uint64_t in_flight =
-        sources == 1 ? clamp((swarm->wanted_chunks - fetch->large->present) / 2, 0, pace->delivered)
+        sources == 1 ? replica_clamp((swarm->wanted_chunks - fetch->large->present) / 2, 0, pace->delivered)
                      : swarm->job_chunks / (sources * sources);
-    uint64_t chunks =
-        clamp(in_flight / swarm_pace_at_once(pace), pace->rate / RUNS_PER_S + chunks_within(pace, waits_ms),
-              chunks_within(pace, RUN_MS_MAX + waits_ms));
+    uint64_t chunks = replica_clamp(in_flight / swarm_pace_at_once(pace),
+                                    pace->rate / RUNS_PER_S + chunks_within(pace, waits_ms),
+                                    chunks_within(pace, RUN_MS_MAX + waits_ms));
     if (swarm->wanted_chunks > fetch->large->chunks)
-        chunks = clamp(chunks, clamp(pace->rate / SHARED_RUNS_PER_S, 0, SHARED_RUN), UINT64_MAX);
+        chunks =
+            replica_clamp(chunks, replica_clamp(pace->rate / SHARED_RUNS_PER_S, 0, SHARED_RUN), UINT64_MAX);
     if (!swarm_fetch_is_wanted_whole(fetch))
-        chunks = clamp(chunks, 0, gossip_swarm_window_chunks(swarm->cache_bytes) / swarm_pace_at_once(pace));
+        chunks = replica_clamp(chunks, 0,
+                               gossip_swarm_window_chunks(swarm->cache_bytes) / swarm_pace_at_once(pace));
     return round_down(chunks);
 }
 
 uint32_t swarm_pace_run_to_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    return round_down(clamp(run_for(swarm, holder->fetch, holder->far), 1, holder->peer->run));
+    return round_down(replica_clamp(run_for(swarm, holder->fetch, holder->far), 1, holder->peer->run));
 }
 
 uint32_t swarm_pace_run_to_give(const struct swarm_pace *pace, uint32_t wanted)
 {
-    return round_down(
-        clamp(wanted, 0,
-              chunks_within(pace, GOSSIP_RUN_REPORT_MS + (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms)));
+    return round_down(replica_clamp(
+        wanted, 0,
+        chunks_within(pace, GOSSIP_RUN_REPORT_MS + (uint64_t)RUN_ROUND_TRIPS * pace->round_trip_ms)));
 }
 
 void swarm_pace_rescale(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)

@@ -10,6 +10,7 @@
 #include "transfer/swarm.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -355,19 +356,14 @@ void swarm_route_count(struct gossip_swarm *swarm, const struct swarm_request *r
     swarm->group.asked_bytes = is_added ? swarm->group.asked_bytes + bytes : swarm->group.asked_bytes - bytes;
 }
 
-static uint64_t latest(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
-}
-
 /* These deadlines do not adapt to a slow member, because the voters are an alternative. */
 bool swarm_route_is_expired(const struct gossip_swarm *swarm, const struct swarm_request *request)
 {
     const struct swarm_peer *peer = request->holder->peer;
     const uint64_t deadline_ms = swarm->options.request_ms_min;
-    return swarm->now_ms >= latest(request->asked_ms, peer->progress_ms) + deadline_ms ||
+    return swarm->now_ms >= replica_max(request->asked_ms, peer->progress_ms) + deadline_ms ||
            swarm->now_ms >=
-               latest(request->asked_ms, peer->group.wait_heard_ms) + SLOW_DEADLINES * deadline_ms ||
+               replica_max(request->asked_ms, peer->group.wait_heard_ms) + SLOW_DEADLINES * deadline_ms ||
            swarm->now_ms >= request->asked_ms + DEADLINES_MAX * deadline_ms;
 }
 

@@ -1,6 +1,7 @@
 /* Connecting, and what went wrong last. */
 #include "client/client.h"
 
+#include "client/clock.h"
 #include "client/socket_path.h"
 
 #include <errno.h>
@@ -31,13 +32,6 @@ static int say(char **ret_message, int code, const char *format, ...)
         *ret_message = NULL;
     va_end(arguments);
     return code;
-}
-
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
 }
 
 /* Returns an errno; 0 is a connection. */
@@ -108,7 +102,7 @@ static int explain(int error, const char *path, int wait_ms, char **ret_message)
 static int connect_within(const char *path, int wait_ms, int *ret_fd, char **ret_message)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    int64_t until_ms = now_ms() + wait_ms;
+    int64_t until_ms = client_clock_now_ms() + wait_ms;
     int error;
     if (strlen(path) >= sizeof address.sun_path)
         return say(ret_message, REPLICA_E_INVALID,
@@ -118,7 +112,7 @@ static int connect_within(const char *path, int wait_ms, int *ret_fd, char **ret
     for (;;) {
         int64_t left_ms;
         error = try_connect(&address, ret_fd);
-        left_ms = until_ms - now_ms();
+        left_ms = until_ms - client_clock_now_ms();
         if (error == 0)
             return 0;
         if (!may_come(error) || left_ms <= 0)

@@ -4,6 +4,8 @@
  * and are dropped when they come, with their descriptors. */
 #include "client/client.h"
 
+#include "client/clock.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -26,17 +28,11 @@ struct exchange {
     struct client_answer answer;
 };
 
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
-}
-
 static void push_deadline(struct exchange *exchange)
 {
     uint32_t timeout_ms = exchange->remora->timeout_ms;
-    exchange->deadline_ms = timeout_ms == 0 ? INT64_MAX : now_ms() + timeout_ms + exchange->remora->grace_ms;
+    exchange->deadline_ms =
+        timeout_ms == 0 ? INT64_MAX : client_clock_now_ms() + timeout_ms + exchange->remora->grace_ms;
 }
 
 static int lost(struct exchange *exchange)
@@ -71,7 +67,8 @@ static int wait_for(struct exchange *exchange, short events)
 {
     struct pollfd item = {.fd = exchange->remora->fd, .events = events};
     for (;;) {
-        int64_t left_ms = exchange->deadline_ms == INT64_MAX ? -1 : exchange->deadline_ms - now_ms();
+        int64_t left_ms =
+            exchange->deadline_ms == INT64_MAX ? -1 : exchange->deadline_ms - client_clock_now_ms();
         int n;
         if (exchange->deadline_ms != INT64_MAX && left_ms <= 0)
             return timed_out(exchange);

@@ -35,6 +35,5 @@ bool replica_proof_check(struct replica_buffer *statement, const struct replica_
 
 void replica_proof_code(struct replica_codec *c, struct replica_proof *proof);
 void replica_proof_pack(struct replica_buffer *out, const struct replica_proof *proof); /* bin 16 */
-int replica_proof_read(struct replica_pack_reader *reader, struct replica_proof *ret_proof);
 
 #endif

@@ -46,8 +46,3 @@ void replica_proof_pack(struct replica_buffer *out, const struct replica_proof *
 {
     REPLICA_ENCODE(out, replica_proof_code, proof);
 }
-
-int replica_proof_read(struct replica_pack_reader *reader, struct replica_proof *ret_proof)
-{
-    return REPLICA_READ(reader, replica_proof_code, ret_proof);
-}

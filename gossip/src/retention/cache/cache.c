@@ -2,6 +2,7 @@
 #include "retention/cache/cache.h"
 
 #include "replica/merkle.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -75,11 +76,6 @@ uint32_t cache_segment_chunks(const struct cache *cache)
     return (uint32_t)1 << cache->shift;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t bytes_in(const struct cache *cache, enum cache_list list)
 {
     return cache->table.lists[list].bytes;
@@ -119,8 +115,8 @@ static void note_hit(struct cache *cache, const struct cache_entry *entry)
     if (oldest == NULL ||
         cache->clock - entry->used < (cache->clock - oldest->used) / (list == CACHE_ONCE ? 4 : 2))
         return;
-    demand->credit = smaller(demand->credit + (uint64_t)entry->segment.bytes * CREDIT_PER_HIT,
-                             cache->size * CREDIT_SIZES_MAX);
+    demand->credit = replica_min(demand->credit + (uint64_t)entry->segment.bytes * CREDIT_PER_HIT,
+                                 cache->size * CREDIT_SIZES_MAX);
     demand->hit = cache->clock;
 }
 
@@ -133,7 +129,7 @@ static bool is_protected(const struct cache *cache, enum cache_list list, uint64
 static bool is_once_protected(const struct cache *cache)
 {
     return is_protected(cache, CACHE_ONCE,
-                        cache->clock - smaller(cache->clock, cache->size / FIRST_USE_SHARE));
+                        cache->clock - replica_min(cache->clock, cache->size / FIRST_USE_SHARE));
 }
 
 /* Chooses the list for a segment that had to be fetched. The entry has the times of its earlier uses. */
@@ -152,7 +148,7 @@ static enum cache_list admit(struct cache *cache, const struct cache_entry *entr
     if (entry->previous > rival->used)
         return CACHE_REUSED;
     if (is_first ? is_once_protected(cache) : is_protected(cache, list, entry->used)) {
-        demand->credit -= smaller(demand->credit, entry->segment.bytes);
+        demand->credit -= replica_min(demand->credit, entry->segment.bytes);
         return CACHE_REJECTED;
     }
     if (is_first)
@@ -164,7 +160,7 @@ static enum cache_list admit(struct cache *cache, const struct cache_entry *entr
 
 static uint64_t fresh_bytes_max(const struct cache *cache)
 {
-    const uint64_t least = smaller(FRESH_MIN, cache->size / FRESH_MIN_SHARE);
+    const uint64_t least = replica_min(FRESH_MIN, cache->size / FRESH_MIN_SHARE);
     return cache->size / FRESH_SHARE > least ? cache->size / FRESH_SHARE : least;
 }
 
@@ -214,10 +210,10 @@ void cache_arrive(struct cache *cache, const struct cache_segment *segment, bool
 {
     struct cache_entry *entry = cache_table_find(&cache->table, segment);
     const uint64_t start = (uint64_t)segment->first * REPLICA_CHUNK_SIZE,
-                   most = smaller(segment->content.length - start, REPLICA_CHUNK_SIZE << cache->shift);
+                   most = replica_min(segment->content.length - start, REPLICA_CHUNK_SIZE << cache->shift);
     if (entry != NULL)
         cache_table_set_bytes(&cache->table, entry,
-                              (uint32_t)smaller((uint64_t)entry->segment.bytes + segment->bytes, most));
+                              (uint32_t)replica_min((uint64_t)entry->segment.bytes + segment->bytes, most));
     else if ((entry = add_within_limit(cache, segment, CACHE_UNREAD)) != NULL)
         entry->is_unread = true;
     else

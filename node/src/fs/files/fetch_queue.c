@@ -5,6 +5,7 @@
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/list.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -48,26 +49,21 @@ struct node_fetch_queue {
     uint64_t progress_ms; /* when a content was last added, or made progress */
 };
 
-static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
-{
-    return value < low ? low : value > high ? high : value;
-}
-
 static uint64_t weight_of(const struct request *request)
 {
-    return clamp(request->content.length, WEIGHT_MIN, WEIGHT_MAX);
+    return replica_clamp(request->content.length, WEIGHT_MIN, WEIGHT_MAX);
 }
 
 static void adapt_window(struct node_fetch_queue *queue, const struct request *request)
 {
     const uint64_t took_ms = queue->progress_ms - request->asked_ms;
-    const uint64_t weight = clamp(weight_of(request), 0, queue->window);
+    const uint64_t weight = replica_clamp(weight_of(request), 0, queue->window);
     if (took_ms < queue->fastest_ms)
         queue->fastest_ms = took_ms;
     if (took_ms > queue->fastest_ms + QUEUEING_MS)
-        queue->window = clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
+        queue->window = replica_clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
     else if (queue->is_full)
-        queue->window = clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);
+        queue->window = replica_clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);
 }
 
 static void finish(struct request *request, int code, const uint8_t *reason, size_t reason_n)

@@ -1,42 +1,44 @@
 /* A cursor is a MessagePack array, written in URL-safe base64 so that it passes through JSON and shells. */
 #include "services/api/watch.h"
 
+#include "replica/codec.h"
 #include "services/api/fs.h"
 
 #include <sodium.h>
 #include <string.h>
 
-#define ITEMS      7
 #define PACKED_MAX (REPLICA_PATH_MAX + 128)
 #define VARIANT    sodium_base64_VARIANT_URLSAFE_NO_PADDING
 
 /* Most cursors have no trees, and should be short. */
-static void pack_end(struct replica_buffer *out, const struct api_span_end *end)
+static void code_end(struct replica_codec *c, struct api_span_end *end)
 {
-    replica_pack_uint(out, end->apply_seq);
-    replica_pack_bin(out, end->tree.bytes, replica_id_is_zero(&end->tree) ? 0 : REPLICA_ID_SIZE);
+    size_t n = replica_id_is_zero(&end->tree) ? 0 : REPLICA_ID_SIZE;
+    replica_codec_uint(c, &end->apply_seq, UINT64_MAX - 1);
+    replica_codec_bin_copy(c, end->tree.bytes, &n, REPLICA_ID_SIZE);
 }
 
-static void read_end(struct replica_pack_reader *reader, struct api_span_end *ret_end)
+static void code_cursor(struct replica_codec *c, struct watch_cursor *cursor)
 {
-    const uint8_t *tree;
-    size_t n;
-    replica_pack_read_uint(reader, UINT64_MAX - 1, &ret_end->apply_seq);
-    if (replica_pack_read_bin(reader, REPLICA_ID_SIZE, &tree, &n) == 0 && n > 0)
-        memcpy(ret_end->tree.bytes, tree, n);
+    struct replica_path position = {cursor->position.text, cursor->position.path.size};
+    replica_codec_begin(c);
+    replica_codec_uint(c, &cursor->origin, UINT64_MAX);
+    code_end(c, &cursor->at);
+    replica_codec_uint(c, &cursor->ops, UINT64_MAX);
+    code_end(c, &cursor->to);
+    replica_codec_require(c, cursor->to.apply_seq == 0 || cursor->to.apply_seq > cursor->at.apply_seq);
+    replica_codec_str(c, &position.text, &position.size, REPLICA_PATH_MAX);
+    replica_codec_end_exact(c);
+    if (replica_codec_is_decoding(c) &&
+        replica_codec_require(c, replica_path_is_canonical(position.text, position.size)))
+        api_fs_path_set(&cursor->position, position.text, position.size);
 }
 
 void watch_cursor_pack(struct replica_buffer *out, const struct watch_cursor *cursor)
 {
     char text[sodium_base64_ENCODED_LEN(PACKED_MAX, VARIANT)];
-    struct replica_buffer packed;
-    replica_buffer_init(&packed);
-    replica_pack_array(&packed, ITEMS);
-    replica_pack_uint(&packed, cursor->origin);
-    pack_end(&packed, &cursor->at);
-    replica_pack_uint(&packed, cursor->ops);
-    pack_end(&packed, &cursor->to);
-    replica_pack_str(&packed, cursor->position.text, cursor->position.path.size);
+    struct replica_buffer packed = {0};
+    REPLICA_ENCODE(&packed, code_cursor, cursor);
     if (packed.failed)
         out->failed = true;
     else
@@ -47,23 +49,9 @@ void watch_cursor_pack(struct replica_buffer *out, const struct watch_cursor *cu
 int watch_cursor_parse(const char *text, size_t n, struct watch_cursor *ret_cursor)
 {
     uint8_t packed[PACKED_MAX];
-    struct replica_pack_reader reader;
-    struct replica_path position;
-    size_t size, items;
+    size_t size;
     if (sodium_base642bin(packed, sizeof packed, text, n, NULL, &size, NULL, VARIANT) != 0)
         return REPLICA_E_INVALID;
     *ret_cursor = (struct watch_cursor){.origin = 0};
-    replica_pack_reader_init(&reader, packed, size);
-    replica_pack_read_array(&reader, ITEMS, &items);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_cursor->origin);
-    read_end(&reader, &ret_cursor->at);
-    replica_pack_read_uint(&reader, UINT64_MAX, &ret_cursor->ops);
-    read_end(&reader, &ret_cursor->to);
-    replica_pack_read_str(&reader, REPLICA_PATH_MAX, &position.text, &position.size);
-    if (replica_pack_reader_finish(&reader) != 0 || items != ITEMS ||
-        !replica_path_is_canonical(position.text, position.size) ||
-        (ret_cursor->to.apply_seq != 0 && ret_cursor->to.apply_seq <= ret_cursor->at.apply_seq))
-        return REPLICA_E_INVALID;
-    api_fs_path_set(&ret_cursor->position, position.text, position.size);
-    return 0;
+    return REPLICA_DECODE(packed, size, code_cursor, ret_cursor) == 0 ? 0 : REPLICA_E_INVALID;
 }

@@ -8,6 +8,7 @@
 
 #include "platform/process/loop.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,11 +50,6 @@ static int fail_with_errno(struct disk *disk)
     return REPLICA_E_IO;
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t free_bytes(const struct statfs *status)
 {
     return (uint64_t)status->f_bavail * (uint64_t)status->f_frsize;
@@ -69,7 +65,7 @@ static void stamp_blocks(uint8_t *chunk, uint64_t offset)
 static int write_batch(struct bench_thread *thread, struct disk *disk, uint64_t size)
 {
     const int fd = disk->fds[thread->index];
-    const uint64_t from = thread->bytes, end = smaller(from + size, disk->size_max);
+    const uint64_t from = thread->bytes, end = replica_min(from + size, disk->size_max);
     do {
         ssize_t n;
         stamp_blocks(thread->buffer, thread->bytes);
@@ -149,9 +145,9 @@ static int plan_space(struct disk *disk, const char *directory, uint64_t capacit
     uint64_t spare, bytes;
     if (statfs(directory, &status) != 0)
         return fail_with_errno(disk);
-    spare = free_bytes(&status) - smaller(free_bytes(&status), kept_free);
-    bytes =
-        smaller(smaller(spare, capacity) / SPACE_PART, status.f_type == TMPFS_MAGIC ? TMPFS_MAX : BYTES_MAX);
+    spare = free_bytes(&status) - replica_min(free_bytes(&status), kept_free);
+    bytes = replica_min(replica_min(spare, capacity) / SPACE_PART,
+                        status.f_type == TMPFS_MAGIC ? TMPFS_MAX : BYTES_MAX);
     disk->size_max = bytes / disk->threads / MIB * MIB;
     disk->free_min = kept_free + spare / 2;
     return bytes < BYTES_MIN ? REPLICA_E_NOSPACE : 0;
@@ -201,8 +197,9 @@ static void explain_failure(const struct disk *disk, const char *data, int code,
 void node_bench_disk_measure(const struct node_bench_options *options, const char *data, uint64_t capacity,
                              uint64_t kept_free, struct node_bench_disk *ret_disk)
 {
-    struct disk disk = {
-        .threads = options->cpus < THREADS_MIN ? THREADS_MIN : (unsigned)smaller(options->cpus, THREADS_MAX)};
+    struct disk disk = {.threads = options->cpus < THREADS_MIN
+                                       ? THREADS_MIN
+                                       : (unsigned)replica_min(options->cpus, THREADS_MAX)};
     char directory[PATH_MAX];
     unsigned opened = 0;
     int code;

@@ -1,5 +1,6 @@
 #include "tools/cli/patience.h"
 
+#include "client/clock.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/view.h"
 
@@ -12,13 +13,6 @@
     1000 /* for the node to say what it waits for: if it takes longer, something is wrong with it */
 #define LOOK_MS 1000 /* at least, between two such questions, however often the progress callback is called */
 
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
-}
-
 void cli_patience_begin(struct cli *cli)
 {
     struct cli_patience *patience = &cli->patience;
@@ -27,7 +21,7 @@ void cli_patience_begin(struct cli *cli)
         return;
     patience->is_waiting = true;
     patience->bytes = 0;
-    patience->since_ms = patience->looked_ms = now_ms();
+    patience->since_ms = patience->looked_ms = client_clock_now_ms();
     cli_wake_every(CLI_SILENCE_MS);
 }
 
@@ -140,7 +134,7 @@ void cli_patience_look(struct cli *cli, uint64_t bytes)
 {
     struct cli_patience *patience = &cli->patience;
     char text[CLI_MESSAGE_MAX];
-    int64_t now = now_ms(), left_ms;
+    int64_t now = client_clock_now_ms(), left_ms;
     if (!patience->is_waiting || patience->told)
         return;
     if (bytes != patience->bytes) {

@@ -3,6 +3,7 @@
 #include "metadata/catalog/catalog.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 #include "replica/pack.h"
 
 #include <assert.h>
@@ -45,20 +46,16 @@ uint32_t replica_extent_slot(uint64_t length, struct replica_piece piece)
     return piece.index + (piece.kind == REPLICA_PIECE_PAGE ? root_slots(length) : id_slots(length));
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The total size of the slots before that one. */
 static uint64_t bytes_before(uint64_t length, uint32_t slot)
 {
-    const uint64_t ids = id_slots(length), roots = root_slots(length), id_slots_before = smaller(slot, ids);
+    const uint64_t ids = id_slots(length), roots = root_slots(length),
+                   id_slots_before = replica_min(slot, ids);
     uint64_t hashes = 0;
     if (id_slots_before > 0)
         hashes = roots * replica_merkle_pages(length) +
-                 smaller((id_slots_before - roots) * REPLICA_PAGE_CHUNKS, replica_merkle_chunks(length));
-    return hashes * REPLICA_HASH_SIZE + smaller((slot - id_slots_before) * REPLICA_CHUNK_SIZE, length);
+                 replica_min((id_slots_before - roots) * REPLICA_PAGE_CHUNKS, replica_merkle_chunks(length));
+    return hashes * REPLICA_HASH_SIZE + replica_min((slot - id_slots_before) * REPLICA_CHUNK_SIZE, length);
 }
 
 uint64_t replica_extent_size(const struct replica_extent *extent)
@@ -141,7 +138,7 @@ int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_e
     const char *magic;
     size_t items, magic_n, n, read = 0;
     uint64_t version;
-    replica_pack_reader_init(&reader, data, smaller(size, REPLICA_OBJECT_INDEX_MAX));
+    replica_pack_reader_init(&reader, data, replica_min(size, REPLICA_OBJECT_INDEX_MAX));
     replica_pack_read_array(&reader, SIZE_MAX, &items);
     replica_pack_read_str(&reader, sizeof MAGIC, &magic, &magic_n);
     replica_pack_read_uint(&reader, UINT64_MAX, &version);

@@ -7,21 +7,12 @@
 #include "replica/error.h"
 #include "replica/history.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <string.h>
 
 #define RECORDS_MAX 300 /* looked at in one step */
-
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* What was removed may be forgotten once nothing can be applied again, or come, that is older. */
 static uint64_t removals(const struct replica_volume *volume)
@@ -39,8 +30,8 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
     struct replica_volume_state *state = &volume->state;
     uint64_t floor = removals(volume);
     if (!REPLICA_MUTANT(FORGET_BEFORE_MAP_SYNCED)) /* a restart applies from the checkpoint on */
-        contents_seq = lower(contents_seq, state->checkpoint_seq);
-    seq = lower(seq, contents_seq);
+        contents_seq = replica_min(contents_seq, state->checkpoint_seq);
+    seq = replica_min(seq, contents_seq);
     if (volume->sweeping || volume->image_seq != 0 ||
         (seq <= state->swept_seq && contents_seq <= volume->swept_contents_seq &&
          floor <= state->swept_floor && !volume->sweep_unfinished))
@@ -100,12 +91,13 @@ static void count_history(struct replica_volume *volume)
 
 uint64_t volume_sweep_reach(const struct replica_volume *volume)
 {
-    return higher(volume->state.swept_seq, volume->swept_contents_seq);
+    return replica_max(volume->state.swept_seq, volume->swept_contents_seq);
 }
 
 uint64_t replica_volume_whole_from(const struct replica_volume *volume)
 {
-    return higher(volume_sweep_reach(volume), higher(volume->horizon.freed_seq, volume->horizon.voters_seq));
+    return replica_max(volume_sweep_reach(volume),
+                       replica_max(volume->horizon.freed_seq, volume->horizon.voters_seq));
 }
 
 bool replica_volume_is_sweeping(const struct replica_volume *volume)

@@ -1,4 +1,5 @@
 /* remora cluster …, remora wait */
+#include "client/clock.h"
 #include "replica/plural.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/mount/mount.h"
@@ -204,13 +205,6 @@ static void print_status(const struct cli_value *status)
     print_transfers(status);
 }
 
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000LL + now.tv_nsec / 1000000;
-}
-
 /* Waiting */
 
 struct wait {
@@ -232,7 +226,7 @@ static int is_over(void *context, uint64_t bytes, uint64_t total)
 {
     const struct wait *wait = context;
     (void)bytes, (void)total;
-    return cli_interrupted() || now_ms() >= wait->until_ms;
+    return cli_interrupted() || client_clock_now_ms() >= wait->until_ms;
 }
 
 static int connect_once(struct wait *wait)
@@ -255,7 +249,7 @@ static int connect_once(struct wait *wait)
  * which. */
 static int call_once(struct wait *wait, const char *method, struct cli_value **answer)
 {
-    int64_t left_ms = wait->until_ms - now_ms();
+    int64_t left_ms = wait->until_ms - client_clock_now_ms();
     int error = connect_once(wait);
     if (error != 0)
         return error;
@@ -279,7 +273,7 @@ static int wait_for(struct wait *wait, int (*step)(struct wait *wait))
         int error;
         memcpy(before, wait->lacks, sizeof before);
         error = step(wait);
-        left_ms = wait->until_ms - now_ms();
+        left_ms = wait->until_ms - client_clock_now_ms();
         /* This look failed only because time ran out: the reason of the look before it says more. */
         if (left_ms <= 0 && before[0] != '\0')
             memcpy(wait->lacks, before, sizeof before);
@@ -300,7 +294,7 @@ static int wait_for(struct wait *wait, int (*step)(struct wait *wait))
 
 static struct wait begin_wait(struct cli *cli)
 {
-    return (struct wait){.cli = cli, .until_ms = now_ms() + cli->timeout_ms};
+    return (struct wait){.cli = cli, .until_ms = client_clock_now_ms() + cli->timeout_ms};
 }
 
 static int settle(struct wait *wait)

@@ -1,6 +1,7 @@
 #include "tools/cli/import/stage.h"
 
 #include "client/client.h"
+#include "client/clock.h"
 #include "tools/cli/import/report.h"
 #include "tools/cli/paths/entry.h"
 
@@ -38,14 +39,12 @@ int import_stage_new(struct cli *cli, const struct import_listing *listing, bool
                      struct import_stage **ret_stage)
 {
     struct import_stage *stage = calloc(1, sizeof *stage);
-    struct timespec now;
     *ret_stage = stage;
     if (stage == NULL)
         return cli_no_memory();
-    clock_gettime(CLOCK_REALTIME, &now);
     stage->cli = cli;
     stage->listing = listing;
-    stage->mtime_ns = cli_nanoseconds(&now);
+    stage->mtime_ns = client_clock_wall_ns();
     stage->is_resumed = is_resumed;
     if (cli_path_join(listing->root, IMPORT_STAGE_NAME, stage->directory, sizeof stage->directory) != 0)
         return cli_fail(CLI_REFUSED, "PATH is too long");

@@ -1,5 +1,6 @@
 #include "tools/cli/output/progress.h"
 
+#include "client/clock.h"
 #include "tools/cli/output/format.h"
 
 #include <stdio.h>
@@ -14,13 +15,6 @@
 #define BAR_MIN        10
 #define BAR_MAX        40
 #define LABEL_MAX      24
-
-static uint64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 static size_t terminal_width(void)
 {
@@ -78,7 +72,8 @@ void cli_progress_line(char ret_text[CLI_PROGRESS_WIDTH_MAX], size_t width, cons
 void cli_progress_begin(struct cli_progress *progress, const char *verb, uint64_t total, bool shown)
 {
     cli_progress_hide(progress);
-    *progress = (struct cli_progress){.shown = shown, .verb = verb, .total = total, .began_ms = now_ms()};
+    *progress = (struct cli_progress){
+        .shown = shown, .verb = verb, .total = total, .began_ms = (uint64_t)client_clock_now_ms()};
     progress->drawn_ms = progress->began_ms + PATIENCE_MS - DRAW_MS;
 }
 
@@ -94,7 +89,7 @@ static uint64_t equivalent_ms(const struct cli_progress *progress, uint64_t now)
 static void draw(struct cli_progress *progress)
 {
     char line[CLI_PROGRESS_WIDTH_MAX];
-    uint64_t now = now_ms();
+    uint64_t now = (uint64_t)client_clock_now_ms();
     size_t width = terminal_width();
     if (!progress->shown || now < progress->drawn_ms + DRAW_MS)
         return;
@@ -118,7 +113,7 @@ void cli_progress_file(struct cli_progress *progress, const char *name, uint64_t
     progress->file = name;
     progress->file_total = size;
     progress->file_done = 0;
-    progress->file_began_ms = progress->shown ? now_ms() : 0;
+    progress->file_began_ms = progress->shown ? (uint64_t)client_clock_now_ms() : 0;
 }
 
 void cli_progress_at(struct cli_progress *progress, uint64_t file_bytes)

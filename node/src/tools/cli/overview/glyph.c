@@ -1,25 +1,17 @@
 #include "tools/cli/overview/glyph.h"
 
+#include "client/json.h"
+
 #include <string.h>
 #include <wchar.h>
 
 /* The code point that begins at text, and its bytes; 0: it is no UTF-8 (overlong forms and surrogates are none). */
 static size_t decode(const unsigned char *text, wchar_t *ret_point)
 {
-    static const unsigned long LEAST[] = {0, 0, 0x80, 0x800, 0x10000};
-    size_t n = text[0] < 0x80             ? 1
-               : (text[0] & 0xe0) == 0xc0 ? 2
-               : (text[0] & 0xf0) == 0xe0 ? 3
-               : (text[0] & 0xf8) == 0xf0 ? 4
-                                          : 0;
+    const size_t n = json_utf8_length(text, text[0] == 0 ? 1 : strnlen((const char *)text, 4));
     unsigned long point = n < 2 ? text[0] : text[0] & (0x7fu >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((text[i] & 0xc0) != 0x80) /* the end of the text, too */
-            return 0;
+    for (size_t i = 1; i < n; i++)
         point = point << 6 | (text[i] & 0x3f);
-    }
-    if (n == 0 || point < LEAST[n] || point > 0x10ffff || (point >= 0xd800 && point < 0xe000))
-        return 0;
     *ret_point = (wchar_t)point;
     return n;
 }

@@ -1,5 +1,6 @@
 /* Bytes that come without a name, a length or a mode: standard input, a pipe, the output of a command. Their
  * end is all that tells that they are whole, so an interrupt counts whenever it comes before the commit. */
+#include "client/clock.h"
 #include "tools/cli/files/make.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/path.h"
@@ -51,7 +52,6 @@ static int read_piece(const struct stream *stream, uint8_t *data, size_t *ret_n)
 static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *data, size_t n)
 {
     struct cli *cli = stream->cli;
-    struct timespec now;
     struct remora_entry entry = {.path = stream->path,
                                  .kind = REMORA_FILE,
                                  .mode = cli_make_mode(0666),
@@ -61,8 +61,7 @@ static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *dat
                                  .data = data,
                                  .fd = -1};
     int error = 0;
-    clock_gettime(CLOCK_REALTIME, &now);
-    entry.mtime_ns = cli_nanoseconds(&now);
+    entry.mtime_ns = client_clock_wall_ns();
     if (offset == 0)
         error = remora_put(cli->remora, &cli->view, &entry, 1, true);
     if (error == 0 && (offset > 0 || n == PIECE))

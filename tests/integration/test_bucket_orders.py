@@ -19,6 +19,17 @@ DIGEST, PUT, GET, FETCH, HEAD, LIST, DELETE, COPY, PRESIGN_GET, PRESIGN_PUT = ra
 INDEX = b"an index"
 
 
+def presigned(data):
+    """The URL in the result of a PRESIGN order, and the milliseconds for which it is valid."""
+    return data[4:].decode(), struct.unpack("=I", data[:4])[0]
+
+
+def page(data):
+    """Whether more keys follow the result of a LIST order, and its entries."""
+    entries = struct.iter_unpack("=128sQQ", data[1:])
+    return [data[0] != 0, [[key.rstrip(b"\0").decode(), size, modified_ms] for key, size, modified_ms in entries]]
+
+
 class Shell:
     """A store of contents and the part that carries out orders, in orders_driver.c. It runs within a `with` block."""
 
@@ -149,7 +160,7 @@ class AnyServer(WithShells):
         digest = bytes(32) + hashlib.md5(b"1").digest()
         for key in "first", "second":
             self.proxy.requests.clear()
-            url = msgpack.unpackb(self.voter(PRESIGN_PUT, key, size=1, digest=digest, valid_ms=600_000))[0]
+            url = presigned(self.voter(PRESIGN_PUT, key, size=1, digest=digest, valid_ms=600_000))[0]
             self.assertEqual("x-amz-checksum-sha256" in url, self.server.profile != "gcs")
         self.assertEqual(self.proxy.requests, [], "the signer tries the server only once")
         self.assertNotIn("Contents", self.server.s3.list_objects_v2(Bucket="bucket", Prefix=f"{self.prefix}/"))
@@ -318,14 +329,3 @@ if __name__ == "__main__":
         print(f"skipped: {reason}")
         sys.exit(77)
     unittest.main(verbosity=2)
-def presigned(data):
-    """The URL in the result of a PRESIGN order, and the milliseconds for which it is valid."""
-    return data[4:].decode(), struct.unpack("=I", data[:4])[0]
-
-
-def page(data):
-    """Whether more keys follow the result of a LIST order, and its entries."""
-    entries = struct.iter_unpack("=128sQQ", data[1:])
-    return [data[0] != 0, [[key.rstrip(b"\0").decode(), size, modified_ms] for key, size, modified_ms in entries]]
-
-

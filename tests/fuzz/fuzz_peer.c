@@ -347,6 +347,7 @@ static bool one_step(struct world *world, struct gossip_peer_event *event)
         assert(replica_kv_write(world->log, &update->log) == 0);
     if (update->map.count > 0)
         assert(replica_kv_write(world->map, &update->map) == 0);
+    assert(gossip_peer_step_applied(world->peer, update) == 0);
     gossip_peer_check_invariants(world->peer);
     bucket_results_take_orders(&world->results, update);
     return update->again;

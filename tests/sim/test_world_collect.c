@@ -1,6 +1,7 @@
 /* Collection lets go of what nothing names, and of nothing else; offers send contents ahead of their commit. */
 #include "world_support.h"
 
+#include "metadata/volume/log_key.h"
 #include "peer/peer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
@@ -155,6 +156,89 @@ static void the_named_are_kept(void **state)
     world_run_for(world, 5 * PASS_MS);
     assert_true(has(world, 0, &draft) && has(world, 0, &committed));
     test_converge(world, 60000);
+    test_three_end(&three);
+}
+
+struct late_edit {
+    struct gossip_retention *retention;
+    struct replica_content_id content;
+    bool has_waited;
+};
+
+/* The first call makes collection due. The second follows it in the same step. */
+static int name_after_collection(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct late_edit *edit = context;
+    if (!edit->has_waited) {
+        edit->has_waited = true;
+        edit->retention->collect.at_ms = 1;
+        return REPLICA_E_AGAIN;
+    }
+    assert_int_equal(edit->retention->orders.n, 2);
+    return name_content(&edit->content, view, log);
+}
+
+static void a_reference_later_in_the_step_cancels_a_deletion(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, 1);
+    struct late_edit edit = {.retention = &world_peer(three.world, 0)->retention,
+                             .content = ingest(three.world, 0, 1)};
+    const struct replica_content_id garbage = ingest(three.world, 0, 2);
+    world_run_for(three.world, PASS_MS);
+    assert_int_equal(world_edit(three.world, 0, &three.views[0], name_after_collection, &edit), 0);
+    assert_false(has(three.world, 0, &garbage));
+    assert_true(has(three.world, 0, &edit.content));
+    test_three_end(&three);
+}
+
+static int count_need(void *context, const struct replica_need *need)
+{
+    (void)need;
+    ++*(size_t *)context;
+    return 0;
+}
+
+static size_t count_needs(struct replica_kv *log)
+{
+    size_t n = 0;
+    assert_int_equal(replica_need_scan(log, &(struct replica_need_range){0}, count_need, &n), 0);
+    return n;
+}
+
+/* Earlier releases left such records behind, for commits that are unknown and for volumes that are gone. */
+static void need_records_without_an_owner_do_not_count_and_are_swept(void **state)
+{
+    const size_t n = 2000;
+    struct replica_kv_batch batch = {0};
+    struct test_three three;
+    (void)state;
+    begin(&three, 1);
+    struct gossip_peer *peer = world_peer(three.world, 0);
+    const struct replica_content_id left = ingest(three.world, 0, 1);
+    for (size_t i = 0; i < n; i++) {
+        const struct replica_id owner = {{(uint8_t)i, (uint8_t)(i >> 8), 1}};
+        const struct replica_log_key key =
+            replica_log_key_need(i < 2 ? &left : &(struct replica_content_id){.length = i},
+                                 i % 2 == 0 ? &three.volume : &owner, &owner);
+        replica_kv_batch_put(&batch, key.bytes, key.size, "", 0);
+    }
+    assert_int_equal(replica_kv_write(peer->log, &batch), 0);
+    replica_kv_batch_close(&batch);
+    assert_false(gossip_peer_names(peer, &left));
+
+    for (size_t ms = 0, before = n; before > 0; ms += 10) {
+        world_run_for(three.world, 10);
+        if (peer->retention.needs.position.size == 0 && before == n && ms < PASS_MS)
+            continue;
+        const size_t after = count_needs(peer->log);
+        assert_true(before - after <= GOSSIP_STEP_READS_MAX / 4);
+        assert_true(ms < PASS_MS);
+        before = after;
+    }
+    world_run_for(three.world, 2 * PASS_MS);
+    assert_false(has(three.world, 0, &left));
     test_three_end(&three);
 }
 
@@ -619,6 +703,8 @@ int main(void)
         cmocka_unit_test(a_short_life_is_enough),
         cmocka_unit_test(without_history_old_bytes_go_soon),
         cmocka_unit_test(the_named_are_kept),
+        cmocka_unit_test(a_reference_later_in_the_step_cancels_a_deletion),
+        cmocka_unit_test(need_records_without_an_owner_do_not_count_and_are_swept),
         cmocka_unit_test(the_pinned_are_kept),
         cmocka_unit_test(what_goes_while_a_commit_settles_comes_back),
         cmocka_unit_test(a_busy_volume_starves_nobody),

@@ -257,7 +257,7 @@ static void a_cache_shrinks_and_then_sleeps(void **state)
     assert_in_range(count_stored(&f, 8, 8), 7, 8);
     assert_int_equal(count_stored(&f, 0, 8), 0);
     gossip_update_init(&update);
-    assert_int_equal(retention_evict(&peer_of(&f)->retention, world_time(f.world, CACHE), &update), 0);
+    retention_evict(&peer_of(&f)->retention, world_time(f.world, CACHE), &update);
     assert_true(update.wake_ms == UINT64_MAX);
     gossip_update_close(&update);
     test_three_end(&f.three);

@@ -342,36 +342,6 @@ static void a_long_commit_adds_the_directories_that_the_rewind_removed(void **st
     expect_followed(&three);
 }
 
-/* Records of other commits lie between those of the rescue. No call visits all, and none starts again. */
-static void a_release_takes_bounded_steps(void **state)
-{
-    const struct replica_id rescue = {{1}}, other = {{2}};
-    struct replica_rewind_release release = {.done = false};
-    struct replica_kv_batch batch;
-    struct replica_volume *volume;
-    struct replica_kv *log;
-    struct test_three three;
-    size_t calls = 1;
-    (void)state;
-    test_three_default(&three, 570, VOTERS);
-    test_publish(&three, 0, "file", "text");
-    log = world_peer(three.world, 0)->log;
-    volume = attached_volume_find(&world_peer(three.world, 0)->table, &three.volume)->volume;
-    replica_kv_batch_init(&batch);
-    for (uint64_t i = 1; i <= 1000; i++)
-        replica_volume_need(volume, i % 10 == 0 ? &rescue : &other, &(struct replica_content_id){.length = i},
-                            &batch);
-    assert_int_equal(replica_kv_write(log, &batch), 0);
-    replica_kv_batch_close(&batch);
-    replica_kv_batch_init(&batch);
-    while (replica_rewind_release(log, &rescue, &release, &batch) == REPLICA_E_AGAIN)
-        assert_true(++calls <= 4 /* of 300 records */);
-    assert_int_equal(calls, 4);
-    assert_int_equal(batch.count, 100);
-    replica_kv_batch_close(&batch);
-    test_three_end(&three);
-}
-
 static bool cache_votes(const struct test_three *three)
 {
     const struct replica_id store = world_store(three->world, CACHE);
@@ -528,7 +498,6 @@ int main(void)
         cmocka_unit_test(a_volume_that_is_younger_than_the_snapshot_is_rescued),
         cmocka_unit_test(a_full_view_table_does_not_prevent_a_rescue),
         cmocka_unit_test(a_long_commit_adds_the_directories_that_the_rewind_removed),
-        cmocka_unit_test(a_release_takes_bounded_steps),
         cmocka_unit_test(a_new_seat_does_not_spread_its_history),
         cmocka_unit_test(a_liar_and_a_lagging_voter_change_nothing),
         cmocka_unit_test(a_repeated_lie_raises_no_new_doubt),

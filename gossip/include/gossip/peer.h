@@ -98,6 +98,9 @@ struct gossip_peer_event {
 /* Bad messages are counted and dropped, never an error. Errors: NOMEM, IO, CORRUPT: the shell must stop. */
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
                      struct gossip_update *update);
+/* The step's batches have been applied: deletes and evicts the contents that it has ordered, unless they have a reason to
+ * stay by now. It may add answers to the update, and set `sync`, `again` and `wake_ms`. Errors: as of a step. */
+int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *update);
 
 /* The shell starts its own calls (gossip/rpc.h) and asks for leases (gossip/lease.h) between steps. */
 struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer);

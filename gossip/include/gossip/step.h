@@ -3,12 +3,13 @@
  * A module is a state machine without threads, clocks or sockets: x_step(x, event, update). The shell (the
  * node, or the simulator) then, in this order,
  *   1. applies update->log and update->map to the two kv stores, at once, as batch number N = its counter +
- *      1;
+ *      1, and then calls gossip_peer_step_applied, the only place where the peer deletes contents;
  *   2. keeps every send and answer marked durable until batches 1..N are synced: contents first
  *      (replica_contents_sync), then the log; the others leave at once. It syncs at once if there is one of
  *      them, or update->sync; else a few ms later at most, for whatever else was written;
  *   3. carries out the orders;
  *   4. calls again at once if update->again, else at wake_ms at the latest, with a TIMER event.
+ * During a step, the modules read both stores with the batches merged in (replica/transaction.h).
  * Whatever reveals state (vectors, deltas, acks, votes, outcomes) is durable; probes, requests for bytes,
  * refusals are not. Because a sync covers contents too, a module may count a content that is FILLED as held
  * in what it marks durable. */

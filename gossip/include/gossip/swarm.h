@@ -68,9 +68,9 @@ struct gossip_swarm_directory {
     /* A store's zone, as a number. The links between zones are slow, or cost money, and a content is to pass them
      * once, not once for each receiver. NULL: there is one zone. */
     uint64_t (*zone)(void *context, const struct replica_id *store);
-    /* Evicts about so many bytes of cached data, and calls gossip_swarm_note_evicted for it. is_prefetch: nobody waits for
-     * the space. Returns 0 if anything was freed. Errors: BUSY (a later attempt may succeed), NOSPACE. NULL: nothing is
-     * ever evicted. */
+    /* Orders the eviction of about so many bytes of cached data. is_prefetch: nobody waits for the space. Returns AGAIN, and
+     * calls gossip_swarm_note_evicted and gossip_swarm_note_space after the step. If nothing was freed, the next call says why:
+     * BUSY (a later attempt may succeed), NOSPACE. NULL: nothing is ever evicted. */
     int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
     /* The same for data that a commit needs, for which a voter also frees history. NULL: make_space is used. */
     int (*make_space_for_commit)(void *context, uint64_t bytes, struct gossip_update *update);

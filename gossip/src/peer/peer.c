@@ -51,6 +51,13 @@ static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_up
     return retention_reclaim_for_commit(&peer->retention, bytes, true, update);
 }
 
+/* The module quorum asks again by its own timers. */
+static int make_space_for_quorum(void *context, uint64_t bytes, struct gossip_update *update)
+{
+    const int rv = make_space_for_commit(context, bytes, update);
+    return rv == REPLICA_E_AGAIN ? REPLICA_E_BUSY : rv;
+}
+
 static size_t holders(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max)
 {
     struct gossip_peer *peer = context;
@@ -251,7 +258,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->quorum.bucket_ops = &bucket_interfaces_quorum;
     peer->swarm->bucket_ops = &bucket_interfaces_swarm;
     peer->swarm->control = peer->control;
-    peer->quorum.make_space = make_space_for_commit;
+    peer->quorum.make_space = make_space_for_quorum;
     peer->quorum.note_lapsed = note_lapsed;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);

@@ -227,12 +227,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_WAS_READ:
         return fetch(peer, event, update);
     case GOSSIP_PEER_MAKE_SPACE:
-        gossip_update_answer(
-            update, event->request->token,
-            event->request->is_write
-                ? retention_reclaim_for_commit(&peer->retention, event->request->bytes, false, update)
-                : retention_evict_for(&peer->retention, event->request->bytes, false, update),
-            NULL, false);
+        retention_reclaim_for_request(&peer->retention, event->request, update);
         return 0;
     case GOSSIP_PEER_RELEASE:
         if (!event->request->dry_run && event->request->offered_n == 0)

@@ -2,6 +2,9 @@
  * other (notes) is delivered before the step ends. So each of them sees the others' news in the very step
  * that made it. A module calls only those of lower layers, or an interface that peer.c has given it.
  *
+ * Modules read the stores through transactions, and delete contents only by orders (retention/orders.h), so no
+ * module is unsafe because of what another has done earlier or does later in the step.
+ *
  * Invariant: after a step no note is left. A failure of the store ends the step as it is; what it had written
  * is dropped with the whole update. */
 #include "peer/peer.h"
@@ -310,11 +313,9 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    bool ends_step;
-    int rv = retention_purge_continue(&peer->retention, event->time.now_ms, update, &ends_step);
-    if (rv != 0 || ends_step)
-        return rv;
-    rv = bucket_tick(peer->bucket);
+    int rv = retention_purge_continue(&peer->retention, event->time.now_ms, update);
+    if (rv == 0)
+        rv = bucket_tick(peer->bucket);
     if (rv == 0)
         rv = retention_tick(&peer->retention, event->time, update);
     if (rv == 0)
@@ -455,7 +456,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
 {
     int rv = 0;
     assert(update->notes_n == 0);
-    cache_set_time(&peer->retention.usage.cache, event->time.now_ms);
+    retention_begin_step(&peer->retention, event->time.now_ms);
     peer->running.time = event->time;
     peer->running.update = update;
     peer->running.batch = event->batch;
@@ -493,4 +494,10 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     if (rv == 0 && update->failed)
         rv = REPLICA_E_NOMEM;
     return rv;
+}
+
+int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *update)
+{
+    const int rv = retention_orders_run(&peer->retention, update);
+    return rv == 0 && update->failed ? REPLICA_E_NOMEM : rv;
 }

@@ -35,7 +35,8 @@ bool retention_collect_was_unnamed(const struct retention_collect *collect,
                               replica_array_by_content_id, &index);
 }
 
-static int collect_one(struct gossip_retention *retention, const struct replica_content_id *content)
+static int collect_one(struct gossip_retention *retention, const struct replica_content_id *content,
+                       struct gossip_update *update)
 {
     struct retention_collect *collect = &retention->collect;
     struct retention_verdict verdict = {.caller = RETENTION_BY_COLLECTION, .content = *content};
@@ -43,8 +44,11 @@ static int collect_one(struct gossip_retention *retention, const struct replica_
     if (rv != 0 || verdict.reasons != 0)
         return rv;
     if (retention_collect_was_unnamed(collect, content) || REPLICA_MUTANT(COLLECT_AT_ONCE)) {
-        rv = retention_reasons_delete(retention, &verdict);
-        return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv; /* somebody has begun it again */
+        retention_orders_add(
+            retention,
+            &(struct retention_order){retention_orders_delete, .caller = verdict.caller, .content = *content},
+            update);
+        return 0;
     }
     if (collect->now_n == COLLECT_UNNAMED_MAX)
         return 0;
@@ -125,7 +129,7 @@ int retention_collect(struct gossip_retention *retention, struct gossip_time tim
             break;
         }
         if (rv == 0)
-            rv = collect_one(retention, &content);
+            rv = collect_one(retention, &content, update);
         if (rv != 0)
             return rv;
         update->reads += 4;

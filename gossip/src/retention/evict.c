@@ -9,6 +9,9 @@
  *
  *   KEPT ─▸ PINNED ─▸ BUSY ─▸ FORCED ─▸ the caller's answer
  *
+ * All of this runs in orders (orders.h). An order names bytes, not victims, because only the attempt shows whether a victim
+ * is in use, and how much it frees.
+ *
  * The search ends as soon as anything is freed. If a caller's batch runs out of time before that, timer steps continue
  * the work at once, and the caller finds the result when it asks again. */
 #include "retention/retention.h"
@@ -23,6 +26,8 @@
 /* Each batch costs a sync of the log, so it frees more than is needed. */
 #define SPARE_SHARE 64
 #define SPARE_MAX   ((uint64_t)64 << 20)
+
+#define REFUSAL_MS 100 /* The refusal of an order waits this long for its caller. */
 
 #define EVICTABLE_SHARE_MIN 1024
 
@@ -93,6 +98,7 @@ void retention_evict_reconsider(struct gossip_retention *retention)
         retention_usage_rescan(retention);
     retention->evict.searched_ms = retention->evict.at_ms = 0;
     retention->evict.survey.next = 0;
+    retention->evict.orders[false].refusal = retention->evict.orders[true].refusal = 0;
 }
 
 /* One victim */
@@ -368,13 +374,10 @@ static bool expects_archiving(struct gossip_retention *retention)
     return is_expected;
 }
 
-int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
-                        struct gossip_update *update)
+static int evict_now(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
+                     struct gossip_update *update)
 {
-    int rv;
-    if (retention->evict.limit == 0 || retention->running->failed != 0)
-        return REPLICA_E_NOSPACE;
-    rv = evict_batch(retention, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
+    const int rv = evict_batch(retention, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
     if (rv != REPLICA_E_NOSPACE || is_prefetch)
         return rv;
     if (expects_archiving(retention))
@@ -384,6 +387,41 @@ int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool
         return REPLICA_E_BUSY;
     retention_collect_soon(retention, update);
     return retention->evict.has_garbage ? REPLICA_E_BUSY : rv;
+}
+
+static int run_for_callers(struct gossip_retention *retention, const struct retention_order *order,
+                           struct gossip_update *update)
+{
+    struct retention_evict_order *asked = &retention->evict.orders[order->option];
+    retention->evict.is_exhausted = false;
+    const int rv = evict_now(retention, asked->bytes, order->option, update);
+    *asked = (struct retention_evict_order){.refusal = rv,
+                                            .is_exhausted = retention->evict.is_exhausted,
+                                            .until_ms = retention->usage.cache.now_ms + REFUSAL_MS};
+    gossip_swarm_note_space(retention->swarm);
+    update->again = true;
+    return 0;
+}
+
+int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
+                        struct gossip_update *update)
+{
+    struct retention_evict_order *asked = &retention->evict.orders[is_prefetch];
+    if (retention->evict.limit == 0 || retention->running->failed != 0)
+        return REPLICA_E_NOSPACE;
+    if (retention->orders.are_running)
+        return evict_now(retention, bytes, is_prefetch, update);
+    if (asked->refusal != 0) {
+        asked->is_told = true;
+        retention->evict.is_exhausted = asked->is_exhausted;
+        return asked->refusal;
+    }
+    if (asked->bytes == 0)
+        retention_orders_add(retention, &(struct retention_order){run_for_callers, .option = is_prefetch},
+                             update);
+    if (bytes >= asked->bytes)
+        asked->bytes = bytes > 0 ? bytes : 1;
+    return REPLICA_E_AGAIN;
 }
 
 /* Adds up the data that no pin or seat keeps, until that is enough. The sum is kept while fetches go on asking. Errors:
@@ -447,34 +485,49 @@ int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes
     return rv != 0 ? rv : retention_evict_for(retention, bytes, is_prefetch, update);
 }
 
-static int continue_unfinished(struct gossip_retention *retention, struct gossip_update *update)
+static int run_unfinished(struct gossip_retention *retention, const struct retention_order *order,
+                          struct gossip_update *update)
 {
-    const uint64_t needed = retention->evict.unfinished;
-    int rv;
-    if (update->reads >= GOSSIP_STEP_READS_MAX) {
-        update->again = true;
-        return 0;
-    }
-    retention->evict.unfinished = 0;
-    rv = evict_batch(retention, needed, FOR_CALLER, update);
+    const int rv = evict_batch(retention, order->bytes, FOR_CALLER, update);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
 }
 
-int retention_evict(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
+static int run_for_limit(struct gossip_retention *retention, const struct retention_order *order,
+                         struct gossip_update *update)
 {
     struct retention_evict *evict = &retention->evict;
     struct replica_contents_totals totals;
-    int rv = 0;
-    if (evict->unfinished > 0)
-        return continue_unfinished(retention, update);
+    (void)order;
     replica_contents_totals(retention->contents, &totals);
-    if (evict->limit == 0 || totals.bytes <= evict->limit)
+    if (totals.bytes <= evict->limit) /* Earlier orders have freed enough. */
         return 0;
-    if (time.now_ms >= evict->at_ms && update->reads < GOSSIP_STEP_READS_MAX) {
-        rv = evict_batch(retention, totals.bytes - evict->limit, FOR_LIMIT, update);
-        evict->at_ms =
-            time.now_ms + (rv == REPLICA_E_NOSPACE ? REST_MS + totals.count / REST_CONTENTS_PER_MS : STEP_MS);
-    }
+    const int rv = evict_batch(retention, totals.bytes - evict->limit, FOR_LIMIT, update);
+    evict->at_ms = retention->usage.cache.now_ms +
+                   (rv == REPLICA_E_NOSPACE ? REST_MS + totals.count / REST_CONTENTS_PER_MS : STEP_MS);
     gossip_update_wake(update, evict->at_ms);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
+}
+
+void retention_evict(struct gossip_retention *retention, struct gossip_time time,
+                     struct gossip_update *update)
+{
+    struct retention_evict *evict = &retention->evict;
+    const bool has_budget = update->reads < GOSSIP_STEP_READS_MAX;
+    struct replica_contents_totals totals;
+    if (evict->unfinished > 0) {
+        if (has_budget)
+            retention_orders_add(
+                retention, &(struct retention_order){run_unfinished, .bytes = evict->unfinished}, update);
+        else
+            update->again = true;
+        evict->unfinished = has_budget ? 0 : evict->unfinished;
+        return;
+    }
+    replica_contents_totals(retention->contents, &totals);
+    if (evict->limit == 0 || totals.bytes <= evict->limit)
+        return;
+    if (time.now_ms >= evict->at_ms && has_budget)
+        retention_orders_add(retention, &(struct retention_order){.run = run_for_limit}, update);
+    else
+        gossip_update_wake(update, evict->at_ms);
 }

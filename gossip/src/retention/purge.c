@@ -8,7 +8,6 @@
 
 #include <stdlib.h>
 
-#define PURGE_RETRY_MS  50   /* of a stage that waits */
 #define PURGE_COPIES_MS 1000 /* between checks whether the copies that had to stay are still referenced */
 
 /* Stages */
@@ -318,9 +317,9 @@ static int run_stage(struct gossip_retention *retention, struct purge_job *job, 
     return rv == REPLICA_E_BUSY || rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
-/* Purges and the other modules take turns. */
+/* A stage may use up the budget of a step, so it runs only in every second one. */
 int retention_purge_continue(struct gossip_retention *retention, uint64_t now_ms,
-                             struct gossip_update *update, bool *ret_ends_step)
+                             struct gossip_update *update)
 {
     struct purge_job *job;
     int rv;
@@ -328,8 +327,8 @@ int retention_purge_continue(struct gossip_retention *retention, uint64_t now_ms
     rv = start_purge_jobs(retention, now_ms, update);
     job = choose_purge_job(retention, now_ms, update);
     update->again = update->again || job != NULL;
-    *ret_ends_step = retention->purges.had_turn = job != NULL && !retention->purges.had_turn;
-    return rv == 0 && *ret_ends_step ? run_stage(retention, job, now_ms, update) : rv;
+    retention->purges.had_turn = job != NULL && !retention->purges.had_turn;
+    return rv == 0 && retention->purges.had_turn ? run_stage(retention, job, now_ms, update) : rv;
 }
 
 void retention_purge_notify(const struct gossip_retention *retention, const struct replica_id *volume,

@@ -34,6 +34,8 @@ enum purge_stage {
     PURGE_WIPED,
 };
 
+#define PURGE_RETRY_MS 50 /* of a stage that waits */
+
 struct purge_job {
     struct replica_link link;
     struct replica_id volume;
@@ -63,9 +65,9 @@ struct purge_step {
     uint64_t now_ms;
 };
 
-/* Begins a TIMER step. *ret_ends_step: the step has erased records that other modules would still read, so it must end. */
+/* The work of a TIMER step. */
 int retention_purge_continue(struct gossip_retention *retention, uint64_t now_ms,
-                             struct gossip_update *update, bool *ret_ends_step);
+                             struct gossip_update *update);
 /* The volume has applied commits. */
 void retention_purge_notify(const struct gossip_retention *retention, const struct replica_id *volume,
                             struct gossip_update *update);

@@ -2,7 +2,6 @@
  * may be expired versions of the files, or op lists with their inline data, and no record says so any more. */
 #include "retention/purge.h"
 
-#include "replica/volume_ids.h"
 #include "transfer/swarm_fetches.h"
 
 #define PURGE_STEP_CONTENTS 100     /* Each costs a few reads. */
@@ -31,33 +30,28 @@ int retention_purge_contents_is_released(const struct gossip_retention *retentio
 struct need_search {
     const struct purge_step *step;
     const struct replica_content_id *content;
-    bool is_purged; /* Otherwise it stays for a rescue, and for a second dot of its commit. */
 };
 
-/* A rescue keeps its contents by need records. An image can leave some behind for the commits that it contains. */
-static int drop_obsolete_need(void *context, const struct replica_id *commit)
+/* A purge overrides two live owners: a rescue, and the second dot of a commit whose first dot has left the log. */
+static int drop_need(void *context, const struct replica_id *owner)
 {
     const struct need_search *search = context;
     struct replica_volume *volume = search->step->attached->volume;
     struct replica_dot dot;
-    bool is_in_log = false;
-    int rv = 0;
-    if (replica_view_find(search->step->retention->views, commit) == NULL || !search->is_purged)
-        rv = replica_volume_find(volume, commit, &replica_volume_state(volume)->base, &dot);
-    if (rv == 0 && !search->is_purged)
-        rv = replica_volume_ids_is_in_log(volume, commit, &is_in_log);
-    if (rv != 0 || is_in_log)
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-    replica_volume_need_remove(volume, commit, search->content, &search->step->update->log);
-    return REPLICA_E_AGAIN;
+    const int rv = replica_view_find(search->step->retention->views, owner) != NULL
+                       ? 0
+                       : replica_volume_find(volume, owner, &replica_volume_state(volume)->base, &dot);
+    if (rv == 0)
+        replica_volume_need_remove(volume, owner, search->content, &search->step->update->log);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* Finds the reasons to keep a purged content. AGAIN: an obsolete need record has been dropped. */
+/* Finds the reasons to keep a purged content. */
 static int judge_purged(const struct purge_step *step, const struct replica_content_id *content,
                         struct retention_verdict *verdict)
 {
-    const int rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
-                                            &(struct need_search){step, content, .is_purged = true});
+    const int rv = replica_volume_need_each(step->attached->volume, content, drop_need,
+                                            &(struct need_search){step, content});
     *verdict =
         (struct retention_verdict){.caller = RETENTION_BY_PURGE, .content = *content, .is_complete = true};
     return rv != 0 ? rv : retention_reasons_find(step->retention, verdict);
@@ -105,7 +99,21 @@ int retention_purge_contents_await_fetches(const struct purge_step *step)
     return job->fetches_n > 0 ? REPLICA_E_AGAIN : 0;
 }
 
-static int erase_content(const struct purge_step *step, const struct replica_content_id *content)
+/* context: the job, which meets the content again if it stays. */
+static int run_erasure(struct gossip_retention *retention, const struct retention_order *order,
+                       struct gossip_update *update)
+{
+    struct retention_verdict verdict = {.caller = RETENTION_BY_PURGE, .content = order->content};
+    struct purge_job *job = order->context;
+    const int rv = retention_reasons_delete(retention, &verdict);
+    update->sync = true; /* A FILLED content cannot be erased before it is synced. */
+    if (rv == REPLICA_E_BUSY)
+        job->retry_ms = retention->running->time.now_ms + PURGE_RETRY_MS;
+    return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
+}
+
+static int erase_content(const struct purge_step *step, const struct replica_content_id *content,
+                         bool *has_ordered)
 {
     struct retention_verdict verdict;
     int rv = judge_purged(step, content, &verdict);
@@ -116,9 +124,11 @@ static int erase_content(const struct purge_step *step, const struct replica_con
         return 0;
     }
     replica_purge_pass_note_found(step->job->pass, &step->update->log);
-    rv = retention_reasons_delete(step->retention, &verdict);
-    step->update->sync = true; /* A FILLED content cannot be erased before it is synced. */
-    return rv;
+    retention_orders_add(step->retention,
+                         &(struct retention_order){run_erasure, .content = *content, .context = step->job},
+                         step->update);
+    *has_ordered = true;
+    return 0;
 }
 
 static int note_garbage(const struct purge_step *step, const struct replica_content_id *content)
@@ -128,10 +138,7 @@ static int note_garbage(const struct purge_step *step, const struct replica_cont
     int rv;
     if (!replica_purge_state(step->attached->volume)->needs_wipe)
         return 0;
-    rv = replica_volume_need_each(step->attached->volume, content, drop_obsolete_need,
-                                  &(struct need_search){step, content, .is_purged = false});
-    if (rv == 0)
-        rv = retention_reasons_find(step->retention, &verdict);
+    rv = retention_reasons_find(step->retention, &verdict);
     if (rv != 0 || verdict.reasons != 0)
         return rv;
     if (replica_grow(&job->garbage, job->garbage_n, &job->garbage_capacity, sizeof *job->garbage) != 0)
@@ -141,21 +148,25 @@ static int note_garbage(const struct purge_step *step, const struct replica_cont
     return 0;
 }
 
+/* The position stays before the first content whose erasure is ordered, until a later call finds it gone. */
 int retention_purge_contents(const struct purge_step *step)
 {
     struct purge_job *job = step->job;
     int rv = retention_kept_is_known(step->retention) ? 0 : REPLICA_E_BUSY;
     if (job->garbage_n >= PURGE_GARBAGE_MAX || (job->garbage_n > 0 && step->now_ms >= job->garbage_ms))
         rv = retention_purge_contents_collect(step);
+    struct retention_pass next = job->contents;
+    bool has_ordered = false;
     for (size_t i = 0; rv == 0 && i < PURGE_STEP_CONTENTS; i++) {
-        struct retention_pass next = job->contents;
         struct replica_content_id content;
         rv = retention_kept_next(step->retention, &next, &content);
-        if (rv != 0)
-            return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-        rv = replica_purge_pass_has_content(job->pass, &content) ? erase_content(step, &content)
-                                                                 : note_garbage(step, &content);
-        if (rv == 0)
+        if (rv == REPLICA_E_NOTFOUND)
+            return has_ordered ? REPLICA_E_AGAIN : 0;
+        if (rv == 0 && replica_purge_pass_has_content(job->pass, &content))
+            rv = erase_content(step, &content, &has_ordered);
+        else if (rv == 0 && !has_ordered)
+            rv = note_garbage(step, &content);
+        if (rv == 0 && !has_ordered)
             job->contents = next;
     }
     return rv != 0 ? rv : REPLICA_E_AGAIN;
@@ -167,14 +178,11 @@ int retention_purge_contents_collect(const struct purge_step *step)
     struct purge_job *job = step->job;
     if (job->garbage_n > 0 && (step->now_ms < job->garbage_ms || !retention_kept_is_known(step->retention)))
         return REPLICA_E_BUSY;
-    for (size_t i = 0; job->garbage_n > 0 && i < PURGE_STEP_CONTENTS; i++) {
-        struct retention_verdict verdict = {.caller = RETENTION_BY_COLLECTION,
-                                            .content = job->garbage[--job->garbage_n]};
-        int rv = retention_reasons_find(step->retention, &verdict);
-        if (verdict.reasons == 0)
-            rv = retention_reasons_delete(step->retention, &verdict);
-        if (rv != 0 && rv != REPLICA_E_BUSY && rv != REPLICA_E_ABSENT)
-            return rv;
-    }
+    for (size_t i = 0; job->garbage_n > 0 && i < PURGE_STEP_CONTENTS; i++)
+        retention_orders_add(step->retention,
+                             &(struct retention_order){retention_orders_delete,
+                                                       .caller = RETENTION_BY_COLLECTION,
+                                                       .content = job->garbage[--job->garbage_n]},
+                             step->update);
     return job->garbage_n > 0 ? REPLICA_E_AGAIN : 0;
 }

@@ -83,7 +83,11 @@ static int find_uncommitted(struct search *search, bool *ret_holds)
 
 static int find_need(struct search *search, bool *ret_holds)
 {
-    return replica_volume_need_exists(search->retention->log, search->volume, search->content, ret_holds);
+    struct replica_need need;
+    struct replica_need_owner owner;
+    const int rv = retention_needs_find(search->retention, search->volume, search->content, &need, &owner);
+    *ret_holds = rv == 0;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 /* A seat ends the walk, and stands for the other three reasons. */
@@ -211,11 +215,13 @@ int retention_reasons_refer(const struct gossip_retention *retention, const stru
     return rv;
 }
 
-int retention_reasons_delete(struct gossip_retention *retention, const struct retention_verdict *verdict)
+int retention_reasons_delete(struct gossip_retention *retention, struct retention_verdict *verdict)
 {
-    int rv;
-    assert(verdict->reasons == 0);
+    assert(retention->orders.are_running);
     assert(verdict->volume == NULL); /* All volumes share the store's copy. */
+    int rv = REPLICA_MUTANT(DELETE_WITHOUT_CHECK) ? 0 : retention_reasons_find(retention, verdict);
+    if (rv != 0 || verdict->reasons != 0)
+        return rv;
     rv = verdict->caller == RETENTION_BY_PURGE
              ? replica_contents_erase(retention->contents, &verdict->content)
              : replica_contents_remove(retention->contents, &verdict->content);
@@ -228,6 +234,7 @@ int retention_reasons_evict(struct gossip_retention *retention, const struct ret
 {
     int rv;
     assert(verdict->reasons == 0);
+    assert(retention->orders.are_running);
     assert(verdict->caller == RETENTION_BY_EVICTION);
     rv = replica_contents_evict(retention->contents, &verdict->content, range, is_forced, ret_evicted);
     if (rv != 0)

@@ -1,6 +1,6 @@
 /* The reasons to keep a content, and the only functions of gossip that delete or evict one.
  *
- * A caller asks for a *verdict*, and may delete the content if the verdict has no reason. The table in reasons.c says which
+ * A caller asks for a *verdict*, and may order the deletion (orders.h) if the verdict has no reason. The table in reasons.c says which
  * callers may override which reason. A new reason needs a bit here and a row there, and binds every caller that the row does
  * not exempt. */
 #ifndef GOSSIP_SRC_REASONS_H
@@ -18,7 +18,7 @@ enum retention_reason {
     RETENTION_IN_FLIGHT = 1 << 4, /* The same, except for offers to volumes with a bucket. */
     RETENTION_UNVERSIONED = 1 << 5, /* No version references it, so it may be new, and exist nowhere else. */
     RETENTION_UNCOMMITTED = 1 << 6, /* An uncommitted change of a view references it. */
-    RETENTION_NEED = 1 << 7,        /* A proposal, a delta or a rescue has a need record for it. */
+    RETENTION_NEED = 1 << 7,        /* A live owner has a need record for it (replica/need.h). */
     RETENTION_SEAT = 1 << 8,        /* This node holds it as a voter. */
     RETENTION_UNCOVERED = 1 << 9,   /* It is in no backlog, but this voter knows no location in the bucket. */
     RETENTION_RESCUE = 1 << 10,     /* The cluster has lost its volume, or some of that volume's commits. */
@@ -53,9 +53,12 @@ int retention_reasons_find(const struct gossip_retention *retention, struct rete
 int retention_reasons_refer(const struct gossip_retention *retention, const struct replica_id *volume,
                             const struct replica_content_id *content, bool *ret_refers);
 
-/* These need a verdict without reasons, and keep the eviction policy up to date. Errors: BUSY (the content is open, or not
- * synced yet), ABSENT, IO, NOMEM. */
-int retention_reasons_delete(struct gossip_retention *retention, const struct retention_verdict *verdict);
+/* These may be called only by an order, and keep the eviction policy up to date. Errors: BUSY (the content is open, or not
+ * synced yet), ABSENT, CORRUPT, IO, NOMEM. */
+
+/* Finds the verdict again, and deletes the content only if there is no reason. */
+int retention_reasons_delete(struct gossip_retention *retention, struct retention_verdict *verdict);
+/* The same order must have found the verdict, without a reason. */
 int retention_reasons_evict(struct gossip_retention *retention, const struct retention_verdict *verdict,
                             struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
 

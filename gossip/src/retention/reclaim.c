@@ -137,40 +137,40 @@ static void count_freed(struct gossip_retention *retention, const struct reclaim
     attached->trim.freed_bytes[is_requested(run)] += bytes;
 }
 
-static int delete_leftover(struct gossip_retention *retention, const struct reclaim_leftover *leftover,
+/* option: the leftover is early. */
+static int delete_leftover(struct gossip_retention *retention, const struct retention_order *order,
                            struct gossip_update *update)
 {
-    uint64_t before, after;
-    struct retention_verdict verdict = {.caller = RETENTION_BY_HISTORY, .content = leftover->content};
-    int rv = retention_reasons_find(retention, &verdict);
-    update->reads += 6;
-    if (rv != 0 || verdict.reasons != 0)
-        return rv;
-    before = stored_bytes(retention);
-    rv = retention_reasons_delete(retention, &verdict);
+    const struct reclaim_leftover leftover = {order->content, order->volume, order->option};
+    struct retention_verdict verdict = {.caller = RETENTION_BY_HISTORY, .content = order->content};
+    const uint64_t before = stored_bytes(retention);
+    const int rv = retention_reasons_delete(retention, &verdict);
     if (rv == REPLICA_E_BUSY) /* A reader has it open, so the next run tries again. */
-        add_leftover(&retention->reclaim, leftover);
-    if (rv != 0)
+        add_leftover(&retention->reclaim, &leftover);
+    if (rv != 0 || verdict.reasons != 0)
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
-    after = stored_bytes(retention); /* Chunks that other contents share are not freed. */
-    count_freed(retention, leftover, before > after ? before - after : 0);
+    const uint64_t after = stored_bytes(retention); /* Chunks that other contents share are not freed. */
+    count_freed(retention, &leftover, before > after ? before - after : 0);
     update->sync = true; /* The disk gets the space back with the next sync. */
     return 0;
 }
 
-static int delete_some(struct gossip_retention *retention, struct gossip_update *update)
+static void delete_some(struct gossip_retention *retention, struct gossip_update *update)
 {
     struct retention_reclaim *reclaim = &retention->reclaim;
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < DELETIONS_PER_STEP && reclaim->run.deletions_left > 0; i++) {
+    for (size_t i = 0; i < DELETIONS_PER_STEP && reclaim->run.deletions_left > 0; i++) {
         const struct reclaim_leftover leftover = reclaim->leftovers[reclaim->leftovers_first];
         assert(reclaim->leftovers_n >= reclaim->run.deletions_left);
         reclaim->leftovers_first = (reclaim->leftovers_first + 1) % LEFTOVERS_MAX;
         reclaim->leftovers_n--;
         reclaim->run.deletions_left--;
-        rv = delete_leftover(retention, &leftover, update);
+        retention_orders_add(retention,
+                             &(struct retention_order){delete_leftover, .content = leftover.content,
+                                                       .volume = leftover.volume,
+                                                       .option = leftover.is_early},
+                             update);
+        update->reads += 6;
     }
-    return rv;
 }
 
 /* Beginning and end */
@@ -316,6 +316,26 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
     if (bytes > run->needed && bytes <= stored_bytes(retention))
         run->needed = bytes;
     return bytes <= stored_bytes(retention) ? REPLICA_E_BUSY : rv;
+}
+
+/* option: the space is for a write. */
+static int make_space(struct gossip_retention *retention, const struct retention_order *order,
+                      struct gossip_update *update)
+{
+    gossip_update_answer(update, order->token,
+                         order->option ? retention_reclaim_for_commit(retention, order->bytes, false, update)
+                                       : retention_evict_for(retention, order->bytes, false, update),
+                         NULL, false);
+    return 0;
+}
+
+void retention_reclaim_for_request(struct gossip_retention *retention,
+                                   const struct gossip_peer_request *request, struct gossip_update *update)
+{
+    retention_orders_add(retention,
+                         &(struct retention_order){make_space, .token = request->token,
+                                                   .bytes = request->bytes, .option = request->is_write},
+                         update);
 }
 
 bool retention_reclaim_volume(struct gossip_retention *retention, const struct replica_id *volume,
@@ -557,7 +577,8 @@ int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_
     }
     if (run->deletions_left > 0) {
         update->again = true;
-        return delete_some(retention, update);
+        delete_some(retention, update);
+        return 0;
     }
     switch (run->phase) {
     case RECLAIM_DELETING:

@@ -109,7 +109,7 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
 /* Starts to free all history of a volume. False: another run is under way. retention_history_freed hears of the end. */
 bool retention_reclaim_volume(struct gossip_retention *retention, const struct replica_id *volume,
                               struct gossip_update *update);
-/* A bounded part of the run. It must come before anything in the step writes to the map or the log. */
+/* A bounded part of the run. */
 int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_ms,
                                struct gossip_update *update);
 /* Remembers the contents whose references the step's sweeps have removed. */

@@ -15,11 +15,15 @@
 #define RELEASE_PER_STEP 50 /* contents in one look; each costs a few reads, and a removal a write */
 #define AWAIT_MS         50
 
-static void answer_release(uint64_t token, const struct gossip_released *released,
-                           struct gossip_update *update)
+/* It follows the orders for the contents. context: their tally. */
+static int answer_release(struct gossip_retention *retention, const struct retention_order *order,
+                          struct gossip_update *update)
 {
-    assert(token != 0); /* 0 says that none is under way */
-    gossip_answer_give(update, token, released, sizeof *released, NULL, true);
+    assert(order->token != 0); /* 0 says that none is under way */
+    gossip_answer_give(update, order->token, order->context, sizeof(struct gossip_released), NULL, true);
+    if (order->context == &retention->release.released)
+        retention->release.token = 0;
+    return 0;
 }
 
 /* Unreferenced data counts as new, unless collection has found it before. */
@@ -44,13 +48,18 @@ static uint64_t space_of(const struct gossip_retention *retention, const struct 
                : content->length;
 }
 
-static int release_one(struct gossip_retention *retention, const struct replica_content_id *content,
-                       bool dry_run, struct gossip_released *released)
+/* option: a dry run. context: the tally. */
+static int release_one(struct gossip_retention *retention, const struct retention_order *order,
+                       struct gossip_update *update)
 {
-    const uint64_t bytes = space_of(retention, content);
-    struct retention_verdict verdict = {.content = *content};
+    struct gossip_released *released = order->context;
+    struct retention_verdict verdict = {.content = order->content};
+    (void)update;
+    if (replica_contents_state(retention->contents, &order->content) == REPLICA_CONTENTS_ABSENT)
+        return 0;
+    const uint64_t bytes = space_of(retention, &order->content);
     int rv = find_verdict(retention, &verdict);
-    if (rv == 0 && verdict.reasons == 0 && !dry_run)
+    if (rv == 0 && verdict.reasons == 0 && !order->option)
         rv = retention_reasons_delete(retention, &verdict);
     if (rv == REPLICA_E_BUSY) /* a reader has it */
         released->use_bytes += bytes;
@@ -65,20 +74,18 @@ static int release_one(struct gossip_retention *retention, const struct replica_
     return 0;
 }
 
-/* Those that the request names and that are here. */
-static int release_named(struct gossip_retention *retention, const struct gossip_peer_request *request,
-                         struct gossip_update *update)
+static void release_named(struct gossip_retention *retention, const struct gossip_peer_request *request,
+                          struct gossip_update *update)
 {
-    struct gossip_released released = {0};
+    struct retention_order order = {release_one, .token = request->token, .option = request->dry_run,
+                                    .context = &retention->release.named};
+    retention->release.named = (struct gossip_released){0};
     for (size_t i = 0; i < request->offered_n; i++) {
-        int rv = replica_contents_state(retention->contents, &request->offered[i]) == REPLICA_CONTENTS_ABSENT
-                     ? 0
-                     : release_one(retention, &request->offered[i], request->dry_run, &released);
-        if (rv != 0)
-            return rv;
+        order.content = request->offered[i];
+        retention_orders_add(retention, &order, update);
     }
-    answer_release(request->token, &released, update);
-    return 0;
+    order.run = answer_release;
+    retention_orders_add(retention, &order, update);
 }
 
 int retention_release_begin(struct gossip_retention *retention, const struct gossip_peer_request *request,
@@ -92,22 +99,31 @@ int retention_release_begin(struct gossip_retention *retention, const struct gos
                            false);
         return 0;
     }
-    if (request->offered_n > 0)
-        return release_named(retention, request, update);
+    if (request->offered_n > 0) {
+        release_named(retention, request, update);
+        return 0;
+    }
     retention->release = (struct retention_release){
         .token = request->token, .dry_run = request->dry_run, .volume = request->volume};
     update->again = true;
     return 0;
 }
 
-static int look_at_next(struct gossip_retention *retention, const struct replica_content_id *content)
+static int look_at_next(struct gossip_retention *retention, const struct replica_content_id *content,
+                        struct gossip_update *update)
 {
     struct retention_release *release = &retention->release;
     bool refers = true;
     int rv = replica_id_is_zero(&release->volume)
                  ? 0
                  : replica_map_refers(retention->map, &release->volume, content, &refers);
-    return rv != 0 || !refers ? rv : release_one(retention, content, release->dry_run, &release->released);
+    if (rv == 0 && refers)
+        retention_orders_add(retention,
+                             &(struct retention_order){release_one, .content = *content,
+                                                       .option = release->dry_run,
+                                                       .context = &release->released},
+                             update);
+    return rv;
 }
 
 /* After a start, the map may not show all references yet. */
@@ -143,12 +159,14 @@ int retention_release_some(struct gossip_retention *retention, struct gossip_upd
         struct replica_content_id content;
         int rv = retention_kept_next(retention, &release->pass, &content);
         if (rv == REPLICA_E_NOTFOUND) {
-            answer_release(release->token, &release->released, update);
-            release->token = 0;
+            retention_orders_add(retention,
+                                 &(struct retention_order){answer_release, .token = release->token,
+                                                           .context = &release->released},
+                                 update);
             return 0;
         }
         if (rv == 0)
-            rv = look_at_next(retention, &content);
+            rv = look_at_next(retention, &content, update);
         if (rv != 0)
             return rv;
         update->reads += 8;

@@ -30,6 +30,8 @@ int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t 
 
 void retention_close(struct gossip_retention *retention)
 {
+    free(retention->orders.items);
+    replica_buffer_close(&retention->needs.position);
     free(retention->collect.before);
     free(retention->collect.now);
     cache_close(&retention->usage.cache);
@@ -41,6 +43,17 @@ void retention_close(struct gossip_retention *retention)
     retention_opened_close(&retention->opened);
     retention_leased_close(&retention->leased);
     replica_buffer_close(&retention->forget.position);
+}
+
+void retention_begin_step(struct gossip_retention *retention, uint64_t now_ms)
+{
+    cache_set_time(&retention->usage.cache, now_ms);
+    retention_orders_drop(retention);
+    for (size_t i = 0; i < 2; i++) {
+        struct retention_evict_order *order = &retention->evict.orders[i];
+        if (order->is_told || now_ms >= order->until_ms)
+            *order = (struct retention_evict_order){0};
+    }
 }
 
 int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
@@ -59,9 +72,11 @@ int retention_tick(struct gossip_retention *retention, struct gossip_time time, 
     if (rv == 0)
         rv = retention_collect(retention, time, update);
     if (rv == 0)
-        rv = retention_evict(retention, time, update);
+        retention_evict(retention, time, update);
     if (rv == 0)
         rv = retention_usage_continue(retention, time.now_ms, update);
+    if (rv == 0)
+        rv = retention_needs_sweep(retention, time.now_ms, update);
     if (rv == 0)
         rv = retention_forget(retention, time, update);
     return rv;

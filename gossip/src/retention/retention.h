@@ -6,9 +6,10 @@
 #include "gossip/retention.h"
 #include "gossip/swarm.h"
 #include "replica/list.h"
+#include "replica/need.h"
 #include "retention/cache/cache.h"
 #include "retention/leased.h"
-#include "retention/reasons.h"
+#include "retention/orders.h"
 #include "retention/reclaim.h"
 #include "runtime/running.h"
 #include "volume/quorum/quorum.h"
@@ -31,6 +32,12 @@ struct retention_collect {
     size_t before_n, before_capacity, now_n, now_capacity;
 };
 
+/* The sweep of need records. */
+struct retention_needs {
+    struct replica_buffer position; /* empty between passes */
+    uint64_t at_ms;
+};
+
 /* The stages of a search for last resorts: evict.c. */
 enum retention_evict_stage {
     EVICT_STAGE_NONE,
@@ -44,6 +51,15 @@ enum retention_evict_stage {
 struct retention_survey {
     uint32_t next; /* the index of an entry of the policy; 0: no survey has begun */
     uint64_t bytes, used_ms;
+};
+
+/* What callers have asked to be evicted after the running step, and how the last such order has failed. */
+struct retention_evict_order {
+    uint64_t bytes; /* 0: none */
+    int refusal;    /* 0: none */
+    bool is_exhausted;
+    uint64_t until_ms;
+    bool is_told; /* A caller has got the refusal, which therefore ends with this step. */
 };
 
 /* Eviction of cached data. */
@@ -60,6 +76,7 @@ struct retention_evict {
     uint64_t unfinished;  /* bytes that a caller needs, and that timer steps go on looking for */
     uint64_t progress;
     struct retention_survey survey;
+    struct retention_evict_order orders[2]; /* by is_prefetch */
 };
 
 /* The eviction policy, and what keeps it up to date. */
@@ -82,7 +99,8 @@ struct retention_release {
     struct replica_id volume; /* only what it names; zero: all */
     struct retention_pass pass;
     struct gossip_released released;
-    uint64_t applied; /* commits and parts of images, while it waits for them */
+    uint64_t applied;             /* commits and parts of images, while it waits for them */
+    struct gossip_released named; /* of a request that names its contents, which takes one step */
 };
 
 /* What an operator wants kept, though it is only cached. */
@@ -133,6 +151,8 @@ struct gossip_retention {
     /* The store is full. Returns whether uploads to a bucket are expected to make data evictable. */
     bool (*hurry_uploads)(struct gossip_bucket *bucket);
 
+    struct retention_orders orders;
+    struct retention_needs needs;
     struct retention_collect collect;
     struct retention_release release;
     struct retention_reclaim reclaim;
@@ -154,6 +174,8 @@ int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t 
 void retention_close(struct gossip_retention *retention);
 /* The work of a TIMER step, except for purges. */
 int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update);
+/* Forgets what is left of the previous step. */
+void retention_begin_step(struct gossip_retention *retention, uint64_t now_ms);
 void retention_check_invariants(const struct gossip_retention *retention);
 
 /* kept.c */
@@ -182,6 +204,15 @@ bool retention_kept_is_held_elsewhere(const struct gossip_retention *retention,
 /* As gossip_peer_is_diverged. */
 bool retention_kept_is_diverged(const struct gossip_retention *retention, const struct replica_id *volume);
 
+/* needs.c */
+
+/* Finds a need record of that volume (NULL: of any) that counts. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
+int retention_needs_find(const struct gossip_retention *retention, const struct replica_id *volume,
+                         const struct replica_content_id *content, struct replica_need *ret_need,
+                         struct replica_need_owner *ret_owner);
+/* Removes a bounded number of the records that do not count, if that is due. */
+int retention_needs_sweep(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update);
+
 /* collect.c */
 
 /* Removes contents that nothing names any more, a few per step. */
@@ -197,10 +228,11 @@ bool retention_collect_was_unnamed(const struct retention_collect *collect,
 /* evict.c */
 
 /* Lets go of cached contents while there are too many bytes, a few per step. */
-int retention_evict(struct gossip_retention *retention, struct gossip_time time,
-                    struct gossip_update *update);
-/* Evicts about so many bytes, and returns 0 if anything was freed. Errors: BUSY (a later call may succeed, for example
- * after garbage was collected), NOSPACE, IO, NOMEM. */
+void retention_evict(struct gossip_retention *retention, struct gossip_time time,
+                     struct gossip_update *update);
+/* Within an order, evicts about so many bytes and returns 0 if anything was freed. Within a step, orders that and returns
+ * AGAIN: a TIMER step follows at once, in which the caller finds the space, or gets the error by calling again. Errors: BUSY
+ * (a later call may succeed, for example after garbage was collected), NOSPACE, IO, NOMEM. */
 int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
                         struct gossip_update *update);
 /* The same as make_space of gossip_swarm_directory. It evicts nothing if pins and seats leave too little for a large fetch. */
@@ -244,6 +276,10 @@ int retention_usage_continue(struct gossip_retention *retention, uint64_t now_ms
 /* As gossip_cache_note_read. */
 void retention_usage_read(struct gossip_retention *retention, const struct gossip_cache_read *read,
                           uint64_t now_ms);
+
+/* reclaim.c: answers GOSSIP_PEER_MAKE_SPACE. */
+void retention_reclaim_for_request(struct gossip_retention *retention,
+                                   const struct gossip_peer_request *request, struct gossip_update *update);
 
 /* release.c */
 int retention_release_begin(struct gossip_retention *retention, const struct gossip_peer_request *request,

@@ -421,12 +421,12 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
     swarm_fetch_awake(swarm, fetch);
     if (!fetch->begun) {
         const int rv = swarm_space_begin(swarm, fetch);
-        fetch->awaits_space = rv == REPLICA_E_BUSY;
+        fetch->awaits_space = rv == REPLICA_E_BUSY || rv == REPLICA_E_AGAIN;
         fetch->is_released = false;
         if (rv != 0) {
             swarm->no_memory = swarm->no_memory || rv == REPLICA_E_NOMEM;
             swarm_arrival_note_room(fetch, rv, update);
-            if (!swarm_arrival_fail(swarm, fetch, rv, 0, update))
+            if (rv == REPLICA_E_AGAIN || !swarm_arrival_fail(swarm, fetch, rv, 0, update))
                 swarm_holder_search_later(swarm, fetch);
             return;
         }

@@ -231,20 +231,21 @@ static bool start_block(struct swarm_job *job)
 }
 
 /* The shell skips files for which there is no space, and only a fetch evicts. Neighbours count as prefetched data. */
-static bool has_space(const struct swarm_job *job)
+static int find_space(const struct swarm_job *job)
 {
     struct gossip_swarm *swarm = job->swarm;
     struct replica_contents_totals totals;
     uint64_t needed = 0;
     if (swarm->cache_bytes == 0)
-        return true;
+        return 0;
     REPLICA_LIST_EACH (const struct swarm_job, other, &swarm->imports->jobs, link)
         if (other->is_block && other->extents_n > 0 && (other == job || other->state == SWARM_JOB_LOADING))
             needed += other->extents[other->extents_n - 1].offset - other->extents[0].offset;
     replica_contents_totals(swarm->contents, &totals);
-    return totals.bytes + needed <= swarm->cache_bytes ||
-           swarm->directory.make_space(swarm->directory.context, totals.bytes + needed - swarm->cache_bytes,
-                                       true, swarm->update) == 0;
+    return totals.bytes + needed <= swarm->cache_bytes
+               ? 0
+               : swarm->directory.make_space(swarm->directory.context,
+                                             totals.bytes + needed - swarm->cache_bytes, true, swarm->update);
 }
 
 static void keep_wanted(struct swarm_job *job)
@@ -274,7 +275,10 @@ static void choose_files(struct swarm_job *job)
         if (is_wanted)
             (void)swarm_import_add_extent(job, extent);
     }
-    if (!has_space(job))
+    const int rv = find_space(job);
+    if (rv == REPLICA_E_AGAIN) /* The next step follows the eviction at once. */
+        return;
+    if (rv != 0)
         keep_wanted(job);
     if (job->extents_n == 0 || !swarm_import_download(job, on_downloaded)) {
         swarm_import_small_release(job, &(struct bucket_answer){.code = 0});

@@ -10,7 +10,6 @@
 /* A sequential reader's prefetch window takes at most this part of the cache, because several files are read at once. */
 #define WINDOW_SHARE 32
 #define WINDOW_MIN   2
-#define EVICTIONS    4    /* attempts to make space for one reservation in one step */
 #define BUSY_MS      1000 /* A caller is told that the space is in use after it has waited this long. */
 
 void gossip_swarm_set_cache_size(struct gossip_swarm *swarm, uint64_t bytes)
@@ -43,6 +42,7 @@ static bool is_hopeless(const struct gossip_swarm *swarm, uint64_t lacking)
     return lacking > totals.bytes;
 }
 
+/* AGAIN is no refusal: data is evicted after this step, and the fetch is then due again. */
 static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint64_t bytes,
                    bool is_prefetch, bool evicts)
 {
@@ -51,15 +51,9 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
     if (rv != REPLICA_E_NOSPACE || !evicts || swarm->directory.make_space == NULL ||
         (bytes == REPLICA_CONTENTS_ALL && is_hopeless(swarm, lacking)))
         return rv;
-    for (int i = 0; i < EVICTIONS && rv == REPLICA_E_NOSPACE; i++) {
-        rv = fetch->wants > 0 && swarm->directory.make_space_for_commit != NULL
-                 ? swarm->directory.make_space_for_commit(swarm->directory.context, lacking, swarm->update)
-                 : swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
-        if (rv != 0)
-            return rv;
-        rv = replica_contents_reserve(swarm->contents, &fetch->content, bytes, &lacking);
-    }
-    return rv == REPLICA_E_NOSPACE ? REPLICA_E_BUSY : rv;
+    return fetch->wants > 0 && swarm->directory.make_space_for_commit != NULL
+               ? swarm->directory.make_space_for_commit(swarm->directory.context, lacking, swarm->update)
+               : swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
 }
 
 /* Whether somebody who is not prefetching wants the whole content. */
@@ -109,6 +103,8 @@ static uint64_t bytes_in_flight(const struct swarm_fetch *fetch)
 
 static void note_refusal(struct swarm_fetch *fetch, bool is_range, bool is_prefetch, int code)
 {
+    if (code == REPLICA_E_AGAIN)
+        return;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range == is_range && (waiter->is_prefetch || !is_prefetch))
             waiter->refusal = code;
@@ -133,7 +129,7 @@ static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, stru
     const bool is_prefetch = !is_demanded(fetch, run->index);
     const uint64_t in_flight = bytes_in_flight(fetch) + swarm_import_bytes_in_flight(swarm, fetch);
     int rv = reserve(swarm, fetch, in_flight + (run->following + 1) * REPLICA_CHUNK_SIZE, is_prefetch, true);
-    if (rv != 0 && run->following > 0 && !is_prefetch) {
+    if (rv != 0 && rv != REPLICA_E_AGAIN && run->following > 0 && !is_prefetch) {
         run->following = 0;
         rv = reserve(swarm, fetch, in_flight + REPLICA_CHUNK_SIZE, false, true);
     }
@@ -149,7 +145,7 @@ bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
         rv = admit_run(swarm, fetch, run);
     } else if (!fetch->large->follows || swarm_fetch_is_urgent(fetch)) {
         rv = admit_whole(swarm, fetch);
-        if (rv != 0 && rv != REPLICA_E_ABSENT && is_demanded(fetch, run->index))
+        if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_AGAIN && is_demanded(fetch, run->index))
             rv = admit_run(swarm, fetch, run);
     }
     if (rv == REPLICA_E_ABSENT) /* The content was removed. The piece's arrival restarts the fetch. */

@@ -104,6 +104,9 @@
     X(KEEP_WHAT_AN_IMAGE_LACKS, "what an image lacks was removed, if its giver may have forgotten that")     \
     X(IMAGE_WITHOUT_IDS, "an image brings the known commit ids")                                             \
     X(COLLECT_AT_ONCE, "a content is found unnamed twice before it is collected")                            \
+    X(DELETE_WITHOUT_CHECK, "an ordered deletion is checked again after the step's batch")                   \
+    X(COUNT_DEAD_NEEDS, "a need record counts only while its owner is live")                                 \
+    X(SWEEP_LIVE_NEEDS, "the sweep of need records spares those of live owners")                             \
     X(COLLECT_WHILE_BEHIND, "nothing is collected while the map is behind the log")                          \
     X(BELIEVE_BYTES, "bytes count once they match their hash")
 #define REPLICA_MUTANT_TABLE_CONTROL(X)                                                                      \

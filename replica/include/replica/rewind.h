@@ -45,16 +45,4 @@ int replica_rewind_complete_ops(const struct replica_volume *volume,
 /* Frees its memory, and makes it zero again. */
 void replica_rewind_completion_close(struct replica_rewind_completion *completion);
 
-/* How far a release has come. Zero at first. */
-struct replica_rewind_release {
-    uint8_t next[1 + REPLICA_CONTENT_ID_SIZE + 2 * REPLICA_ID_SIZE]; /* a `q` key */
-    size_t next_n;
-    bool done;
-};
-
-/* Releases the contents that were kept for a rescue. Does a bounded piece per call: AGAIN until 0. Errors:
- * IO. */
-int replica_rewind_release(struct replica_kv *kv, const struct replica_id *rescue,
-                           struct replica_rewind_release *release, struct replica_kv_batch *log);
-
 #endif

@@ -163,8 +163,7 @@ int replica_volume_checkpoint_write(struct replica_volume *volume, struct replic
 
 /* Cuts the log: its oldest places go while it has more than bytes_max, and those up to upto_seq anyway; never
  * past the last checkpoint, nor (kept; NULL: all may go) past a dot that this vector does not cover. A
- * bounded piece per call, that of the steps before must be applied: AGAIN until 0. Known commit ids stay.
- * After an image or a restart, it also removes the need records of commits that are no longer in the log. */
+ * bounded piece per call, that of the steps before must be applied: AGAIN until 0. Known commit ids stay. */
 int replica_volume_truncate(struct replica_volume *volume, uint64_t bytes_max, uint64_t upto_seq,
                             const struct replica_vector *kept, size_t *reads, struct replica_kv_batch *log);
 
@@ -187,7 +186,7 @@ void replica_volume_need(struct replica_volume *volume, const struct replica_id 
                          const struct replica_content_id *content, struct replica_kv_batch *log);
 void replica_volume_need_remove(struct replica_volume *volume, const struct replica_id *commit,
                                 const struct replica_content_id *content, struct replica_kv_batch *log);
-/* Whether any commit of that volume (NULL: of any) needs content. One seek. */
+/* Whether that volume (NULL: any) has a need record for the content, live or not (replica/need.h). One seek. */
 int replica_volume_need_exists(struct replica_kv *log, const struct replica_id *volume,
                                const struct replica_content_id *content, bool *ret_needed);
 /* The commits of this volume that need content, each visited until visit returns other than 0, which is

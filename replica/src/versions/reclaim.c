@@ -422,8 +422,6 @@ int replica_reclaim_release(struct replica_volume *volume, const struct replica_
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0) {
         map_reference_forget(&volume->map, candidate->key, candidate->key_size, &version, map);
-        /* A voter that has checked the commit's data after it applied the commit still has this record. */
-        replica_volume_need_remove(volume, &version.stamp.commit, &candidate->content, log);
         note_released(volume, candidate, candidate->is_counted ? version.entry.size : 0, log);
     }
     replica_version_close(&version);

@@ -53,6 +53,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_RELOAD_WITHOUT_DRIVING] = "test_world_quorum/reload_drives_what_it_shows",
     [REPLICA_MUTANT_BELIEVE_CACHES] = "test_world_rights/a_cache_makes_nothing_committed",
     [REPLICA_MUTANT_COLLECT_AT_ONCE] = "test_world_collect/the_unnamed_go_after_two_passes",
+    [REPLICA_MUTANT_DELETE_WITHOUT_CHECK] =
+        "test_world_collect/a_reference_later_in_the_step_cancels_a_deletion",
+    [REPLICA_MUTANT_COUNT_DEAD_NEEDS] =
+        "test_world_collect/need_records_without_an_owner_do_not_count_and_are_swept",
+    [REPLICA_MUTANT_SWEEP_LIVE_NEEDS] = "test_world_collect/the_pinned_are_kept",
     [REPLICA_MUTANT_COLLECT_WHILE_BEHIND] = "test_world_collect/nothing_goes_while_the_map_is_behind",
     [REPLICA_MUTANT_DROP_WHAT_CHANGES_NOTHING] = "test_history/equal_sets_of_deltas_are_equal_states",
     [REPLICA_MUTANT_TRUST_IDS] = "test_history/equal_sets_of_deltas_are_equal_states",

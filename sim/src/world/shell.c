@@ -258,6 +258,17 @@ static bool is_nobody_accused(struct world *world, size_t at, const struct gossi
     return true;
 }
 
+/* code: what the peer has returned. */
+static bool has_survived(struct world *world, size_t at, const struct gossip_peer_event *event, int code)
+{
+    if (storage_ends_life(world, at, code) || life_ends_damaged(world, at, code))
+        return false;
+    if (code != 0)
+        world_fail(world, "node %zu: event %d of module %d: %s", at, (int)event->kind, (int)event->module,
+                   replica_error_text(code));
+    return code == 0;
+}
+
 void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
 {
     struct node *node = node_at(world, at);
@@ -275,14 +286,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     world_mix_bytes(world, world->update.log.bytes.data, world->update.log.bytes.size);
     world_mix_bytes(world, world->update.map.bytes.data, world->update.map.bytes.size);
     world->steps++;
-    if (storage_ends_life(world, at, rv) || life_ends_damaged(world, at, rv))
-        return;
-    if (rv != 0) {
-        world_fail(world, "node %zu: event %d of module %d: %s", at, (int)event->kind, (int)event->module,
-                   replica_error_text(rv));
-        return;
-    }
-    if (!is_nobody_accused(world, at, event))
+    if (!has_survived(world, at, event, rv) || !is_nobody_accused(world, at, event))
         return;
     if (node->failed) {
         carry_out_failed(world, at);
@@ -292,13 +296,15 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
         fail_store(world, at, REPLICA_E_NOSPACE);
         return;
     }
-    if (is_batch(&world->update))
-        node->batch++;
     if (!write_batches(world, at)) {
         world_trace(world, "node %zu dies at write %llu", at, (unsigned long long)node->writes);
         life_stop(world, at, false);
         return;
     }
+    if (!has_survived(world, at, event, gossip_peer_step_applied(node->peer, &world->update)))
+        return;
+    if (is_batch(&world->update))
+        node->batch++;
     gossip_peer_check_invariants(node->peer);
     oracle_after_step(world, at);
     if (world->options.after_step != NULL)

@@ -147,10 +147,14 @@ static uint64_t zone(void *context, const struct replica_id *store)
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
     const struct context *c = context;
-    const struct swarm_net_node *node = &c->net->nodes[c->node];
+    struct swarm_net_node *node = &c->net->nodes[c->node];
     (void)update;
-    return node->make_space == NULL ? REPLICA_E_NOSPACE
-                                    : node->make_space(c->net, c->node, bytes, is_prefetch);
+    if (node->has_evicted)
+        return REPLICA_E_AGAIN;
+    const int rv =
+        node->make_space == NULL ? REPLICA_E_NOSPACE : node->make_space(c->net, c->node, bytes, is_prefetch);
+    node->has_evicted = rv == 0;
+    return rv == 0 ? REPLICA_E_AGAIN : rv;
 }
 
 /* Making */
@@ -382,6 +386,11 @@ void swarm_net_step(struct swarm_net *net, size_t node, const struct gossip_swar
         gossip_update_clear(&self->update);
         rv = gossip_swarm_step(self->swarm, &e, &self->update);
         assert(rv == 0 || rv == REPLICA_E_MALFORMED);
+        if (self->has_evicted) {
+            gossip_swarm_note_space(self->swarm);
+            self->has_evicted = false;
+            self->update.again = true;
+        }
         if (++self->steps % CHECK_EVERY == 0 || self->swarm->fetches.n <= CHECK_ALL_MAX)
             swarm_check_invariants(self->swarm);
         carry_out(net, node);

@@ -30,6 +30,7 @@ struct swarm_net_node {
     bool stranger;     /* may not read the volume */
     bool denies;       /* nothing belongs to the volume, as far as it knows */
     bool forgot;       /* nothing on it needs any content */
+    bool has_evicted;  /* in the running step, whose end therefore wakes the fetches, as the peer does */
     int (*make_space)(struct swarm_net *net, size_t node, uint64_t bytes,
                       bool is_prefetch); /* NULL: NOSPACE */
     uint64_t zone;

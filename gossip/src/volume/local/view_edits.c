@@ -2,7 +2,6 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
-#include "replica/rewind.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -14,9 +13,8 @@ struct view_edit {
     struct replica_id view;
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context;
-    bool durable;                          /* the answer waits for the sync */
-    bool closing;                          /* no edit: the view is being closed */
-    struct replica_rewind_release release; /* of a rescue that is being closed */
+    bool durable; /* the answer waits for the sync */
+    bool closing; /* no edit: the view is being closed */
 };
 
 void view_edits_close(struct view_edits *edits)
@@ -37,20 +35,15 @@ static struct view_edit *next_edit(struct view_edits *edits)
             return &edits->items[i];
 }
 
-static int close_some(struct view_edits *edits, struct view_edit *edit, struct replica_view *view,
-                      struct gossip_update *update)
+static int close_some(struct view_edits *edits, struct replica_view *view, struct gossip_update *update)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    const int rv =
-        options->flags & REPLICA_VIEW_RESCUE
-            ? replica_rewind_release(edits->quorum->table->log, &options->id, &edit->release, &update->log)
-            : 0;
     if (options->flags & REPLICA_VIEW_LAYERED)
         edits->quorum->layers.is_due = true;
-    return rv != 0 ? rv : replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
+    return replica_view_close(view, CLOSE_RECORDS_MAX, &update->log);
 }
 
-/* One call of one edit in a step: what it wrote must be applied before the next one reads. */
+/* One call of one edit in a step, because an edit has no share in the step's budget of reads. */
 void view_edits_step(struct view_edits *edits, struct gossip_time time, struct gossip_update *update)
 {
     struct view_edit *edit;
@@ -67,7 +60,7 @@ void view_edits_step(struct view_edits *edits, struct gossip_time time, struct g
     else if (edit->closing && quorum_group_member_is_waiting(edits->quorum, &edit->view))
         rv = REPLICA_E_BUSY;
     else if (edit->closing)
-        rv = close_some(edits, edit, view, update);
+        rv = close_some(edits, view, update);
     else if (edit->token == 0)
         rv = REPLICA_E_CANCELLED;
     else

@@ -188,6 +188,15 @@ static int apply(struct node *node)
     return rv;
 }
 
+static void delete_contents(struct node *node)
+{
+    const int rv = gossip_peer_step_applied(node->peer, &node->update);
+    if (rv == REPLICA_E_NOSPACE)
+        node_step_fail(node, "write", rv);
+    else if (rv != 0 && !node_store_map_is_damaged(node->store))
+        node_step_stop(node, rv);
+}
+
 static void carry_out_orders(struct node *node)
 {
     struct gossip_update *update = &node->update;
@@ -233,6 +242,8 @@ static void carry_out(struct node *node, bool is_edit)
         node->written_by_peer = node->batch;
     if (rv != 0)
         node_step_fail(node, "write", rv);
+    if (node->failed == 0)
+        delete_contents(node);
     if (node->failed == 0)
         replica_view_draft_lost_names(&node->update.log, &node->lost_names);
     if (!node->ending)

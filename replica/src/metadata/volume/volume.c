@@ -52,8 +52,6 @@ static int read_head(struct replica_volume *volume, const struct replica_buffer 
         return rv;
     state->held = volume->durable;
     volume->cleaning = state->base_seq > 0; /* a cut before the restart may not have been finished */
-    if (volume->cleaning)
-        volume_need_begin_sweep(volume);
     return 0;
 }
 

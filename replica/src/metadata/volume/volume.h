@@ -111,7 +111,6 @@ struct replica_volume {
     uint64_t order_synced; /* places up to this are durable */
     /* the log was cut, and records before its beginning are left to be removed */
     bool cleaning;
-    struct replica_log_key need_sweep; /* Where the sweep of need records continues. Empty: none is due. */
     /* not 0: an image has begun at that place and was not adopted, so the map may hold parts of it */
     uint64_t image_seq;
     /* how far such parts were taken out of the map; empty: that has not begun */
@@ -210,13 +209,5 @@ void volume_count_out(struct replica_volume *volume, uint64_t bytes);
 void replica_volume_settle(struct replica_volume *volume);
 /* Writes the head record: what replica_volume_new reads first. */
 void replica_volume_write_head(const struct replica_volume *volume, struct replica_kv_batch *log);
-
-/* volume_need.c */
-
-/* Schedules a sweep of the need records. Its position is not stored, so a restart schedules it again. */
-void volume_need_begin_sweep(struct replica_volume *volume);
-/* Removes a bounded number of need records whose commits have left the log. Errors: AGAIN (more records remain), IO,
- * CORRUPT, NOMEM. */
-int volume_need_sweep(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log);
 
 #endif

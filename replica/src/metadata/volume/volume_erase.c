@@ -1,5 +1,5 @@
-/* What is left of a volume that is gone for good. References, and what commits need, begin with the content
- * that they name. A reference is found by its version; the others are few, so all of them are looked at. */
+/* What is left of a volume that is gone for good. References begin with the content that they name, so each is found by its
+ * version. Need records are left to their sweep (replica/need.h). */
 #include "metadata/map/map.h"
 #include "replica/error.h"
 #include "replica/history.h"
@@ -46,12 +46,7 @@ int replica_volume_erase_log(struct replica_kv *kv, const struct replica_id *vol
     struct map_key prefix;
     size_t left = RECORDS_MAX;
     map_key_start(&prefix, 'v', volume);
-    struct replica_scan needs = REPLICA_SCAN(kv, "q", 1, .position = position, .left = &left, .reads = reads);
     struct replica_scan records =
         MAP_SCAN(kv, prefix, 0, .position = position, .left = &left, .reads = reads);
-    while (replica_scan_next(&needs))
-        if (needs.rest_n >= REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE &&
-            memcmp(needs.rest + REPLICA_CONTENT_ID_SIZE, volume->bytes, REPLICA_ID_SIZE) == 0)
-            replica_kv_batch_delete(log, needs.key, needs.key_n);
-    return replica_scan_end(&needs) != 0 ? needs.rv : replica_scan_delete(&records, log);
+    return replica_scan_delete(&records, log);
 }

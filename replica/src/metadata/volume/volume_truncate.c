@@ -175,5 +175,5 @@ int replica_volume_truncate(struct replica_volume *volume, uint64_t bytes_max, u
         return clean(volume, reads, log);
     if (is_too_long(volume, bytes_max, upto_seq))
         rv = cut(volume, bytes_max, upto_seq, kept, reads, log);
-    return rv != 0 ? rv : volume_need_sweep(volume, reads, log);
+    return rv;
 }

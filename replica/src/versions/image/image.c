@@ -452,7 +452,6 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     if (image->floor > state->swept_floor)
         state->swept_floor = image->floor;
     volume->cleaning = true;
-    volume_need_begin_sweep(volume);
     purge_note_image(volume, log);
     volume_history_write(volume, log);
     replica_volume_write_head(volume, log);

@@ -128,26 +128,6 @@ void rewind_adopt(struct replica_volume *volume, struct replica_kv_batch *log)
     replica_kv_batch_put(log, key.bytes, key.size, "", 0);
 }
 
-int replica_rewind_release(struct replica_kv *kv, const struct replica_id *rescue,
-                           struct replica_rewind_release *release, struct replica_kv_batch *log)
-{
-    struct replica_scan scan = REPLICA_SCAN(kv, "q", 1, .rest_min = REPLICA_ID_SIZE, .from = release->next,
-                                            .from_n = release->next_n);
-    if (release->done)
-        return 0;
-    for (size_t i = 0; replica_scan_next(&scan); i++) {
-        if (i >= RECORDS_MAX && scan.key_n <= sizeof release->next) {
-            memcpy(release->next, scan.key, scan.key_n);
-            release->next_n = scan.key_n;
-            scan.rv = REPLICA_E_AGAIN;
-        } else if (memcmp(scan.key + scan.key_n - REPLICA_ID_SIZE, rescue->bytes, REPLICA_ID_SIZE) == 0) {
-            replica_kv_batch_delete(log, scan.key, scan.key_n);
-        }
-    }
-    release->done = replica_scan_end(&scan) == 0;
-    return scan.rv;
-}
-
 /* Commits of views with an older snapshot */
 
 struct missing {

@@ -27,10 +27,9 @@ static size_t records_of(struct replica_kv *kv, const struct replica_id *volume)
     return found;
 }
 
-/* The volume has overwritten and removed versions, a referenced content, and contents that a commit needs. */
+/* The volume has overwritten and removed versions, a referenced content, and a long log. */
 static void open_filled(struct store *store)
 {
-    const struct replica_id pending = support_id(3, 1);
     struct replica_buffer ops;
     store_open(store);
     commit(store, "a", 0, FILES, false);
@@ -42,8 +41,8 @@ static void open_filled(struct store *store)
                                                .entry = support_content_file(1, 100000)});
     commit_ops(store, &ops, 1);
     replica_buffer_close(&ops);
-    for (uint64_t i = 1; i <= FILES; i++)
-        replica_volume_need(store->volume, &pending, &(struct replica_content_id){.length = i}, &store->log);
+    for (size_t i = 0; i < STEP_MAX / 2; i++)
+        commit(store, "b", 0, 1, false);
     store_flush(store);
     assert_int_equal(support_count(store->map_kv, "r", 1), 1);
     replica_volume_destroy(&store->volume);
@@ -106,7 +105,7 @@ static void another_volume_keeps_its_records(void **state)
     for (uint64_t n = 8; n <= 10; n += 2) {
         const struct replica_id other = support_id(9, n);
         assert_int_equal(erase_all(replica_volume_erase_map, store.map_kv, &other, false), 1);
-        assert_int_equal(erase_all(replica_volume_erase_log, store.log_kv, &other, false), 2);
+        assert_int_equal(erase_all(replica_volume_erase_log, store.log_kv, &other, false), 1);
     }
     assert_int_equal(records_of(store.map_kv, &volume), in_map);
     assert_int_equal(records_of(store.log_kv, &volume), in_log);

@@ -1,5 +1,6 @@
 /* After a loss of power at any point, with the log and the map cut anywhere after their last sync, a restart
  * reaches the same state at the same places; and what a log lets go of while it lives. */
+#include "replica/need.h"
 #include "volume_fixture.h"
 
 struct life {
@@ -302,48 +303,55 @@ static void the_log_is_cut_by_size(void **state)
     store_close(store);
 }
 
-/* After a restart and a complete sweep: how many of the contents with the lengths 1 to n are needed. */
-static uint64_t count_needed_after_restart(struct life *life, uint64_t n)
+static struct replica_need_owner owner_of(struct life *life, const struct replica_id *commit)
 {
-    uint64_t count = 0;
-    store_load(&life->store);
-    truncate_log(life, UINT64_MAX);
-    for (struct replica_content_id content = {.length = 1}; content.length <= n; content.length++) {
-        bool is_needed;
-        assert_int_equal(replica_volume_need_exists(life->store.log_kv, NULL, &content, &is_needed), 0);
-        count += is_needed;
-    }
-    return count;
+    struct replica_need_owner owner;
+    assert_int_equal(replica_need_find_owner(life->store.volume, commit, &owner), 0);
+    return owner;
 }
 
-static void need_records_are_swept_once_their_commit_has_left_the_log(void **state)
+static void a_commit_owns_its_need_records_until_it_has_left_the_log(void **state)
 {
-    const uint64_t n = 500; /* several steps */
-    const struct replica_id proposal = {{0}};
-    struct replica_buffer record = {.size = 0};
-    struct replica_delta last;
-    struct replica_dot dot;
+    const struct replica_content_id file = {.length = 1};
+    struct replica_buffer proposal = {0};
+    struct replica_need_owner owner;
+    struct replica_delta delta;
     struct life life;
     struct store *store = &life.store;
     (void)state;
     begin(&life);
+    for (size_t i = 0; i == 0 || delta.ops != NULL; i++) /* the one whose op list is a content */
+        assert_int_equal(replica_delta_decode(records[i].data, records[i].size, &delta), 0);
+    assert_int_equal(owner_of(&life, &delta.commit).kind, REPLICA_NEED_NONE);
+
+    delta.stamp_hlc = 0;
+    delta.dot = (struct replica_dot){.seq = 0};
+    replica_delta_pack(&proposal, &delta);
+    assert_int_equal(replica_volume_proposal_add(store->volume, proposal.data, proposal.size, &store->log),
+                     0);
+    owner = owner_of(&life, &delta.commit);
+    assert_int_equal(owner.kind, REPLICA_NEED_PROPOSAL);
+    assert_true(replica_need_is_live(&owner, &file));
+
     for (size_t i = 0; i < DELTAS; i++)
         store_record(store, i);
+    owner = owner_of(&life, &delta.commit);
+    assert_int_equal(owner.kind, REPLICA_NEED_DELTA);
+    assert_true(replica_need_is_live(&owner, &file));
+
     store_commit_all(store);
     store_apply_all(store);
-    assert_int_equal(replica_volume_at(store->volume, DELTAS, &dot), 0);
-    assert_int_equal(replica_volume_read(store->volume, &dot, &record), 0);
-    assert_int_equal(replica_delta_decode(record.data, record.size, &last), 0);
-    for (struct replica_content_id content = {.length = 1}; content.length <= n; content.length++)
-        replica_volume_need(store->volume, content.length % 2 == 0 ? &proposal : &last.commit, &content,
-                            &store->log);
+    owner = owner_of(&life, &delta.commit);
+    assert_false(replica_need_is_live(&owner, &file));
+    assert_true(replica_need_is_live(&owner, &big_list));
+
     checkpoint(&life);
-    truncate_log(&life, state_of(&life)->log_bytes - 1);
-    assert_in_range(state_of(&life)->base_seq, 1, DELTAS - 1);
-    assert_int_equal(count_needed_after_restart(&life, n), n);
     truncate_log(&life, 0);
-    assert_int_equal(count_needed_after_restart(&life, n), n / 2 /* those of the proposal */);
-    replica_buffer_close(&record);
+    assert_int_equal(replica_volume_proposal_add(store->volume, proposal.data, proposal.size, &store->log),
+                     0);
+    owner = owner_of(&life, &delta.commit);
+    assert_false(replica_need_is_live(&owner, &big_list));
+    replica_buffer_close(&proposal);
     store_close(store);
 }
 
@@ -351,7 +359,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_log_is_cut_by_size),
-        cmocka_unit_test(need_records_are_swept_once_their_commit_has_left_the_log),
+        cmocka_unit_test(a_commit_owns_its_need_records_until_it_has_left_the_log),
         cmocka_unit_test(a_lost_map_is_rebuilt),
         cmocka_unit_test(a_log_that_lost_what_the_map_shows_is_refused),
         cmocka_unit_test(power_may_go_at_any_point),

@@ -138,6 +138,11 @@ bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms);
 uint64_t
 gossip_peer_malformed(const struct gossip_peer *peer); /* messages dropped as malformed or not allowed */
 
+/* Begins a scan (gossip/holdings.h), which is returned to the caller and borrows the peer. Errors: NOMEM. */
+struct gossip_holdings;
+int gossip_peer_holdings_new(const struct gossip_peer *peer, const struct replica_id *volume,
+                             struct gossip_holdings **ret_holdings);
+
 struct gossip_space_status gossip_space_status(const struct gossip_peer *peer);
 /* Returns what has been freed since the last call, one volume at a time. False: there is nothing more. */
 bool gossip_space_take_freed(struct gossip_peer *peer, struct gossip_space_freed *ret_freed);

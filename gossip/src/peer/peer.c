@@ -13,6 +13,7 @@
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
+#include "retention/holdings.h"
 #include "transfer/swarm.h"
 
 #include <assert.h>
@@ -426,6 +427,12 @@ struct gossip_pin gossip_peer_pin_at(const struct gossip_peer *peer, size_t i)
 size_t gossip_peer_pins(const struct gossip_peer *peer)
 {
     return peer->retention.pins.lasting_n;
+}
+
+int gossip_peer_holdings_new(const struct gossip_peer *peer, const struct replica_id *volume,
+                             struct gossip_holdings **ret_holdings)
+{
+    return retention_holdings_new(&peer->retention, volume, ret_holdings);
 }
 
 struct gossip_space_status gossip_space_status(const struct gossip_peer *peer)

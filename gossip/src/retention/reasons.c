@@ -219,6 +219,9 @@ int retention_reasons_delete(struct gossip_retention *retention, struct retentio
 {
     assert(retention->orders.are_running);
     assert(verdict->volume == NULL); /* All volumes share the store's copy. */
+    if (!(verdict->caller == RETENTION_BY_HISTORY ? retention_kept_is_known_of_seats(retention)
+                                                  : retention_kept_is_known(retention)))
+        return REPLICA_E_BUSY; /* An image has begun since the order. */
     int rv = REPLICA_MUTANT(DELETE_WITHOUT_CHECK) ? 0 : retention_reasons_find(retention, verdict);
     if (rv != 0 || verdict->reasons != 0)
         return rv;

@@ -1,5 +1,6 @@
 #include "retention/retention.h"
 
+#include "retention/holdings.h"
 #include "retention/purge.h"
 
 #include <assert.h>
@@ -19,6 +20,7 @@ static const struct gossip_rpc_handler LEASE_HANDLERS[] = {
 int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed)
 {
     gossip_rpc_serve(retention->rpc, retention_shown_handlers, retention);
+    gossip_rpc_serve(retention->rpc, retention_viewers_handlers, retention);
     gossip_rpc_serve(retention->rpc, retention_history_handlers, retention);
     gossip_rpc_serve(retention->rpc, LEASE_HANDLERS, retention);
     int rv = retention_pins_load(retention);

@@ -72,6 +72,9 @@ struct replica_reclaim {
     uint64_t lost_bytes, shown_bytes, leased_bytes;
     struct replica_content_id leased; /* the largest content of leased_bytes; length 0: none */
     struct replica_id viewer;         /* a node that shows some of shown_bytes */
+    /* If the caller sets this, it is told of each version that stays for a snapshot, with that snapshot's index in the scope. */
+    void (*note_shown)(void *context, const struct replica_content_id *content, size_t shown);
+    void *context;
     /* The record that the scan has read last. */
     struct replica_buffer key, value;
 };

@@ -26,5 +26,9 @@ size_t replica_view_shown_bases(const struct replica_view *view,
 /* The newest own commits that the snapshot does not cover. If it returns the maximum, there may be older ones. */
 size_t replica_view_shown_own(const struct replica_view *view,
                               struct replica_id ret_commits[REPLICA_VIEW_OWN_MAX]);
+/* Finds a view of that volume that needs the content, as in replica_view_table_needs, or NULL. Errors: CORRUPT, IO, NOMEM. */
+int replica_view_table_find_uncommitted(struct replica_views *views, const struct replica_id *volume,
+                                        const struct replica_content_id *content,
+                                        const struct replica_view **ret_view);
 
 #endif

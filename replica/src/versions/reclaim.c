@@ -85,6 +85,7 @@ static enum protection protection_by(const struct replica_shown *shown, const st
 struct verdict {
     enum protection protection;
     struct replica_id viewer; /* the node whose view gives that protection */
+    size_t shown;             /* that view in the scope */
 };
 
 /* The removal of an object keeps the entry of an earlier commit, which its base names. */
@@ -120,7 +121,7 @@ static int find_protection(const struct replica_volume *volume, const struct rep
     for (size_t i = 0; i < scope->shown_n && verdict.protection < SHOWN; i++) {
         const enum protection protection = protection_by(&scope->shown[i], &lifetime);
         if (protection > verdict.protection)
-            verdict = (struct verdict){protection, scope->shown[i].node};
+            verdict = (struct verdict){protection, scope->shown[i].node, i};
     }
     *ret_verdict = verdict;
     return 0;
@@ -279,6 +280,8 @@ static int classify(struct scan *scan)
             reclaim->leased = candidate.content;
     }
     if (verdict.protection == SHOWN) {
+        if (reclaim->note_shown != NULL)
+            reclaim->note_shown(reclaim->context, &candidate.content, verdict.shown);
         reclaim->shown_bytes += bytes;
         reclaim->viewer = verdict.viewer;
     } else if (verdict.protection == LATER) {

@@ -3,6 +3,7 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/view_shown.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -421,24 +422,42 @@ static bool is_committed(const struct replica_view *view, uint64_t generation)
            !view_record_is_frozen(view, generation);
 }
 
-int replica_view_table_needs(struct replica_views *views, const struct replica_content_id *content,
-                             bool *ret_needs)
+/* Returns 1 with the first view that has not committed the content, or with NULL if there are too many names to look at. */
+static int find_uncommitted(struct replica_views *views, const struct replica_id *volume,
+                            const struct replica_content_id *content, const struct replica_view **ret_view)
 {
     uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE] = {'X'};
     struct replica_scan scan =
         REPLICA_SCAN(views->log, prefix, sizeof prefix, .rest_min = REPLICA_ID_SIZE + MAP_VERSION_SIZE);
-    size_t looks = 0;
     replica_content_id_encode(content, prefix + 1);
-    *ret_needs = false;
-    while (!*ret_needs && replica_scan_next(&scan)) {
-        const struct replica_view *view;
+    *ret_view = NULL;
+    for (size_t looks = 1; replica_scan_next(&scan); looks++) {
         struct replica_id id;
         memcpy(id.bytes, scan.rest, REPLICA_ID_SIZE);
-        view = replica_view_find_to_close(views, &id);
-        *ret_needs = ++looks > REPLICA_VIEWS_VISITED_MAX || /* too many names to look at: it stays */
-                     (view != NULL && !is_committed(view, map_key_number(&scan)));
+        const struct replica_view *view = replica_view_find_to_close(views, &id);
+        if (view != NULL && !is_committed(view, map_key_number(&scan)) &&
+            (volume == NULL || replica_id_equal(volume, &view->info.options.volume)))
+            *ret_view = view;
+        scan.rv = *ret_view != NULL || looks > REPLICA_VIEWS_VISITED_MAX;
     }
     return replica_scan_end(&scan);
+}
+
+int replica_view_table_needs(struct replica_views *views, const struct replica_content_id *content,
+                             bool *ret_needs)
+{
+    const struct replica_view *view;
+    const int rv = find_uncommitted(views, NULL, content, &view);
+    *ret_needs = rv > 0;
+    return rv > 0 ? 0 : rv;
+}
+
+int replica_view_table_find_uncommitted(struct replica_views *views, const struct replica_id *volume,
+                                        const struct replica_content_id *content,
+                                        const struct replica_view **ret_view)
+{
+    const int rv = find_uncommitted(views, volume, content, ret_view);
+    return rv > 0 ? 0 : rv;
 }
 
 struct referring {

@@ -12,7 +12,7 @@ A node must run on the same machine (`remora node`). docs/reference/python.md is
 
 from .buckets import BucketStatus
 from .changes import Change, ChangedPaths, ChangeType, Watch
-from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Tag, VolumeInfo, Warmth
+from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Space, SpaceHolder, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
 from .purges import Purge, PurgeStatus
@@ -41,6 +41,8 @@ __all__ = [
     "Pin",
     "Purge",
     "PurgeStatus",
+    "Space",
+    "SpaceHolder",
     "Tag",
     "Unavailable",
     "Volume",

@@ -95,6 +95,35 @@ class VolumeInfo:
 
 
 @dataclass(frozen=True)
+class SpaceHolder:
+    """A tag, a view or a pending commit that keeps bytes on this node."""
+
+    reason: str  # a key of Space.reasons
+    size: int
+    tag: str | None
+    node: str | None  # of a view, or the writer of a commit
+    mount: str | None
+    view: str | None  # the label of a view that is not a mount's
+    file: str | None  # the former path of an open file; empty if it is not known
+
+
+@dataclass(frozen=True)
+class Space:
+    """The bytes on this machine's node, by the reason for which they stay. The values of `reasons` add up to `total`."""
+
+    node: str
+    total: int
+    reasons: dict[str, int]
+    holders: list[SpaceHolder]
+    warnings: list[str]
+
+    @classmethod
+    def of(cls, space: dict[str, Any]) -> Space:
+        holders = [SpaceHolder(one["reason"], one["bytes"], one["tag"], one["node"], one["mount"], one["view"], one["file"]) for one in space["holders"]]
+        return cls(space["node"], space["total"], dict(space["reasons"]), holders, list(space["warnings"]))
+
+
+@dataclass(frozen=True)
 class Warmth:
     """The files of a prefetch. `missing` is the number of bytes that were not on this node when it started."""
 

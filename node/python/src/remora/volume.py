@@ -485,6 +485,14 @@ class Volume:
         return entries.VolumeInfo.of(call(self._socket, "volume.info", name=self.name))
 
     @method
+    def space(self) -> entries.Space:
+        """Returns why this machine's node keeps its bytes, and who holds them, like `remora volume info --space`.
+
+            print(volume.space().reasons["history"])
+        """
+        return entries.Space.of(call(self._socket, "volume.space", name=self.name))
+
+    @method
     def configure(
         self, *, history: settings.History = None, free_history: bool | None = None,
         require_encryption: bool | None = None, audit: bool | None = None,

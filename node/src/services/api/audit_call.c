@@ -44,7 +44,7 @@ static const struct rule {
     {"volume.changes", IN_PARTS, NULL},    {"volume.watch", IN_PARTS, NULL},
     {"volume.bucket", IN_PARTS, NULL},     {"volume.check_bucket", IN_PARTS, NULL},
     {"key.revoke", NODE_WIDE, NULL},       {"cluster.recover", NODE_WIDE, NULL},
-    {"dashboard.link", NODE_WIDE, NULL},
+    {"dashboard.link", NODE_WIDE, NULL},   {"volume.space", REFUSALS, NULL},
 };
 
 /* The parameters that are copied into records. File data, attributes and secrets are not among them. */

@@ -30,6 +30,7 @@ static const struct api_method METHODS[] = {
     {"volume.recover_drill", api_volume_recover_drill, API_ON_NODE, NODE_RIGHT_ALL, false, API_GROWS},
     {"volume.list", api_volume_list, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS},
     {"volume.info", api_volume_info, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
+    {"volume.space", api_volume_space, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.check", api_volume_check, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.check_bucket", api_volume_check_bucket, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"volume.voters", api_volume_voters, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},

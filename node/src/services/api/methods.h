@@ -167,6 +167,9 @@ void api_fs_write(struct api_call *call); /* also fs.set */
 /* fs_put.c */
 void api_fs_put(struct api_call *call);
 
+/* volume_space.c */
+void api_volume_space(struct api_call *call);
+
 /* volume_free_history.c */
 void api_volume_collect(struct api_call *call);
 void api_volume_free_history(struct api_call *call);

@@ -29,6 +29,7 @@ static const struct method {
     {"cluster.transfers", false, false, {{"volume", TEXT}}},
     {"volume.list", false, false, {{0}}},
     {"volume.info", false, false, {{"name", TEXT}}},
+    {"volume.space", false, false, {{"name", TEXT}}},
     {"volume.bucket", false, false, {{"name", TEXT}}},
     {"volume.log", false, false, {{"name", TEXT}, {"local", SWITCH}, {"before", NUMBER}, {"limit", NUMBER}}},
     {"volume.changes", false, false, {{"name", TEXT}, {"seq", NUMBER}, {"from", NUMBER}, {"limit", NUMBER}}},

@@ -134,6 +134,8 @@ static const struct cli_option VOLUME_RECOVER[] = {
 };
 static const struct cli_option VOLUME_LIST[] = {
     {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
+static const struct cli_option VOLUME_INFO[] = {
+    {0, "space", CLI_FLAG, NULL, "show why this node keeps its bytes, and who holds them"}, END};
 static const struct cli_option VOLUME_VOTERS[] = {
     {0, "set", CLI_TEXT, "NODE,...", "make these nodes the voters; their number must be odd"}, END};
 static const struct cli_option CLUSTER_RECOVER[] = {
@@ -410,8 +412,10 @@ const struct cli_verb CLI_VERBS[] = {
      "NAME consists of 1 to 64 letters, digits, \"-\", \"_\" or \".\", and cannot be \".\" or \"..\".",
      VOLUME_CREATE, 1, 1, cli_verb_volume_create},
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
-    {"volume info", "NAME", "show a volume's size, files, voters and last commit", NULL, NULL, 1, 1,
-     cli_verb_volume_info},
+    {"volume info", "NAME", "show a volume's size, files, voters and last commit",
+     "With --space, it scans this node's store instead, and shows its bytes by reason: current files, tags,\n"
+     "open views, pending commits, drafts, history, pins and cache. Each byte counts for the first of these.",
+     VOLUME_INFO, 1, 1, cli_verb_volume_info},
     {"volume set", "NAME", "change a volume's settings",
      "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
      "the volume and all members of the control log must run a version of Remora that supports them.",

@@ -6,6 +6,7 @@ import { problems } from "./health.js";
 import { begin, NodeError, session, watch } from "./node.js";
 import { nodes } from "./nodes.js";
 import { overview } from "./overview.js";
+import { space } from "./space.js";
 import { tags } from "./tags.js";
 import { decode, encode } from "./text.js";
 import { transfers } from "./transfers.js";
@@ -61,6 +62,7 @@ function route() {
   else if (place === "transfers") show(transfers(store));
   else if (place === "volume" && rest.length > 0) show(volume(store, decode(rest[0]), rest.slice(1).map(decode).join("/")));
   else if (place === "commits" && rest.length > 0) show(commits(store, decode(rest[0])));
+  else if (place === "space" && rest.length > 0) show(space(store, decode(rest[0])));
   else if (place === "tags" && rest.length > 0) show(tags(store, decode(rest[0])));
   else show(overview(store));
   window.scrollTo(0, 0);

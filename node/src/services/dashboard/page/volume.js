@@ -21,7 +21,7 @@ export function crumbs(volume, path) {
   return h("nav.crumbs", { "aria-label": "Path" }, h("ol", null, h("li", null, h("a", { href: place(volume, ""), "aria-current": path === "" ? "page" : null }, volume)), ...items));
 }
 
-/** The head of all pages of a volume. @param {import("./main.js").Store} store @param {string} name @param {"files" | "commits" | "tags"} current */
+/** The head of all pages of a volume. @param {import("./main.js").Store} store @param {string} name @param {"files" | "commits" | "tags" | "space"} current */
 export function head(store, name, current) {
   const [base, version] = name.split("@");
   const facts = h("p.quiet");
@@ -36,6 +36,7 @@ export function head(store, name, current) {
       h("a", { href: place(base, ""), "aria-current": current === "files" && version === undefined ? "page" : null }, "Files"),
       h("a", { href: `#/commits/${encode(base)}`, "aria-current": current === "commits" ? "page" : null }, "Commits"),
       h("a", { href: `#/tags/${encode(base)}`, "aria-current": current === "tags" ? "page" : null }, "Tags"),
+      h("a", { href: `#/space/${encode(base)}`, "aria-current": current === "space" ? "page" : null }, "Space"),
     ),
     facts,
     bucket.element,

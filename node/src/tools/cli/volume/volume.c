@@ -6,6 +6,7 @@
 #include "tools/cli/volume/collect.h"
 #include "tools/cli/volume/free_history.h"
 #include "tools/cli/volume/settings.h"
+#include "tools/cli/volume/space.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -153,6 +154,8 @@ static void print_info(const struct cli *cli, const struct cli_value *info)
 
 int cli_verb_volume_info(struct cli *cli)
 {
+    if (cli_flag(cli, "space"))
+        return cli_space_run(cli);
     return cli_call_print(cli, "volume.info", FIELDS(field_text("name", cli->args.words[0])), print_info);
 }
 

@@ -1,0 +1,297 @@
+/* A scan has four stages, of which only a voter of the volume needs the first three:
+ *
+ *   ASKING    learns what the open views of all nodes show
+ *   VIEWING   walks the volume's old versions, and notes the contents that one of these views shows
+ *   LEASES    notes the contents of open files
+ *   COUNTING  visits each page of each content in the store */
+#include "retention/holdings.h"
+
+#include "replica/set.h"
+#include "replica/sharing.h"
+#include "replica/tag.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Each set takes at most about 70 MB. Beyond that, old versions count as history, and a shared chunk counts for the
+ * content in whose file it lies. */
+#define VIEWED_MAX (1u << 19)
+#define SHARED_MAX (1u << 20)
+
+#define PAGE_READS     4
+#define ITEMS_PER_READ 8
+#define TAG_READS      100
+
+#define OPEN_FILE SIZE_MAX
+
+struct viewed {
+    struct replica_content_id content;
+    struct replica_id node;
+    size_t viewer; /* or OPEN_FILE */
+};
+
+/* Where bytes are counted. */
+struct account {
+    enum gossip_holding_reason reason;
+    uint16_t holder; /* GOSSIP_HOLDERS_MAX: none */
+};
+
+struct shared {
+    struct shared_key {
+        uint64_t file, chunk;
+    } key;
+    struct account account;
+};
+
+struct gossip_holdings {
+    const struct gossip_retention *retention;
+    struct replica_id volume;
+    enum { HOLDINGS_ASKING, HOLDINGS_VIEWING, HOLDINGS_LEASES, HOLDINGS_COUNTING, HOLDINGS_DONE } stage;
+    bool has_failed; /* for lack of memory */
+
+    struct retention_viewers viewers;
+    struct replica_reclaim versions;
+    size_t lease; /* the next one */
+    struct replica_set viewed, shared;
+
+    struct retention_pass pass; /* It is at the content in hand. */
+    uint32_t pages_left;
+    struct account account;
+    struct replica_sharing sharing;
+
+    uint64_t bytes[GOSSIP_HOLDING_REASONS];
+    struct gossip_holding holders[GOSSIP_HOLDERS_MAX + 1];
+    struct replica_id trees[GOSSIP_HOLDERS_MAX]; /* of those that are tags */
+    uint16_t holders_n;
+};
+
+int retention_holdings_new(const struct gossip_retention *retention, const struct replica_id *volume,
+                           struct gossip_holdings **ret_holdings)
+{
+    struct gossip_holdings *holdings = calloc(1, sizeof *holdings);
+    const bool is_voter = gossip_control_has_seat(retention->control, volume, &retention->self);
+    if (holdings == NULL)
+        return REPLICA_E_NOMEM;
+    holdings->retention = retention;
+    holdings->volume = *volume;
+    holdings->stage = is_voter ? HOLDINGS_ASKING : HOLDINGS_COUNTING;
+    const int rv = is_voter ? retention_viewers_ask(&holdings->viewers, retention, volume) : 0;
+    if (rv != 0)
+        gossip_holdings_destroy(&holdings);
+    else
+        *ret_holdings = holdings;
+    return rv;
+}
+
+void gossip_holdings_destroy(struct gossip_holdings **holdings)
+{
+    struct gossip_holdings *gone = *holdings;
+    if (gone == NULL)
+        return;
+    replica_set_close(&gone->viewed);
+    replica_set_close(&gone->shared);
+    replica_reclaim_close(&gone->versions);
+    retention_viewers_close(&gone->viewers);
+    free(gone);
+    *holdings = NULL;
+}
+
+/* Viewing */
+
+static void note_viewed(struct gossip_holdings *holdings, struct viewed viewed)
+{
+    if (holdings->viewed.n == VIEWED_MAX || replica_set_find(&holdings->viewed, &viewed.content) != NULL)
+        return;
+    struct viewed *added = REPLICA_SET_ADD(&holdings->viewed, struct viewed, &viewed.content);
+    if (added != NULL)
+        *added = viewed;
+    holdings->has_failed |= added == NULL;
+}
+
+static void note_shown(void *context, const struct replica_content_id *content, size_t viewer)
+{
+    struct gossip_holdings *holdings = context;
+    note_viewed(holdings, (struct viewed){*content, holdings->viewers.shown[viewer].node, viewer});
+}
+
+static int note_leases(struct gossip_holdings *holdings)
+{
+    const struct retention_leased *leased = &holdings->retention->leased;
+    for (size_t work = 0; holdings->lease < leased->n && work < GOSSIP_STEP_READS_MAX * ITEMS_PER_READ;
+         work++) {
+        const struct lease *lease = leased->leases[holdings->lease++];
+        for (size_t i = 0; i < lease->n && replica_id_equal(&lease->key.volume, &holdings->volume);
+             i++, work++)
+            note_viewed(holdings, (struct viewed){lease->files[i]->content, lease->key.holder, OPEN_FILE});
+    }
+    return holdings->lease < leased->n ? REPLICA_E_AGAIN : 0;
+}
+
+static int view_some(struct gossip_holdings *holdings)
+{
+    const struct attached_volume *attached =
+        attached_volume_find(holdings->retention->table, &holdings->volume);
+    size_t reads = 0;
+    if (attached == NULL || holdings->viewers.n == 0)
+        return 0;
+    const struct replica_reclaim_scope scope = {.shown = holdings->viewers.shown,
+                                                .shown_n = holdings->viewers.n,
+                                                .seq = UINT64_MAX,
+                                                .held = &replica_volume_state(attached->volume)->applied};
+    holdings->versions.note_shown = note_shown;
+    holdings->versions.context = holdings;
+    return replica_reclaim_scan(&holdings->versions, attached->volume, &scope, &reads);
+}
+
+/* Counting */
+
+static struct account find_account(struct gossip_holdings *holdings, const struct holdings_reason *reason,
+                                   size_t *reads)
+{
+    const struct gossip_holding *holding = &reason->holding;
+    const bool is_tag = !replica_id_is_zero(&reason->tree);
+    struct account account = {holding->reason, GOSSIP_HOLDERS_MAX};
+    if (!is_tag && replica_id_is_zero(&holding->node))
+        return account;
+    for (account.holder = 0; account.holder < holdings->holders_n; account.holder++) {
+        const struct gossip_holding *known = &holdings->holders[account.holder];
+        if (is_tag
+                ? replica_id_equal(&holdings->trees[account.holder], &reason->tree)
+                : known->reason == holding->reason && replica_id_equal(&known->node, &holding->node) &&
+                      known->is_open_file == holding->is_open_file && strcmp(known->name, holding->name) == 0)
+            return account;
+    }
+    if (account.holder == GOSSIP_HOLDERS_MAX)
+        return account;
+    struct gossip_holding *added = &holdings->holders[holdings->holders_n++];
+    *added = *holding;
+    added->bytes = 0;
+    holdings->trees[account.holder] = reason->tree;
+    if (is_tag) { /* A tree that is being written or removed has no name. */
+        const struct replica_volume *replica =
+            attached_volume_replica(holdings->retention->table, &holdings->volume);
+        (void)replica_tag_find_name(replica_volume_map(replica), &reason->tree, added->name);
+        *reads += TAG_READS;
+    }
+    return account;
+}
+
+static void credit(struct gossip_holdings *holdings, struct account account, uint64_t bytes)
+{
+    holdings->bytes[account.reason] += bytes;
+    holdings->holders[account.holder].bytes += bytes;
+}
+
+/* A chunk that is met again moves to the earlier of its reasons. */
+static void count_shared(struct gossip_holdings *holdings, const struct replica_shared_chunk *chunk)
+{
+    const struct shared_key key = {chunk->file, chunk->chunk};
+    struct shared *shared = replica_set_find(&holdings->shared, &key);
+    if (shared == NULL && holdings->shared.n == SHARED_MAX) {
+        credit(holdings, holdings->account, chunk->is_own ? chunk->bytes : 0);
+        return;
+    }
+    if (shared != NULL && shared->account.reason <= holdings->account.reason)
+        return;
+    if (shared != NULL)
+        credit(holdings, shared->account, 0 - (uint64_t)chunk->bytes); /* wraps to a subtraction */
+    else if ((shared = REPLICA_SET_ADD(&holdings->shared, struct shared, &key)) == NULL) {
+        holdings->has_failed = true;
+        return;
+    }
+    shared->account = holdings->account;
+    credit(holdings, holdings->account, chunk->bytes);
+}
+
+static int count_page(struct gossip_holdings *holdings, size_t *reads)
+{
+    const struct replica_sharing *sharing = &holdings->sharing;
+    const int rv = replica_sharing_read(holdings->retention->contents, &holdings->pass.after,
+                                        --holdings->pages_left, &holdings->sharing);
+    if (rv != 0)
+        return rv;
+    credit(holdings, holdings->account, sharing->private_bytes);
+    for (size_t i = 0; i < sharing->n; i++)
+        count_shared(holdings, &sharing->chunks[i]);
+    *reads += PAGE_READS + (sharing->n + sharing->private_bytes / REPLICA_CHUNK_SIZE) / ITEMS_PER_READ;
+    return 0;
+}
+
+static struct gossip_holding describe(const struct gossip_holdings *holdings, const struct viewed *viewed)
+{
+    struct gossip_holding holding = {
+        .reason = GOSSIP_HOLDING_VIEWS, .node = viewed->node, .is_open_file = viewed->viewer == OPEN_FILE};
+    const struct leased_file *file =
+        retention_leased_files_find(holdings->retention, &holdings->volume, &viewed->content);
+    snprintf(holding.name, sizeof holding.name, "%s",
+             !holding.is_open_file                ? holdings->viewers.labels[viewed->viewer].text
+             : file != NULL && file->path != NULL ? file->path
+                                                  : "");
+    return holding;
+}
+
+/* Errors: NOTFOUND (that was all), and those of the stores. */
+static int begin_content(struct gossip_holdings *holdings, size_t *reads)
+{
+    struct replica_content_id content;
+    struct holdings_reason reason;
+    int rv = retention_kept_next(holdings->retention, &holdings->pass, &content);
+    if (rv != 0)
+        return rv;
+    const struct viewed *viewed = replica_set_find(&holdings->viewed, &content);
+    const struct gossip_holding viewer =
+        viewed != NULL ? describe(holdings, viewed) : (struct gossip_holding){0};
+    rv = retention_holdings_reason_find(holdings->retention, &holdings->volume, &content,
+                                        viewed != NULL ? &viewer : NULL, reads, &reason);
+    if (rv != 0)
+        return rv;
+    holdings->account = find_account(holdings, &reason, reads);
+    holdings->pages_left = replica_merkle_pages(content.length);
+    return 0;
+}
+
+static int count_some(struct gossip_holdings *holdings)
+{
+    int rv = 0;
+    for (size_t reads = 0; rv == 0 && reads < GOSSIP_STEP_READS_MAX;)
+        rv = holdings->pages_left > 0 ? count_page(holdings, &reads) : begin_content(holdings, &reads);
+    return rv == 0 ? REPLICA_E_AGAIN : rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int gossip_holdings_continue(struct gossip_holdings *holdings)
+{
+    int rv = 0;
+    if (holdings->stage == HOLDINGS_ASKING)
+        rv = gossip_rpc_is_running(&holdings->viewers.call) ? REPLICA_E_BUSY : 0;
+    else if (holdings->stage == HOLDINGS_VIEWING)
+        rv = view_some(holdings);
+    else if (holdings->stage == HOLDINGS_LEASES)
+        rv = note_leases(holdings);
+    else if (holdings->stage == HOLDINGS_COUNTING)
+        rv = count_some(holdings);
+    if (holdings->has_failed)
+        return REPLICA_E_NOMEM;
+    if (rv == 0 && holdings->stage != HOLDINGS_DONE)
+        holdings->stage++;
+    return rv == 0 && holdings->stage != HOLDINGS_DONE ? REPLICA_E_AGAIN : rv;
+}
+
+void gossip_holdings_add(struct gossip_holdings *holdings, const struct gossip_holding *holding)
+{
+    size_t reads = 0;
+    credit(holdings, find_account(holdings, &(struct holdings_reason){.holding = *holding}, &reads),
+           holding->bytes);
+}
+
+struct gossip_holdings_report gossip_holdings_report(const struct gossip_holdings *holdings)
+{
+    struct gossip_holdings_report report = {.holders = holdings->holders,
+                                            .holders_n = holdings->holders_n,
+                                            .silent_n = retention_viewers_count_silent(&holdings->viewers)};
+    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++) {
+        report.bytes[i] = holdings->bytes[i];
+        report.total += holdings->bytes[i];
+    }
+    return report;
+}

@@ -1,0 +1,58 @@
+/* The scan of gossip/holdings.h.
+ *
+ *   viewers.c          asks the live nodes which views they have, and under which labels
+ *   holdings_reason.c  finds the reason and the holder of one content
+ *   holdings.c         the stages of the scan, and the counting
+ *
+ * The results are only shown to people, and no deletion depends on them. */
+#ifndef GOSSIP_SRC_HOLDINGS_H
+#define GOSSIP_SRC_HOLDINGS_H
+
+#include "gossip/holdings.h"
+#include "retention/retention.h"
+
+enum { MESSAGE_VIEWERS_ASK = 32, MESSAGE_VIEWERS = 33 };
+
+#define VIEWERS_MAX 1024 /* different snapshots of one volume; what further ones show counts as history */
+
+/* viewers.c */
+
+struct viewer_label {
+    char text[REPLICA_VIEW_LABEL_MAX + 1];
+};
+
+/* The snapshots of a volume that may show its history. Zeroed at first, and it must not move. */
+struct retention_viewers {
+    const struct gossip_retention *retention;
+    struct gossip_rpc_call call;
+    struct replica_shown *shown;
+    struct viewer_label *labels; /* one for each of them */
+    size_t n, shown_capacity, labels_capacity;
+};
+
+/* Lists this node's views, and asks the other nodes until viewers->call has ended. Errors: NOMEM. */
+int retention_viewers_ask(struct retention_viewers *viewers, const struct gossip_retention *retention,
+                          const struct replica_id *volume);
+size_t retention_viewers_count_silent(const struct retention_viewers *viewers);
+void retention_viewers_close(struct retention_viewers *viewers);
+extern const struct gossip_rpc_handler retention_viewers_handlers[];
+
+/* holdings_reason.c */
+
+/* Who holds a content. For a tag, only its tree is known, because the name takes a scan. */
+struct holdings_reason {
+    struct gossip_holding holding;
+    struct replica_id tree;
+};
+
+/* viewer: a view that shows the content, or NULL. *reads grows. Errors: CORRUPT, IO, NOMEM. */
+int retention_holdings_reason_find(const struct gossip_retention *retention, const struct replica_id *volume,
+                                   const struct replica_content_id *content,
+                                   const struct gossip_holding *viewer, size_t *reads,
+                                   struct holdings_reason *ret_reason);
+
+/* holdings.c: as gossip_peer_holdings_new. */
+int retention_holdings_new(const struct gossip_retention *retention, const struct replica_id *volume,
+                           struct gossip_holdings **ret_holdings);
+
+#endif

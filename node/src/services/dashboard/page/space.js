@@ -1,0 +1,62 @@
+// Why this node keeps its bytes. The scan visits all stored data, so it runs only on request.
+import { h, sayMarked, table } from "./dom.js";
+import { call } from "./node.js";
+import { bytes, shown } from "./text.js";
+import { head } from "./volume.js";
+
+const REASONS = [
+  ["files", "Current files"],
+  ["tags", "Tags"],
+  ["views", "Open views"],
+  ["pending", "Pending commits"],
+  ["drafts", "Drafts"],
+  ["history", "History"],
+  ["pins", "Pins"],
+  ["cache", "Cache"],
+  ["other_volumes", "Other volumes"],
+  ["unreferenced", "Unreferenced"],
+  ["overhead", "Overhead"],
+];
+
+/** @param {any} holder */
+function describe(holder) {
+  if (holder.reason === "tags") return holder.tag === null ? "a tag that is being written or removed" : `tag ${holder.tag}`;
+  if (holder.reason === "pending") return `written by ${holder.node}`;
+  if (holder.file !== null) return `open ${holder.file === "" ? "files" : `file ${holder.file}`} on ${holder.node}`;
+  if (holder.mount !== null) return `mount ${holder.mount} on ${holder.node}`;
+  return holder.view === null ? `a view on ${holder.node}` : `view ${holder.view} on ${holder.node}`;
+}
+
+/** @param {string} title @param {number} size @param {any[]} holders */
+function row(title, size, holders) {
+  const lines = holders.map((holder) => h("div", null, h("bdi", null, shown(describe(holder))), `: ${bytes(holder.bytes)}`));
+  return h("tr", null, h("th", { scope: "row" }, title), h("td.number", null, bytes(size)), h("td", null, ...lines));
+}
+
+/** @param {import("./main.js").Store} store @param {string} name @returns {import("./main.js").View} */
+export function space(store, name) {
+  const top = head(store, name, "space");
+  const { element, body } = table("Space", [["Reason"], ["Size", "number"], ["Held by"]]);
+  const message = h("p.quiet", { role: "status" });
+  const again = h("button", { type: "button" }, "Scan again");
+  element.hidden = true;
+
+  async function load() {
+    again.hidden = true;
+    sayMarked(message, "Scanning this node's store…");
+    try {
+      const answer = await call("volume.space", { name });
+      const rows = REASONS.map(([key, title]) => row(title, answer.reasons[key], answer.holders.filter((/** @type {any} */ holder) => holder.reason === key)));
+      body.replaceChildren(...rows, row(`Total on ${shown(answer.node)}`, answer.total, []));
+      element.hidden = false;
+      sayMarked(message, answer.warnings.map((/** @type {string} */ text) => `Warning: ${text}.`).join(" "));
+    } catch (problem) {
+      sayMarked(message, /** @type {Error} */ (problem).message);
+    }
+    again.hidden = false;
+  }
+
+  again.addEventListener("click", load);
+  load();
+  return { title: `Space of ${name}`, element: h("section", null, top.element, h("div.wide", null, element), message, again), update: top.update };
+}

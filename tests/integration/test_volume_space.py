@@ -1,0 +1,100 @@
+"""`volume info --space` says why a node keeps its bytes, and who holds them."""
+import json
+import os
+import unittest
+
+import remora
+
+MIB = 1 << 20
+FUSE = os.environ.get("REMORA_FUSE") == "1"
+
+
+def put(node, path, data, volume="v"):
+    node.cli("put", volume, "-", path, "-f", input=data)
+
+
+def space(node):
+    return json.loads(node.cli("volume", "info", "v", "--space", "--json").stdout)
+
+
+def wait_for_reasons(node, **expected):
+    """All other reasons must be zero, so the scan has found every byte of the store."""
+    remora.wait_for(f"the reasons are {expected}", lambda: {k: n for k, n in space(node)["reasons"].items() if n} == expected)
+    report = space(node)
+    assert report["total"] == sum(expected.values()), report
+    return report
+
+
+def holder(reason, size, **names):
+    return {"reason": reason, "bytes": size, "tag": None, "node": None, "mount": None, "view": None, "file": None, **names}
+
+
+class Space(unittest.TestCase):
+    def test_each_byte_has_a_reason_and_a_holder(self):
+        cluster = remora.Cluster(1)
+        cache = cluster.add("cache")
+        with cluster, cache.api() as reader, cluster[1].api() as writer:
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            voter.cli("volume", "create", "other")
+            put(voter, "/f", os.urandom(MIB), volume="other")
+            put(voter, "/f", os.urandom(2 * MIB))
+            voter.cli("tag", "v", "best")
+            put(voter, "/f", os.urandom(3 * MIB))
+            view = reader.view("v", label="server")
+            put(voter, "/f", os.urandom(4 * MIB))
+            put(voter, "/f", os.urandom(5 * MIB))
+            draft = writer.view("v", label="trainer")
+            writer.write(draft, "new", os.urandom(MIB // 2))
+
+            report = wait_for_reasons(voter, other_volumes=MIB, tags=2 * MIB, views=3 * MIB, history=4 * MIB, files=5 * MIB, drafts=MIB // 2)
+            self.assertEqual(report["holders"], [holder("tags", 2 * MIB, tag="best"), holder("views", 3 * MIB, node="cache", view="server"),
+                                                 holder("drafts", MIB // 2, node="n1", view="trainer")])
+            self.assertEqual((report["node"], report["warnings"]), ("n1", []))
+            self.assertRegex(voter.cli("volume", "info", "v", "--space").stdout,
+                             rb"(?s)current files +5.0 MiB\n.*2.0 MiB  tag best\n.*3.0 MiB  view server on node cache\n.*total +15.5 MiB  on node n1\n")
+
+            cache.cli("cat", "v", "/f")
+            wait_for_reasons(cache, cache=5 * MIB)
+            cache.cli("pin", "v", "/f")
+            wait_for_reasons(cache, pins=5 * MIB)
+            reader.reload(view)
+            self.assertEqual(space(voter)["reasons"]["history"], 7 * MIB)
+            self.assertIn(b"no volume", voter.cli("volume", "info", "none", "--space", check=1).stderr)
+
+    def test_shared_chunks_count_once_for_the_current_file(self):
+        cluster = remora.Cluster(1)
+        cache = cluster.add("cache")
+        with cluster:
+            node = cluster[1]
+            node.cli("volume", "create", "v")
+            data = os.urandom(15 * MIB)
+            for _ in range(4):
+                put(cache, "/f", data + os.urandom(MIB))
+            self.assertEqual(wait_for_reasons(node, files=16 * MIB, history=3 * MIB)["stored"], 19 * MIB)
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_a_mount_on_another_node_is_named_and_so_is_its_open_file(self):
+        cluster = remora.Cluster(1)
+        cache = cluster.add("cache")
+        with cluster:
+            path = os.path.join(cluster.directory, "mounted")
+            os.mkdir(path)
+            cluster[1].cli("volume", "create", "v")
+            put(cluster[1], "/f", os.urandom(MIB))
+            cache.cli("mount", "v", path)
+            try:
+                cluster[1].cli("rm", "v", "/f")
+                self.assertEqual(wait_for_reasons(cluster[1], views=MIB)["holders"], [holder("views", MIB, node="cache", mount=path)])
+                with open(os.path.join(path, "f"), "rb"):
+                    cache.cli("reload", path)
+                    cluster[1].cli("volume", "gc", "--history", "v")  # The voter asks for the leases.
+                    [kept] = wait_for_reasons(cluster[1], views=MIB)["holders"]
+                    self.assertEqual((kept["node"], kept["mount"], kept["file"] is None), ("cache", None, False))
+                    self.assertRegex(cluster[1].cli("volume", "info", "v", "--space").stdout, rb"1.0 MiB  open file.* on node cache")
+            finally:
+                cache.cli("umount", path)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -101,14 +101,16 @@ void commit_follow(struct world *world, size_t node)
 
 /* Puts that it had to publish */
 
-/* Whether another edit of the same path came later or went on beside it: their order is nobody's promise. */
+/* Whether another edit of the same path came later or went on beside it: their order is nobody's promise. A later edit
+ * may have been applied even if its node died before the answer. */
 static bool meets_another(const struct world *world, const struct world_call *put)
 {
     for (size_t i = 0; i < world->calls_n; i++) {
         const struct world_call *other = world->calls[i];
         if (other != put && other->kind == CALL_EDIT && replica_id_equal(&other->view, &put->view) &&
             edit_touches(other, edit_target(put)) &&
-            (other->code == WORLD_PENDING || other->oracle.calls_at_answer >= put->token))
+            (other->code == WORLD_PENDING || (other->code == WORLD_GONE && other->token > put->token) ||
+             other->oracle.calls_at_answer >= put->token))
             return true;
     }
     return false;

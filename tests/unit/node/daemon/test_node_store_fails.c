@@ -129,27 +129,40 @@ static bool has_logged(const struct fixture *fixture, const char *text)
     return found;
 }
 
-static void commit_with_lost_batch(struct fixture *fixture, atomic_bool *loses)
+static int commit_with_lost_batch(struct fixture *fixture, atomic_bool *loses)
 {
     struct remora_view view = new_volume(fixture, "v");
     struct remora_commit done;
     write_text(fixture, &view, "f", "text");
     atomic_store(loses, true);
-    assert_int_not_equal(remora_commit(fixture->remora, &view, &done), 0);
+    const int code = remora_commit(fixture->remora, &view, &done);
+    if (code == 0)
+        remora_commit_free(&done);
     (void)fixture_end(fixture, SIGKILL);
     atomic_store(loses, false);
     assert_true(has_logged(fixture, "store_failed"));
+    return code;
 }
 
 /* A batch whose first write failed is empty, and must not count as written. */
 static void a_failed_log_batch_fails_the_store(void **state)
 {
-    commit_with_lost_batch(*state, &fault->loses_log);
+    assert_int_not_equal(commit_with_lost_batch(*state, &fault->loses_log), 0);
 }
 
+/* The commit is durable in the log before the map is written, so it may succeed. */
 static void a_failed_map_batch_fails_the_store(void **state)
 {
-    commit_with_lost_batch(*state, &fault->loses_map);
+    struct fixture *fixture = *state;
+    char found[32];
+    size_t n;
+    if (commit_with_lost_batch(fixture, &fault->loses_map) != 0)
+        return;
+    fixture_start(fixture);
+    struct remora_view view = open_view(fixture, "v", NULL, 0);
+    OK(fixture, remora_read(fixture->remora, &view, "f", 0, found, sizeof found, &n));
+    assert_int_equal(n, strlen("text"));
+    assert_memory_equal(found, "text", n);
 }
 
 int main(void)

@@ -128,11 +128,13 @@ void draft_base_follow(struct replica_draft *draft, const struct replica_content
 bool replica_draft_base_content(struct replica_draft *draft, struct replica_content_id *ret_content)
 {
     bool rests = false;
+    if (draft->base == NULL) /* without the lock, so that the caller does not wait for a write */
+        return false;
     pthread_rwlock_rdlock(&draft->lock);
-    if (draft->base != NULL && draft->base->reader != NULL) {
+    if (draft->base->reader != NULL) {
         *ret_content = *replica_contents_reader_id(draft->base->reader);
         rests = true;
-    } else if (draft->base != NULL && draft->base->below != NULL) {
+    } else if (draft->base->below != NULL) {
         rests = replica_draft_base_content(draft->base->below, ret_content);
     }
     pthread_rwlock_unlock(&draft->lock);

@@ -23,14 +23,4 @@ enum gossip_open_state {
     GOSSIP_OPEN_BROKEN,  /* An operator has broken the lease. */
 };
 
-/* The leases that one node holds at this voter in one volume. The pointers are borrowed for the visit. */
-struct gossip_open_holder {
-    struct replica_id volume, store;
-    const char *name;
-    uint64_t files, bytes;
-    uint64_t expired_bytes; /* the part that no version references any more */
-    const char *path;       /* of the largest such file; empty if there is none, or its path is unknown */
-    uint64_t left_ms;       /* until the last of the leases ends, unless it is renewed */
-};
-
 #endif

@@ -24,9 +24,4 @@ bool gossip_open_files_take_broken(struct gossip_open_files *files, struct repli
 /* The number of open files that exceed the node's limit, and so have no lease. */
 size_t gossip_open_files_excess(const struct gossip_peer *peer);
 
-/* Visits the holders in that volume (NULL: in all), ordered by volume and store. It reads only memory. */
-void gossip_open_files_each_holder(const struct gossip_peer *peer, const struct replica_id *volume,
-                                   void (*visit)(void *context, const struct gossip_open_holder *holder),
-                                   void *context);
-
 #endif

@@ -29,10 +29,3 @@ size_t gossip_open_files_excess(const struct gossip_peer *peer)
 {
     return peer->retention.opened.excess;
 }
-
-void gossip_open_files_each_holder(const struct gossip_peer *peer, const struct replica_id *volume,
-                                   void (*visit)(void *context, const struct gossip_open_holder *holder),
-                                   void *context)
-{
-    retention_leased_each_holder(&peer->retention, volume, visit, context);
-}

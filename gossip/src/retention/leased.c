@@ -483,39 +483,3 @@ void retention_leased_blame(const struct gossip_retention *retention, const stru
         return;
     }
 }
-
-static void count_lease(const struct retention_leased *leased, const struct lease *lease,
-                        struct gossip_open_holder *holder, uint64_t *largest)
-{
-    if (lease->n > 0 && left_ms(leased, lease) > holder->left_ms)
-        holder->left_ms = left_ms(leased, lease);
-    holder->files += lease->n;
-    for (size_t i = 0; i < lease->n; i++) {
-        const struct leased_file *file = lease->files[i];
-        holder->bytes += file->content.length;
-        holder->expired_bytes += file->is_expired ? file->content.length : 0;
-        if (file->is_expired && file->path != NULL && file->content.length > *largest) {
-            *largest = file->content.length;
-            holder->path = file->path;
-        }
-    }
-}
-
-void retention_leased_each_holder(const struct gossip_retention *retention, const struct replica_id *volume,
-                                  void (*visit)(void *context, const struct gossip_open_holder *holder),
-                                  void *context)
-{
-    const struct retention_leased *leased = &retention->leased;
-    for (size_t i = 0; i < leased->n;) {
-        const struct lease *first = leased->leases[i];
-        struct gossip_open_holder holder = {
-            .volume = first->key.volume, .store = first->key.holder, .name = first->owner.name, .path = ""};
-        uint64_t largest = 0;
-        for (; i < leased->n && replica_id_equal(&leased->leases[i]->key.volume, &holder.volume) &&
-               replica_id_equal(&leased->leases[i]->key.holder, &holder.store);
-             i++)
-            count_lease(leased, leased->leases[i], &holder, &largest);
-        if (holder.files > 0 && (volume == NULL || replica_id_equal(volume, &holder.volume)))
-            visit(context, &holder);
-    }
-}

@@ -209,9 +209,6 @@ int retention_leased_purge(struct gossip_retention *retention, const struct repl
  * content that a version still references, or NULL. */
 void retention_leased_blame(const struct gossip_retention *retention, const struct replica_id *only,
                             const struct replica_content_id *versioned, struct gossip_space_holders *holders);
-void retention_leased_each_holder(const struct gossip_retention *retention, const struct replica_id *volume,
-                                  void (*visit)(void *context, const struct gossip_open_holder *holder),
-                                  void *context);
 
 /* leased_files.c */
 

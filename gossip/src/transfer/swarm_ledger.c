@@ -104,7 +104,7 @@ void swarm_ledger_expire(struct gossip_swarm *swarm)
 {
     for (size_t i = 0; i < EXPIRED_AT_ONCE && swarm->ledgers_used.n > 0; i++) {
         struct swarm_ledger *ledger = REPLICA_ITEM(swarm->ledgers_used.first, struct swarm_ledger, used);
-        if (swarm->now_ms < ledger->renewed_ms + SWARM_IDLE_MS)
+        if (swarm->now_ms < ledger->renewed_ms + SWARM_IDLE_MS || REPLICA_MUTANT(KEEP_IDLE_LEDGERS))
             return;
         if (is_useful(swarm, ledger))
             renew(swarm, ledger);

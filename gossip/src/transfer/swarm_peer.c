@@ -78,7 +78,7 @@ void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer)
 void swarm_peer_expire(struct gossip_swarm *swarm)
 {
     REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->unused, unused) {
-        if (swarm->now_ms < peer->unused_ms + SWARM_IDLE_MS)
+        if (swarm->now_ms < peer->unused_ms + SWARM_IDLE_MS || REPLICA_MUTANT(KEEP_IDLE_PEERS))
             return;
         swarm_peer_destroy(swarm, peer);
     }

@@ -139,6 +139,9 @@
     X(BELIEVE_GENERATIONS, "no generation that others claim is beyond objection")                            \
     X(REMEMBER_FOR_EVER, "who is gone is forgotten after a time")                                            \
     X(REMEMBER_SIDECARS, "with turnover, a departed cache is forgotten after a short lease")                 \
+    X(KEEP_GONE_READERS, "a reader that membership has forgotten is dropped")                                \
+    X(KEEP_IDLE_PEERS, "the swarm forgets a peer that it has not used for long")                             \
+    X(KEEP_IDLE_LEDGERS, "the swarm forgets a ledger that names no live receiver")                           \
     X(REVIVE_THE_FORGOTTEN, "the death of somebody unknown is no news")                                      \
     X(BURY_THE_OTHER_SIDE, "who is dead to one side of a partition is only suspected by the other")          \
     X(BEAR_A_TWIN, "of two that have one identity one gives it up")                                          \

@@ -97,7 +97,7 @@ static struct listing list_checkpoints(struct fleet *fleet, const struct sidecar
 {
     struct listing listing = {.oldest_kept =
                                   sidecar->number > CHECKPOINTS_KEPT ? sidecar->number - CHECKPOINTS_KEPT : 0,
-                              .prefers_large = roll(fleet, 8) == 0};
+                              .prefers_large = roll(fleet, 4) == 0};
     bool more;
     (void)replica_view_list(world_view_find(fleet->world, sidecar->node, &sidecar->view),
                             (struct replica_path){DIRECTORY, strlen(DIRECTORY)}, (struct replica_path){"", 0},
@@ -123,7 +123,7 @@ static size_t draw_size(struct fleet *fleet)
     const uint64_t percent = roll(fleet, 100);
     return (percent < 20   ? 1
             : percent < 70 ? 1024
-            : percent < 98 ? GOSSIP_CARRIED_MAX + 1
+            : percent < 96 ? GOSSIP_CARRIED_MAX + 1
                            : REPLICA_CHUNK_SIZE + 1) +
            (size_t)roll(fleet, REPLICA_INLINE_MAX);
 }

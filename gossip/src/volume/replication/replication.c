@@ -121,7 +121,7 @@ bool replication_pick_told(struct gossip_replication *replication, const struct 
 static void forget_readers(struct gossip_replication *replication, uint64_t now_ms)
 {
     struct gossip_member_record record;
-    if (now_ms < replication->forget_readers_at_ms)
+    if (now_ms < replication->forget_readers_at_ms || REPLICA_MUTANT(KEEP_GONE_READERS))
         return;
     replication->forget_readers_at_ms = now_ms + FORGET_READERS_MS;
     for (size_t v = 0; v < replication->table->n; v++) {

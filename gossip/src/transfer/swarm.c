@@ -135,7 +135,8 @@ int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind
     swarm_arrival_scan_some(swarm, update);
     swarm_deadline_tick(swarm, update);
     swarm_holder_search_due(swarm, update);
-    swarm_holder_look_due(swarm, update);
+    if (kind != GOSSIP_SWARM_EVENT_WANT) /* It may add a request, which only the pump sends. */
+        swarm_holder_look_due(swarm, update);
     swarm_import_pump(swarm, kind == GOSSIP_SWARM_EVENT_TIMER, update);
     if (kind == GOSSIP_SWARM_EVENT_WANT && swarm->dirty.n > 0)
         update->again = true; /* more may be wanted before that: they share messages */

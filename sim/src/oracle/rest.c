@@ -224,6 +224,7 @@ static void calm_down(struct world *world)
 void rest_reach(struct world *world, uint64_t ms)
 {
     struct quiet quiet = {.world = world};
+    const uint64_t until_ms = world_now(world) + ms;
     uint64_t changes;
     calm_down(world);
     do {
@@ -235,7 +236,10 @@ void rest_reach(struct world *world, uint64_t ms)
             trace_all(world);
         changes = count_changes(world);
         world_run_for(world, QUIET_MS);
-    } while (!world->failed && count_changes(world) != changes);
+    } while (!world->failed && count_changes(world) != changes && world_now(world) < until_ms);
+    /* A candidate whose fault persists may be unable to learn a volume, and is then tried again and again. */
+    if (rest_counts_all(world) && count_changes(world) != changes)
+        world_fail(world, "it does not come to rest: the voters keep changing");
     /* What others had under way may have come in between, and voters commit to a bucket's catalog at any time. */
     if (!rest_counts_all(world) || world->options.bucket != NULL)
         (void)world_run_until(world, is_quiet, &quiet, ms);

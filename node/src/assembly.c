@@ -10,6 +10,7 @@
 #include "services/api/api.h"
 #include "services/bench/link.h"
 #include "services/dashboard/dashboard.h"
+#include "services/followers/followers.h"
 #include "services/mirror/mirror.h"
 #include "services/overview/overview.h"
 
@@ -25,6 +26,7 @@ struct parts {
     struct node_dashboard *dashboard; /* NULL without --http */
     struct mirror *mirror;            /* NULL without --hub */
     struct node_api *api;
+    struct node *serving; /* The object of services without state. NULL until the node serves. */
 };
 
 static void register_services(struct node *node, struct parts *parts)
@@ -35,6 +37,7 @@ static void register_services(struct node *node, struct parts *parts)
     node_service_register(node, &NODE_FILES_SERVICE, &parts->files);
     node_service_register(node, &NODE_MOUNTS_SERVICE, &parts->mounts);
     node_service_register(node, &NODE_OVERVIEW_SERVICE, &parts->overview);
+    node_service_register(node, &NODE_FOLLOWERS_SERVICE, &parts->serving);
     node_service_register(node, &NODE_DASHBOARD_SERVICE, &parts->dashboard);
     node_service_register(node, &NODE_MIRROR_SERVICE, &parts->mirror);
     node_service_register(node, &NODE_API_SERVICE, &parts->api);
@@ -93,6 +96,7 @@ static int start_with_store(struct node *node, struct parts *parts, char **ret_m
 static int start_serving(struct node *node, struct parts *parts, char **ret_message)
 {
     int rv = node_files_new(node, &parts->files);
+    parts->serving = node;
     if (rv == 0)
         rv = node_overview_new(node, &parts->overview);
     if (rv == 0)
@@ -137,6 +141,7 @@ static void end_stage(void *context, enum node_end_stage stage)
             node_api_destroy(&parts->api);
         break;
     case NODE_END_REQUESTS:
+        parts->serving = NULL;
         node_mounts_destroy(&parts->mounts);
         node_files_destroy(&parts->files);
         node_overview_destroy(&parts->overview);

@@ -72,6 +72,27 @@ class Following(unittest.TestCase):
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")
 class Mounts(Following):
+    def test_a_deploy_waits_for_its_followers_and_names_those_that_cannot_switch(self):
+        self.begin("--cache-size", "16M")
+        deploy = "tag", self.v, "production", "--force", "--wait"
+        self.publish("w", b"1")
+        self.assertIn(b"no mount follows", self.voter.cli(*deploy).stderr)
+        top = self.mount("--follow=warm", volume=f"{self.v}@production")
+        self.mount(volume=f"{self.v}@production", name="fixed")
+        self.publish("w", b"2" * MIB)
+        result = json.loads(self.voter.cli(*deploy, "--json").stdout)
+        self.assertEqual((result["switched"], result["nodes"], read(f"{top}/w")), (1, [], b"2" * MIB))
+        self.cache.cli("hold", top)
+        self.publish("w", b"3")
+        self.assertIn(f"cache:{top} is held".encode(), self.voter.cli(*deploy, "--timeout", "3", check=3).stderr)
+        self.cache.cli("hold", top, "--release")
+        self.publish("w", os.urandom(24 * MIB))
+        self.assertIn(f"cache:{top} is stalled: ".encode(), self.voter.cli(*deploy, check=1).stderr)
+        self.cache.stop()
+        self.assertIn(b"no mount follows", self.voter.cli(*deploy).stderr)
+        self.cache.start().wait_cluster()
+        self.voter.cli("tag", self.v, "production", "--delete", "--wait", check=2)
+
     def test_a_writable_mount_follows_and_keeps_its_changes(self):
         self.begin()
         top, plain = self.mount("--follow", "--commit", "manual"), self.mount("--ro", name="plain")

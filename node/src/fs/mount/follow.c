@@ -234,6 +234,7 @@ void mount_follow_describe(const struct node_mount *mount, struct node_mount_inf
     const struct mount_follow *follow = &mount->follow;
     const struct replica_volume *volume = volume_of(mount);
     info->follow = mount->options.follow;
+    info->is_warming = follow->phase == FOLLOW_WARMING;
     info->follow_problem = follow->problem;
     info->follow_state = mount->options.follow == NODE_MOUNT_FOLLOW_OFF ? ""
                          : is_held(mount)                               ? "held"

@@ -59,6 +59,7 @@ static const struct api_method METHODS[] = {
     {"tag.create", api_tag_edit, API_ON_VERSION, NODE_RIGHT_WRITE, false, API_GROWS},
     {"tag.delete", api_tag_edit, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_CHANGES},
     {"tag.collect", api_tag_edit, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_CHANGES},
+    {"tag.followers", api_tag_followers, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS},
     {"tag.list", api_tag_list, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS},
     {"lease.acquire", api_lease_acquire, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS},
     {"lease.release", api_lease_release, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS},

@@ -102,6 +102,9 @@ void api_tag_edit(struct api_call *call); /* tag.create, tag.delete and tag.coll
 /* tag_list.c */
 void api_tag_list(struct api_call *call);
 
+/* tag_followers.c */
+void api_tag_followers(struct api_call *call);
+
 /* mount.c */
 void api_mount_create(struct api_call *call);
 void api_mount_remove(struct api_call *call);

@@ -2,6 +2,7 @@
 #include "tools/cli/volume/tag.h"
 
 #include "replica/plural.h"
+#include "tools/cli/volume/deploy.h"
 
 #include <string.h>
 
@@ -70,6 +71,40 @@ static void tell_tagged(const struct cli *cli, const struct cli_value *tag)
                 replica_plural(files, "file", "files"), CLI_SIZE(cli_value_number(tag, "size")));
 }
 
+static int tag_and_wait(struct cli *cli, const struct field *params)
+{
+    struct cli_value *tag = NULL, *poll = NULL;
+    int code = cli_call_method(cli, "tag.create", params, &tag);
+    if (code != 0)
+        return code;
+    tell_tagged(cli, tag);
+    code = cli_deploy_wait(cli, cli->args.words[0], cli->args.words[1], &poll);
+    const unsigned long long switched = cli_value_number(poll, "switched");
+    if (cli->json && poll != NULL)
+        cli_print_json(cli, FIELDS(cli_value_pick(tag, "tag"), cli_value_pick(tag, "source"),
+                                   cli_value_pick(tag, "files"), cli_value_pick(tag, "size"),
+                                   cli_value_pick(poll, "switched"), cli_value_pick(poll, "pending"),
+                                   cli_value_pick(poll, "nodes")));
+    if (code == 0 && switched == 0)
+        cli_say(cli, "no mount follows the tag");
+    else if (code == 0)
+        cli_say(cli, "%llu following %s switched", switched,
+                replica_plural(switched, "mount has", "mounts have"));
+    cli_value_destroy(&tag);
+    cli_value_destroy(&poll);
+    return code;
+}
+
+static int edit_tag(struct cli *cli)
+{
+    const struct field *params =
+        FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_text("tag", cli->args.words[1]),
+               field_bool("force", cli_flag(cli, "force")));
+    if (cli_flag(cli, "wait"))
+        return tag_and_wait(cli, params);
+    return cli_call_print(cli, cli_flag(cli, "delete") ? "tag.delete" : "tag.create", params, tell_tagged);
+}
+
 int cli_verb_tag(struct cli *cli)
 {
     const bool has_name = cli->args.words_n > 1, changes = cli_flag(cli, "delete") || cli_flag(cli, "force");
@@ -82,12 +117,11 @@ int cli_verb_tag(struct cli *cli)
     if (!has_name && (changes || strchr(cli->args.words[0], '@') != NULL))
         return cli_fail(CLI_REFUSED, "the name of the tag is missing; usage: remora tag %s NAME",
                         cli_flag(cli, "delete") ? "--delete VOL" : "VOL[@X]");
+    if (cli_flag(cli, "wait") && (!has_name || cli_flag(cli, "delete")))
+        return cli_fail(CLI_REFUSED,
+                        "--wait is for creating or moving a tag: `remora tag VOL[@X] NAME --wait`");
     if (has_name)
-        return cli_call_print(cli, cli_flag(cli, "delete") ? "tag.delete" : "tag.create",
-                              FIELDS(CLI_VOLUME(cli, cli->args.words[0]),
-                                     field_text("tag", cli->args.words[1]),
-                                     field_bool("force", cli_flag(cli, "force"))),
-                              tell_tagged);
+        return edit_tag(cli);
     code = cli_connect(cli);
     return code != 0 ? code : list_tags(cli, cli->args.words[0]);
 }

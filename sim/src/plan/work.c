@@ -244,6 +244,15 @@ static struct world_call *join(struct run *run, const struct plan_step *step, si
     return world_view_group_commit_start(run->world, node, view, &group, 0);
 }
 
+/* With a short lease, the first name is created exclusively, so that such proposals expire too. */
+static enum replica_tag_action action_of(const struct run *run, const struct plan_step *step)
+{
+    if (step->kind == STEP_UNTAG)
+        return REPLICA_TAG_DELETE;
+    return run->plan->settings[SETTING_LEASE] != 0 && step->values[FIELD_NAME] == 0 ? REPLICA_TAG_CREATE
+                                                                                    : REPLICA_TAG_MOVE;
+}
+
 static void use_view(struct run *run, size_t at, size_t node, const struct replica_id *view)
 {
     const struct plan_step *step = &run->plan->steps[at];
@@ -284,8 +293,8 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         break;
     case STEP_TAG:
     case STEP_UNTAG:
-        (void)world_tag_start(run->world, node, view, names[step->values[FIELD_NAME]],
-                              step->kind == STEP_TAG ? REPLICA_TAG_MOVE : REPLICA_TAG_DELETE, at + 1);
+        (void)world_tag_start(run->world, node, view, names[step->values[FIELD_NAME]], action_of(run, step),
+                              at + 1);
         break;
     case STEP_PURGE:
         (void)world_purge_start(run->world, node, view, WORLD_SECRET);

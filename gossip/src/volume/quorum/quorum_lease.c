@@ -93,17 +93,19 @@ struct scan {
     size_t verdicts_n;
 };
 
-/* After a restart, any proposal of a voter may be a merged commit. That of a former voter can never be minted as one. */
-static bool needs_verdict(const struct gossip_volume *volume, const struct kept *kept)
+/* The proposal of a former voter can never be minted as a merged commit. */
+bool quorum_lease_may_be_merged(const struct gossip_volume *volume, const struct kept *kept)
 {
-    if (REPLICA_MUTANT(PROPOSAL_END_WITHOUT_VERDICT))
-        return false;
-    if (kept->tag.action == REPLICA_TAG_CREATE)
-        return true;
     if (kept->has_role)
         return kept->role == COMMIT_MERGED;
     return (volume->features & GOSSIP_FEATURE_VERSIONS) != 0 &&
            gossip_configuration_has_seat(&volume->configuration, &kept->writer);
+}
+
+static bool needs_verdict(const struct gossip_volume *volume, const struct kept *kept)
+{
+    return (kept->tag.action == REPLICA_TAG_CREATE || quorum_lease_may_be_merged(volume, kept)) &&
+           !REPLICA_MUTANT(PROPOSAL_END_WITHOUT_VERDICT);
 }
 
 /* For how long the writer may be silent. */

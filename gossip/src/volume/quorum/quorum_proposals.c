@@ -9,6 +9,7 @@
 #include "volume/quorum/quorum_proposals.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/quorum/quorum_admission.h"
 #include "volume/quorum/quorum_group.h"
 
@@ -230,17 +231,22 @@ int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct 
                                      struct replica_pack_reader *reader, struct attached_volume *attached,
                                      struct gossip_update *update)
 {
-    const struct kept *kept;
     struct replica_id commit;
+    struct kept *kept;
     if (REPLICA_READ(reader, replica_codec_id, &commit) != 0)
         return REPLICA_E_MALFORMED;
     quorum_admission_abandon(quorum, &event->message.from->store, &commit, update);
     kept = quorum_proposals_find(attached->voting, &commit);
-    /* A gatherer that has restarted does not remember that it had proposed to commit this. */
     if (kept == NULL || kept->releasing || quorum_group_attempt_adopt(quorum, attached, &commit, update))
         return 0;
     if (!replica_id_equal(&kept->writer, &event->message.from->store))
         return REPLICA_E_DENIED;
+    /* A gatherer that has restarted does not remember that it had proposed to commit this, and that verdict may still come. */
+    if (quorum_lease_may_be_merged(gossip_control_volume(quorum->control, &attached->id), kept) &&
+        !REPLICA_MUTANT(GROUP_ABANDON_DECIDED)) {
+        kept->has_lapsed = true;
+        return 0;
+    }
     return quorum_proposals_release(attached, &commit, update);
 }
 

@@ -22,4 +22,7 @@ struct kept {
 /* NULL: it is not kept. The entry is valid until a proposal is added or removed. */
 struct kept *quorum_proposals_find(const struct attached_voting *voting, const struct replica_id *commit);
 
+/* quorum_lease.c: after a restart, any proposal of a voter may be a merged commit. */
+bool quorum_lease_may_be_merged(const struct gossip_volume *volume, const struct kept *kept);
+
 #endif

@@ -74,6 +74,16 @@ class Page(unittest.TestCase):
         visitor.enter(link(self.node)[1])
         self.assertEqual(visitor.ask("/file?volume=tagged%40v1.0%2Ba&path=model/config").body, b"as tagged")
 
+    def test_the_space_of_a_tag_is_named(self):
+        self.node.cli("volume", "create", "spacious")
+        self.addCleanup(self.node.cli, "volume", "delete", "-y", "spacious")
+        self.put("model", b"w" * 100000, "spacious")
+        self.node.cli("tag", "spacious", "best")
+        self.node.cli("rm", "spacious", "model")
+        self.page.open(link(self.node, "spacious")[0])
+        self.page.click("Space")
+        self.page.see("tag best", "main table")
+
     def test_it_follows_what_happens(self):
         self.node.cli("volume", "create", "live")
         self.page.open(link(self.node)[0])

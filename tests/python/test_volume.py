@@ -52,6 +52,18 @@ def test_a_volume_is_found_or_created(node):
         remora.Volume.objects.delete("renamed")
 
 
+def test_space_names_the_tag_that_holds_a_file(node):
+    volume = remora.Volume.from_name("spacious", create_if_missing=True)
+    with volume.batch_upload() as batch:
+        batch.put_file(io.BytesIO(b"a" * 100000), "/f")
+    volume.tag("best")
+    volume.remove_file("/f")
+    space = volume.space()
+    assert space.holders == [remora.SpaceHolder("tags", 100000, tag="best", node=None, mount=None, view=None, file=None)]
+    assert space.total == sum(space.reasons.values())
+    remora.Volume.delete("spacious")
+
+
 def test_settings_are_given_at_creation_and_changed_later(node):
     day = datetime.timedelta(days=1)
     remora.Volume.objects.create("configured", history=day)

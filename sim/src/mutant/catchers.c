@@ -146,8 +146,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PUNCH_EXPOSED_FILES] =
         "test_contents_crash/a_handed_out_file_survives_eviction_and_a_kill",
     [REPLICA_MUTANT_WRITE_BEFORE_PUNCH] = "test_contents_crash/a_chunk_is_fetched_again_before_its_punch",
-    [REPLICA_MUTANT_CURSOR_IGNORES_BATCH] =
-        "test_world_store/a_voter_keeps_cached_data_that_a_commit_references",
+    [REPLICA_MUTANT_CURSOR_IGNORES_BATCH] = "test_transaction/reads_and_cursors_agree_with_a_model",
     [REPLICA_MUTANT_FREE_WHAT_OTHERS_SHOW] =
         "test_world_reclaim/an_old_view_keeps_what_it_shows_and_nothing_else",
     [REPLICA_MUTANT_FREE_WHAT_CHANGES_NEED] =

@@ -8,13 +8,14 @@ Its profile of the Hub is always on. No rule was observed on the Hub itself; the
 
     rule                                                            source
     Large files redirect to expiring URLs on another host.          datasets/issues/7685
-    Such a URL is bound to the request's Range, if it had one.      inferred from the "invalid range" in xet-core/issues/897
+    Such a URL is bound to the request's Range, if it had one.      inferred, and stricter than any report: xet-core/issues/897
+                                                                    shows a 403 "invalid range", but not its cause
     One response has at most 50 GB; a request for more gets 400.    huggingface_hub/pull/2991, xet-core/issues/238
     Small files redirect to a relative URL, and may be compressed.  huggingface_hub: file_download.py
     A listing has pages, with absolute links.                       huggingface_hub: utils/_pagination.py
     Each token, and the anonymous callers together, have one quota  hub-docs: docs/hub/rate-limits.md
       for the API and one for files. `RateLimit` has the reset time.
-    An invalid token gets 401 (assumed also for public files).      huggingface_hub: utils/_http.py
+    An invalid token gets 401, also for a public file.              huggingface_hub/pull/2847
     A private repository looks absent. X-Error-Code names errors.   huggingface_hub: utils/_http.py
     A gated repository has a public listing.                        huggingface.js/issues/945
     Repositories are models, data sets, kernels or Spaces.          huggingface_hub: constants.py

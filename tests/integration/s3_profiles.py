@@ -67,7 +67,8 @@ class R2(Service):
         self.written = {}  # path: time
 
     def refusals(self, request):
-        # github.com/vectordotdev/vector/issues/23029. One SHA-256 alone is verified: github.com/Alos-no/Cloudflare.NET/pull/43
+        # github.com/vectordotdev/vector/issues/23029 has the error; that an MD5 with a SHA-256 causes it is inferred.
+        # One SHA-256 alone is verified: github.com/Alos-no/Cloudflare.NET/pull/43
         if len(request.checksums) + ("Content-MD5" in request.headers) > 1:
             yield 400, "InvalidRequest", "You can only specify one non-default checksum at a time."
         # Cloudflare R2 docs, "Error codes", 10018
@@ -88,10 +89,10 @@ class R2(Service):
 
 class Gcs(Service):
     def refusals(self, request):
-        # github.com/milvus-io/milvus-storage/pull/480
+        # github.com/milvus-io/milvus-storage/pull/480 is about the SDK's default CRC. That it applies to the SHA-256 is inferred.
         if request.method == "PUT" and request.checksums:
             yield 400, "ExcessHeaderValues", ""
-        # github.com/nextcloud/server/issues/53658
+        # github.com/supabase/storage/issues/898, github.com/minio/mc/issues/4778
         if request.method == "POST" and "delete" in request.query:
             yield 400, "NotImplemented", ""
 

@@ -60,11 +60,12 @@ class Damage(unittest.TestCase):
         self.assertIn(b"drill/metadata/", self.rehearse("drill", check=1).stderr)
         self.node.cli("volume", "bucket", "drill", "--wait")
         self.damage("drill/data/")
-        self.assertIn(b'"missing_objects"', self.rehearse("drill", check=1).stdout)
+        result = json.loads(self.rehearse("drill", check=1).stdout)
+        self.assertEqual((result["missing_objects"], result["unreadable"], result["unreadable_bytes"]), (1, ["a"], len(DATA)))
         self.node.cli("volume", "gc", "drill")
         remora.wait_for("the repair", lambda: self.rehearse("drill", check=None).returncode == 0)
 
-    def lose_and_rewrite(self, name, write):
+    def lose_and_rewrite(self, name, notice, write):
         def lost_files():
             return json.loads(self.node.cli("volume", "bucket", name, "--wait", "--json").stdout)["lost_files"]
 
@@ -72,16 +73,21 @@ class Damage(unittest.TestCase):
         self.create(name, data)
         self.node.cli("evict", name)
         self.damage(f"{name}/data/")
-        self.node.cli("volume", "verify", name, check=1)
-        self.assertEqual(lost_files(), 1)
+        self.node.cli(*notice, check=1)
+        remora.wait_for("the loss is recorded", lambda: lost_files() == 1)
         self.assertIn(b"is missing the data of 1 file", self.node.cli("doctor", check=None).stdout)
-        self.rehearse(name, check=1)
         self.node.cli("tag", name, "incomplete")
+        self.node.cli("cp", f"{name}:/a", f"{name}:/copy")
+        self.node.cli("mv", name, "/copy", "/moved")
+        self.node.cli("put", name, "-", "/sound", input=DATA)
+        self.node.cli("volume", "bucket", name, "--wait")
+        drill = self.drill.cli("volume", "recover", name, "--from", f"s3://bucket/{name}", "--dry-run", check=1)
+        self.assertEqual([line.partition(b":")[0] for line in drill.stdout.splitlines()], [b"/a", b"/moved"])
         write(data)
         remora.wait_for("the repair", lambda: lost_files() == 0 and self.rehearse(name, check=None).returncode == 0)
 
     def test_put_repairs_a_lost_file(self):
-        self.lose_and_rewrite("put", lambda data: self.node.cli("put", "-f", "put", "-", "/a", input=data))
+        self.lose_and_rewrite("put", ("volume", "verify", "put"), lambda data: self.node.cli("put", "-f", "put", "-", "/a", input=data))
 
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_a_mount_repairs_a_lost_file(self):
@@ -91,18 +97,27 @@ class Damage(unittest.TestCase):
                     file.write(data)
                 self.node.cli("commit", path)
 
-        self.lose_and_rewrite("mount", write)
+        self.lose_and_rewrite("mount", ("cat", "mount", "/a"), write)
 
     def test_a_voter_with_another_endpoint_writes_nothing_there(self):
+        def keys_there(name):
+            return {item["Key"] for item in other.s3.list_objects_v2(Bucket="bucket", Prefix=name).get("Contents", []) if "/.remora-check-" not in item["Key"]}
+
         with buckets.Minio() as other, BucketCluster(arguments=["--bucket-direct-size", "64K"], server=self.server) as cluster:
-            cluster.create("split")
-            cluster[1].cli("volume", "bucket", "split", "--wait")
+            for name in "empty", "claimed":
+                cluster.create(name)
+                cluster[1].cli("volume", "bucket", name, "--wait")
+            claims = set(cluster.objects("claimed/owners/"))
+            for key in claims:
+                other.s3.put_object(Bucket="bucket", Key=key, Body=b"")
             cluster[3].stop()
             cluster[3].environment = other.environment()
             cluster[3].start().wait_cluster()
-            cluster[3].cli("put", "split", "-", "/a", input=DATA)
-            remora.wait_for("another voter uploads the file", lambda: cluster.objects("split/data/"))
-            self.assertNotIn("Contents", other.s3.list_objects_v2(Bucket="bucket"))
+            for name, keys in ("empty", set()), ("claimed", claims):
+                cluster[3].cli("put", name, "-", "/a", input=DATA)
+                remora.wait_for("another voter uploads the file", lambda: cluster.objects(f"{name}/data/"))
+                remora.wait_for("the status tells", lambda: b"same endpoint" in cluster[1].cli("volume", "bucket", name, "--json", check=None).stdout)
+                self.assertEqual(keys_there(name), keys)
 
     def test_a_purge_names_the_prefix_of_a_deleted_clone(self):
         with BucketCluster(1, server=self.server) as cluster:

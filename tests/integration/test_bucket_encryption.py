@@ -210,8 +210,11 @@ class Encryption(unittest.TestCase):
             self.assertTrue(result.returncode != 0 and result.stdout == b"", name)
             self.assertRegex(result.stderr.decode(), f"{keys[name]}.*{words}.*volume verify")
         writer.start().wait_cluster()
-        self.assertIn(b"4 files repaired", writer.cli("volume", "verify", "data").stderr)
+        self.assertIn(b" 0 not repaired", writer.cli("volume", "verify", "data").stderr)  # The failed reads have started a repair too.
         self.assertIn(b" 0 missing or damaged", writer.cli("volume", "verify", "data").stderr)
+        writer.stop()
+        cluster[1].cli("evict", "data")
+        self.assertTrue([cat(cluster[1], "data", name) for name in errors] == [marked(200_000, name) for name in errors])
 
     def test_a_voter_with_the_wrong_key_loses_nothing(self):
         cluster, right = self.cluster(), self.key.read_text()

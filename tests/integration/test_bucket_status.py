@@ -116,7 +116,7 @@ class Status(unittest.TestCase):
 
     def test_python(self):
         program = """if True:
-            import remora
+            import os, remora
             volume = remora.Volume.from_name("python", create_if_missing=True, bucket="s3://bucket/python")
             with volume.open("f", "wb") as file:
                 file.write(b"x" * 100_000)
@@ -124,6 +124,8 @@ class Status(unittest.TestCase):
             status = volume.bucket(wait=True)
             assert (status.url, status.lag_commits, status.error) == ("s3://bucket/python", 0, None) and status.size > 100_000, status
             assert status.recovery_point is not None
+            drill = remora.Volume.recover_drill(status.url, socket=os.environ["VOTER"])
+            assert (drill.complete, drill.files, drill.unreadable, status.lost_files) == (True, 1, (), 0), drill
             assert volume.info().bucket == status.url
             remora.Volume.objects.create("python-plain", bucket=False)
             assert remora.Volume.from_name("python-plain").clone("python-clone", bucket="s3://bucket/clone").info().bucket == "s3://bucket/clone"
@@ -133,7 +135,7 @@ class Status(unittest.TestCase):
             except remora.Conflict:
                 pass
         """
-        subprocess.run([sys.executable, "-c", program], env={**os.environ, "PYTHONPATH": PACKAGE, "REMORA_SOCKET": self.sidecar.socket}, cwd=self.cluster.directory, check=True)
+        subprocess.run([sys.executable, "-c", program], env={**os.environ, "PYTHONPATH": PACKAGE, "REMORA_SOCKET": self.sidecar.socket, "VOTER": self.cluster[1].socket}, cwd=self.cluster.directory, check=True)
 
 
 if __name__ == "__main__":

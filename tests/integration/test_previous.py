@@ -1,5 +1,6 @@
 """Nodes of the previous release and of this one work in one cluster, with tags, group commits, a bucket and a purge."""
 import concurrent.futures
+import json
 import os
 import unittest
 
@@ -85,6 +86,36 @@ class Previous(unittest.TestCase):
         with successor:
             successor[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
             self.assert_files(successor.nodes, "v@second", files)
+
+    def test_the_previous_release_works_beside_a_lost_file(self):
+        def lost_files():
+            return json.loads(voter.cli("volume", "bucket", "v", "--wait", "--json").stdout)["lost_files"]
+
+        server = self.enterContext(buckets.Minio())
+        cluster = bucket_cluster.BucketCluster(1, server=server)
+        voter, cache = cluster[1], cluster.add("cache")
+        cache.program, cache.environment = PREVIOUS, {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+        with cluster:
+            cluster.create("v")
+            data = put(voter, "/lost", MIB, "v")
+            lost_files()
+            remora.wait_for("the data is evicted", lambda: voter.cli("evict", "v") and not found(voter, data))
+            for key in cluster.objects("v/data/"):
+                server.s3.delete_object(Bucket="bucket", Key=key)
+            voter.cli("volume", "verify", "v", check=1)
+            files = {"/sound": put(cache, "/sound", MIB, "v")}
+            self.assertEqual((lost_files(), cache.cli("ls", "v").stdout.split()), (1, [b"lost", b"sound"]))
+            self.assertEqual(voter.stop(), 0)
+            voter.program = PREVIOUS  # It keeps the record through a collection and a recovery point.
+            voter.start().wait_cluster()
+            voter.cli("volume", "gc", "v")
+            self.assert_files(cluster.nodes, "v", files)
+            cache.cli("put", "-f", "v", "-", "/lost", input=data)
+            voter.cli("volume", "bucket", "v", "--wait")
+            self.assertEqual(voter.stop(), 0)
+            voter.program = remora.REMORA
+            voter.start().wait_cluster()
+            remora.wait_for("the record is removed", lambda: lost_files() == 0)
 
     def test_one_voter_is_upgraded(self):
         self.check(PREVIOUS, remora.REMORA)

@@ -194,6 +194,7 @@ static void configure_short_history(void *context, size_t node, struct gossip_pe
 {
     test_bucket_configure(context, node, options);
     test_forget_soon(context, node, options);
+    options->bucket.grace_ms *= 8; /* Voters refuse an object whose upload has taken longer. */
 }
 
 /* Uploading the data of a cut takes longer than the volume keeps its history, and files are overwritten all the time. */

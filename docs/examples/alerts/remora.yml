@@ -123,6 +123,19 @@ groups:
         annotations:
           summary: "volume {{ $labels.volume }}: its bucket lags by {{ $value | humanizeDuration }}"
           description: "The newer commits are only on the voters. `remora doctor` names the error, and `remora volume bucket` shows the backlog."
+      - alert: RemoraBucketFails
+        expr: max by (volume) (remora_volume_bucket_failing) == 1 unless max by (volume) (remora_volume_bucket_fenced) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "volume {{ $labels.volume }}: its bucket has an error"
+          description: "`remora volume bucket` names the cause, such as a failed repair or a voter with another endpoint."
+      - alert: RemoraBucketLostFiles
+        expr: max by (volume) (remora_volume_bucket_lost_files) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "volume {{ $labels.volume }}: the data of {{ $value }} files or earlier versions is lost"
+          description: "`remora volume fsck` lists the files. Write them again, or purge them."
       - alert: RemoraVolumeFenced
         expr: max by (volume) (remora_volume_bucket_fenced) == 1
         labels: {severity: critical}

@@ -67,3 +67,24 @@ tests:
             exp_annotations:
               summary: "a: its audit log is near --audit-max-size"
               description: "At the limit, access to audited volumes fails. Raise the limit, set --audit-keep, or archive the oldest files."
+  - interval: 1m
+    input_series:
+      - {series: 'remora_volume_bucket_lost_files{instance="a", volume="weights"}', values: "0 2x20"}
+      - {series: 'remora_volume_bucket_failing{instance="a", volume="weights"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: RemoraBucketLostFiles, exp_alerts: []}
+      - eval_time: 2m
+        alertname: RemoraBucketLostFiles
+        exp_alerts:
+          - exp_labels: {severity: critical, volume: weights}
+            exp_annotations:
+              summary: "volume weights: the data of 2 files or earlier versions is lost"
+              description: "`remora volume fsck` lists the files. Write them again, or purge them."
+      - {eval_time: 5m, alertname: RemoraBucketFails, exp_alerts: []}
+      - eval_time: 12m
+        alertname: RemoraBucketFails
+        exp_alerts:
+          - exp_labels: {severity: warning, volume: weights}
+            exp_annotations:
+              summary: "volume weights: its bucket has an error"
+              description: "`remora volume bucket` names the cause, such as a failed repair or a voter with another endpoint."

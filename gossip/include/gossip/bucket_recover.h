@@ -28,12 +28,15 @@ struct gossip_bucket_recovery {
     bool needs_encryption; /* Anybody who may write to the bucket can forge an unencrypted point. */
 };
 
+/* A drill's answer continues with the paths of the first unreadable files, as MessagePack strings. */
+#define GOSSIP_BUCKET_DRILL_PATHS_MAX 1000
 struct gossip_bucket_recovered {
     struct replica_id id;
     uint64_t epoch, point_ms, voters_wanted, files, bytes;
-    uint64_t missing_objects; /* data objects that are missing or have the wrong size */
-    uint64_t lost_files;      /* that the former owner could not repair */
-    bool is_fork, is_listed;  /* The former owner was alive; all data objects could be listed. */
+    uint64_t missing_objects;                    /* data objects that are missing or have the wrong size */
+    uint64_t lost_files;                         /* that the former owner could not repair */
+    uint64_t unreadable_files, unreadable_bytes; /* Only a drill counts the current files that lack data. */
+    bool is_fork, is_listed; /* The former owner was alive; all data objects could be listed. */
 };
 
 #endif

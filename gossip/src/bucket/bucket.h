@@ -49,6 +49,7 @@ struct bucket_volume {
     struct bucket_points *points;
     struct bucket_owner *owner;
     struct bucket_deputy *deputy;
+    struct bucket_witness *witness;
     struct bucket_collector *collector;
     struct bucket_audit *audit;
     struct bucket_wiper *wiper;
@@ -190,6 +191,10 @@ enum bucket_method {
     BUCKET_METHOD_PURGED,
     BUCKET_METHOD_EVACUATE,
     BUCKET_METHOD_WIPED,
+    /* These go only to nodes with GOSSIP_FEATURE_LIFETIMES. */
+    BUCKET_METHOD_SUSPECT,
+    BUCKET_METHOD_WITNESS,
+    BUCKET_METHOD_DISSENT,
     BUCKET_METHODS_N
 };
 

@@ -13,6 +13,7 @@
 #include "bucket/gc/bucket_wipe.h"
 #include "bucket/owner/bucket_deputy.h"
 #include "bucket/owner/bucket_probe.h"
+#include "bucket/owner/bucket_witness.h"
 #include "bucket/point/bucket_point.h"
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
@@ -63,6 +64,9 @@ static const struct method {
     [BUCKET_METHOD_STOP_STATE] = {HAS_SEAT, bucket_point_stop_state},
     [BUCKET_METHOD_PROBE] = {IS_OPERATOR, bucket_probe_serve},
     [BUCKET_METHOD_CHECK] = {MAY_READ, bucket_check_method},
+    [BUCKET_METHOD_SUSPECT] = {MAY_READ, bucket_check_suspect_method},
+    [BUCKET_METHOD_WITNESS] = {HAS_SEAT, bucket_witness_method},
+    [BUCKET_METHOD_DISSENT] = {HAS_SEAT, bucket_witness_dissent_method},
     [BUCKET_METHOD_COLLECT] = {MAY_WRITE, bucket_collect_method},
     [BUCKET_METHOD_KEEP] = {MAY_WRITE, bucket_collect_keep_method},
     [BUCKET_METHOD_PURGED] = {HAS_SEAT, bucket_wipe_purged},

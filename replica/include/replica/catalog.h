@@ -98,6 +98,9 @@ int replica_catalog_scan_retired(const struct replica_map *map, uint64_t seq, st
 /* Lost contents */
 int replica_catalog_is_lost(const struct replica_map *map, uint64_t seq,
                             const struct replica_content_id *content, bool *ret_is);
+/* *ret_stamp: of the record; zero if the content is not lost. */
+int replica_catalog_loss(const struct replica_map *map, uint64_t seq,
+                         const struct replica_content_id *content, struct replica_stamp *ret_stamp);
 int replica_catalog_count_lost(const struct replica_map *map, uint64_t seq, uint64_t *ret_n);
 typedef int replica_catalog_lost_fn(void *context, const struct replica_content_id *content);
 int replica_catalog_scan_lost(const struct replica_map *map, uint64_t seq, struct replica_buffer *position,

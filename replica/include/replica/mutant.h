@@ -190,6 +190,8 @@
     X(RECOVER_BEFORE_SYNC, "a recovered volume is registered only when its replica is durable")              \
     X(IMPORT_IGNORE_SNAPSHOT, "an imported commit is merged with the versions of the snapshot")              \
     X(BUCKET_RELY_ON_MISSING, "new data does not rely on an object that the bucket has lost")                \
+    X(BUCKET_LEAVE_LOST_TO_VOTERS, "a writer that knows of a loss uploads the data that it has")             \
+    X(BUCKET_USE_ANY_SERVER, "a voter writes only to the server that the other voters use")                  \
     X(BUCKET_REGISTER_ANY_SIZE, "an object is registered only if the bucket has it with the right size")     \
     X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \

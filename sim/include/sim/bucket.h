@@ -56,7 +56,8 @@ struct world_call *world_bucket_ask(struct world *world, size_t node, const stru
 
 struct world_bucket_traffic {
     uint64_t requests[GOSSIP_BUCKET_OPERATIONS_N]; /* orders, including those that failed */
-    uint64_t sent_bytes, received_bytes;           /* of objects, as the nodes see it */
+    uint64_t trial_requests; /* With these, voters compare their servers. They are not in `requests`. */
+    uint64_t sent_bytes, received_bytes; /* of objects, as the nodes see it */
 };
 /* Of one node over all its lives, or of the whole world with WORLD_NODE_NONE. */
 struct world_bucket_traffic world_bucket_traffic(const struct world *world, size_t node);

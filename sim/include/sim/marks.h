@@ -55,6 +55,7 @@ struct world;
     X(BUCKET_VERIFIED, "a verified location was committed")                                                  \
     X(BUCKET_VOTER_DROPPED, "a voter dropped the bytes of a file that it had held")                          \
     X(BUCKET_LIED, "a writer uploaded wrong bytes")                                                          \
+    X(BUCKET_DUPLICATE, "a node uploaded the same object again")                                             \
     X(BUCKET_POINT, "a recovery point was imported and compared")                                            \
     X(BUCKET_DELETED, "a data object was deleted")                                                           \
     X(BUCKET_RECOVERED, "a lost cluster's volume was recovered from its bucket")                             \

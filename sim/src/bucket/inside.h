@@ -35,6 +35,7 @@ struct object {
 /* A request as the server sees it. It owns its body and its keys. */
 struct request {
     enum gossip_bucket_operation operation;
+    size_t node;
     char path[WORLD_BUCKET_PATH_SIZE];       /* DELETE: the address and a slash */
     char other_path[WORLD_BUCKET_PATH_SIZE]; /* COPY: the source; LIST: where to start */
     size_t address_size;                     /* with the slash */

@@ -7,6 +7,7 @@
  * share it with each other and with messages. */
 #include "bucket/inside.h"
 
+#include "bucket/format/bucket_key.h"
 #include "replica/error.h"
 #include "replica/pack.h"
 #include "world/inside.h"
@@ -150,6 +151,7 @@ static int make_request(struct transfer *transfer)
     struct request *request = &transfer->request;
     const enum gossip_bucket_operation operation = order->operation;
     *request = (struct request){.operation = operation,
+                                .node = transfer->node,
                                 .address_size = strlen(order->bucket) + 1,
                                 .volume = order->volume,
                                 .encryption = order->encryption,
@@ -457,12 +459,26 @@ static void cancel(struct node *node, uint64_t token)
 
 /* For the world */
 
+/* The probe of a new address uses such keys too, but has no volume. */
+static bool is_of_trial(const struct gossip_bucket_order *order)
+{
+    struct replica_pack_reader keys = {.data = order->bytes.data, .size = order->bytes.size};
+    const char *key = order->key;
+    size_t n = strlen(key);
+    if (order->operation == GOSSIP_BUCKET_DELETE &&
+        replica_pack_read_array(&keys, SIZE_MAX, &(size_t){0}) == 0)
+        (void)replica_pack_read_str(&keys, GOSSIP_BUCKET_KEY_MAX, &key, &n);
+    return !replica_id_is_zero(&order->volume) && n >= strlen(BUCKET_KEY_TRIAL) &&
+           memcmp(key, BUCKET_KEY_TRIAL, strlen(BUCKET_KEY_TRIAL)) == 0;
+}
+
 void transfer_start(struct world *world, size_t at, struct gossip_bucket_order *order)
 {
     struct node *node = node_at(world, at);
     if (world->options.bucket == NULL)
         world_fail(world, "node %zu uses %s, but this world has no bucket", at, order->bucket);
-    node->bucket.traffic.requests[order->operation]++;
+    ++*(is_of_trial(order) ? &node->bucket.traffic.trial_requests
+                           : &node->bucket.traffic.requests[order->operation]);
     if (order->operation == GOSSIP_BUCKET_CANCEL)
         cancel(node, order->token);
     if (order->operation == GOSSIP_BUCKET_CANCEL || world->options.bucket == NULL) {

@@ -205,6 +205,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_bucket_recover/an_object_whose_deletion_is_announced_is_retired",
     [REPLICA_MUTANT_RECOVER_BEFORE_SYNC] = "test_bucket_recover/power_is_lost_at_any_moment",
     [REPLICA_MUTANT_IMPORT_IGNORE_SNAPSHOT] = "test_archive/test_a_base_keeps_everything_twice",
+    [REPLICA_MUTANT_BUCKET_LEAVE_LOST_TO_VOTERS] =
+        "test_bucket_damage/a_lost_file_is_renamed_and_written_again",
+    [REPLICA_MUTANT_BUCKET_USE_ANY_SERVER] =
+        "test_bucket_damage/a_voter_that_the_others_contradict_writes_nothing",
     [REPLICA_MUTANT_BUCKET_RELY_ON_MISSING] = "test_bucket_confirm/the_same_data_is_stored_again",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",

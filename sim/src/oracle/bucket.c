@@ -398,6 +398,7 @@ struct oracle_bucket *oracle_bucket_new(void)
     if (oracle == NULL)
         abort();
     oracle->bodies = (struct hash_table){.key_size = REPLICA_HASH_SIZE, .value_size = REPLICA_HASH_SIZE};
+    oracle->uploads = (struct hash_table){.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(uint64_t)};
     oracle->announced = (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(uint64_t)};
     oracle->history_gaps =
         (struct hash_table){.key_size = sizeof(struct replica_content_id), .value_size = sizeof(uint64_t)};
@@ -409,6 +410,7 @@ struct oracle_bucket *oracle_bucket_new(void)
 void oracle_bucket_destroy(struct oracle_bucket **oracle)
 {
     hash_table_close(&(*oracle)->bodies);
+    hash_table_close(&(*oracle)->uploads);
     hash_table_close(&(*oracle)->announced);
     hash_table_close(&(*oracle)->history_gaps);
     hash_table_close(&(*oracle)->lied);

@@ -31,7 +31,9 @@ struct oracle_bucket {
     struct hash_table announced;    /* object id → 1 */
     struct hash_table history_gaps; /* contents of old versions that a point was allowed to lack */
     struct hash_table lied;         /* content id → 1: a liar has uploaded it */
-    struct imported newest;         /* the one that was imported last */
+    struct hash_table uploads; /* hash of a node, an address and a body → the time of its last upload */
+    uint64_t unique_ms;        /* No node may repeat an upload within this time; 0 in a run with faults. */
+    struct imported newest;    /* the one that was imported last */
 };
 
 /* A watched volume in one of a bucket's worlds. */

@@ -211,12 +211,27 @@ struct data_check {
     struct place place;
 };
 
+/* A point may lack data that it records as lost, but only if the disks of all voters have damaged something. */
+static bool is_excusably_lost(const struct data_check *check, const struct replica_content_id *content)
+{
+    const struct replica_volume *replica = check->imported->volume;
+    const struct place place = check->place;
+    bool is_lost = false;
+    for (size_t at = 0; place.world != NULL && at < place.world->options.nodes; at++)
+        if (oracle_is_voter(place.world, at, place.volume) && !place.world->nodes[at].disk.lies)
+            return false;
+    (void)replica_catalog_is_lost(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                  content, &is_lost);
+    return place.world != NULL && is_lost;
+}
+
 static int check_content(void *context, const struct replica_content_id *content)
 {
     const struct data_check *check = context;
     char path[REPLICA_PATH_MAX + 1] = "";
     if (oracle_bucket_is_exempt(check->bucket, content) ||
-        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
+        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content) ||
+        is_excusably_lost(check, content))
         return 0;
     (void)replica_map_reference_any_name(replica_volume_map(check->imported->volume), content, path);
     oracle_bucket_request_fail(check->bucket,
@@ -272,12 +287,12 @@ void oracle_bucket_point_check_data(struct world_bucket *bucket, const char *add
         return;
     if (!has_all_parts(&check))
         oracle_bucket_request_fail(bucket, "the newest recovery point lacks a part %s", when);
+    check.place = find_volume(bucket, &check.imported->point.archive.volume);
     replica_buffer_init(&position);
     while (replica_map_walk(replica_volume_map(check.imported->volume), &position, SIZE_MAX, &reads,
                             check_content, &check) == REPLICA_E_AGAIN)
         reads = 0;
     replica_buffer_close(&position);
-    check.place = find_volume(bucket, &check.imported->point.archive.volume);
     if (check.place.world == NULL)
         return;
     for (size_t i = 0; i < place_watched(check.place)->deltas_n; i++)

@@ -66,6 +66,35 @@ static void check_written_once(struct world_bucket *bucket, const char *path, co
         oracle_bucket_request_fail(bucket, "an object is written with a second body: %s", path);
 }
 
+/* Even without faults, a commit can time out while the voters change. Its repetition uploads the data again. */
+static bool has_failed_commit(const struct world_bucket *bucket)
+{
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        if (bucket->worlds[i]->oracle->marks[WORLD_MARK_COMMIT_UNAVAILABLE] > 0)
+            return true;
+    return false;
+}
+
+static void count_duplicate(struct world_bucket *bucket, const struct request *request,
+                            const struct name *name, const struct body *body)
+{
+    struct replica_buffer upload = {.size = 0};
+    struct replica_hash key;
+    replica_pack_uint(&upload, request->node);
+    replica_pack_cstr(&upload, name->address);
+    replica_buffer_append(&upload, &body->hash, sizeof body->hash);
+    replica_merkle_hash_bytes(upload.data, upload.size, &key);
+    replica_buffer_close(&upload);
+    const uint64_t *last_ms = hash_table_get(&bucket->oracle->uploads, &key);
+    if (last_ms != NULL)
+        mark_all(bucket, WORLD_MARK_BUCKET_DUPLICATE);
+    if (last_ms != NULL && bucket->now_ms < *last_ms + bucket->oracle->unique_ms &&
+        !has_failed_commit(bucket))
+        oracle_bucket_request_fail(bucket,
+                                   "a node uploads the same object twice, although nothing has failed");
+    *(uint64_t *)hash_table_put(&bucket->oracle->uploads, &key) = bucket->now_ms;
+}
+
 static void note_announcement(struct world_bucket *bucket, const struct body *body)
 {
     struct replica_buffer ids;
@@ -89,6 +118,8 @@ void oracle_bucket_request_written(struct world_bucket *bucket, const struct req
 {
     const struct name name = split_path(request->path, request->address_size);
     check_written_once(bucket, request->path, body);
+    if (name.is_data)
+        count_duplicate(bucket, request, &name, body);
     for (size_t i = 0; i < body->extents_n && body->is_false; i++)
         (void)hash_table_put(&bucket->oracle->lied, &body->extents[i].content);
     if (body->is_false)

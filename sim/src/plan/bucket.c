@@ -1,4 +1,5 @@
 /* The steps and faults of plans that concern the bucket. */
+#include "oracle/bucket.h"
 #include "oracle/oracle.h"
 #include "plan/atlas.h"
 #include "plan/inside.h"
@@ -22,6 +23,17 @@ void plan_bucket_configure(const struct plan *plan, struct gossip_bucket_options
 void plan_bucket_address(size_t volume, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1])
 {
     snprintf(ret_address, GOSSIP_BUCKET_ADDRESS_MAX + 1, "s3://plan/v%zu", volume);
+}
+
+/* Without faults, data is uploaded again only after the collector has retired it. Only a purge does that within the grace period. */
+struct world_bucket *plan_bucket_new(const struct plan *plan, const struct world_bucket_options *options)
+{
+    struct world_bucket *bucket = world_bucket_new(options);
+    for (size_t i = 0; i < plan->n; i++)
+        if (plan_is_fault(plan->steps[i].kind) || plan->steps[i].kind == STEP_PURGE)
+            return bucket;
+    bucket->oracle->unique_ms = (uint64_t)plan->settings[SETTING_GRACE];
+    return bucket;
 }
 
 /* Faults */

@@ -770,6 +770,15 @@ static void apply_fixed(const struct plan_size *size, struct plan *plan)
     put_in_order(size, settings, SETTING_SYNC_MIN, SETTING_SYNC_MAX);
 }
 
+static void drop_faults(struct plan *plan)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < plan->n; i++)
+        if (!plan_is_fault(plan->steps[i].kind))
+            plan->steps[kept++] = plan->steps[i];
+    plan->n = kept;
+}
+
 void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_plan)
 {
     struct drawing drawing = {.plan = ret_plan};
@@ -812,4 +821,6 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     if (ret_plan->settings[SETTING_HISTORY] != 0 || ret_plan->settings[SETTING_FREES] != 0)
         draw_kept(&drawing);
     apply_fixed(size, ret_plan);
+    if (ret_plan->settings[SETTING_FAULTS] == 0)
+        drop_faults(ret_plan);
 }

@@ -85,6 +85,7 @@ bool fault_end(struct run *run, size_t step); /* false: it had been left out */
 /* What such a fault, and those that go on, do to the network. */
 void fault_set_network(struct run *run, const struct plan_step *step, bool begins);
 
+struct world_bucket *plan_bucket_new(const struct plan *plan, const struct world_bucket_options *options);
 void plan_bucket_configure(const struct plan *plan, struct gossip_bucket_options *options);
 void plan_bucket_address(size_t volume, char ret_address[GOSSIP_BUCKET_ADDRESS_MAX + 1]);
 /* Sets what all faults of the bucket that go on do. */

@@ -48,6 +48,7 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(GROUP, "group", 0, 1, 0, "all nodes form a cache group")                                               \
     X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \
+    X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \
     X(BUCKET, "bucket", 0, 1, 0, "there is an object store; the settings below need it")                     \
     X(ATTACHED, "attached", 0, 1, 1, "volumes have a bucket from the beginning")                             \
     X(DIRECT, "direct", 0, PLAN_BYTES_MAX, 32768, "bytes of new data from which a writer uploads")           \

@@ -253,7 +253,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     world_bucket_options_default(&bucket_options);
     bucket_options.page_keys = PAGE_KEYS;
     if (plan->settings[SETTING_BUCKET] != 0)
-        run.bucket = world_bucket_new(&bucket_options);
+        run.bucket = plan_bucket_new(plan, &bucket_options);
     run.world = make_world(&run);
     run.active = calloc(plan->n + 1, sizeof *run.active);
     run.bulks = calloc(plan->n + 1, sizeof *run.bulks);

@@ -166,6 +166,7 @@ struct world_bucket_traffic world_bucket_traffic(const struct world *world, size
             continue;
         for (size_t i = 0; i < GOSSIP_BUCKET_OPERATIONS_N; i++)
             sum.requests[i] += traffic->requests[i];
+        sum.trial_requests += traffic->trial_requests;
         sum.sent_bytes += traffic->sent_bytes;
         sum.received_bytes += traffic->received_bytes;
     }

@@ -119,18 +119,27 @@ static int add_gap(void *context, const struct bucket_span *gap)
     return 0;
 }
 
-static void count_record(const struct gossip_bucket *bucket, struct bucket_backlog *backlog,
-                         const struct replica_content_id *content, uint64_t bytes)
+/* Lost data does not wait for an upload. */
+static int count_record(const struct gossip_bucket *bucket, struct bucket_backlog *backlog,
+                        const struct replica_volume *replica, const struct replica_content_id *content,
+                        uint64_t bytes)
 {
     struct pass *pass = &backlog->pass;
-    pass->found.contents++;
-    pass->found.bytes += bytes;
-    if (replica_contents_state(bucket->contents, content) < REPLICA_CONTENTS_FILLED)
-        return;
+    const bool is_stored = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
+    bool is_lost = false;
+    const int rv =
+        is_stored ? 0
+                  : replica_catalog_is_lost(replica_volume_map(replica),
+                                            replica_volume_state(replica)->applied_seq, content, &is_lost);
+    pass->found.contents += !is_lost;
+    pass->found.bytes += is_lost ? 0 : bytes;
+    if (!is_stored)
+        return rv;
     pass->found.stored_bytes += bytes;
     pass->has_watched = pass->has_watched || replica_content_id_equal(content, &backlog->watched);
     if (pass->first.length == 0)
         pass->first = *content;
+    return 0;
 }
 
 static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *backlog,
@@ -155,9 +164,9 @@ static int examine_record(struct gossip_bucket *bucket, struct bucket_backlog *b
     if (bytes == 0 && is_in_version)
         retention_usage_write(bucket->retention, &attached->id, content);
     if (bytes > 0 && is_in_version)
-        count_record(bucket, backlog, content, bytes);
+        rv = count_record(bucket, backlog, attached->volume, content, bytes);
     backlog->pass.records += bytes > 0;
-    return 0;
+    return rv;
 }
 
 static void end_pass(struct gossip_bucket *bucket, struct bucket_backlog *backlog)

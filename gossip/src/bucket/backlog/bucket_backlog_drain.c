@@ -121,7 +121,7 @@ static void end_round(struct gossip_bucket *bucket, struct bucket_archiver *arch
 static void end_batch(struct gossip_bucket *bucket, struct bucket_archiver *archiver)
 {
     struct round *round = &archiver->round;
-    char reason[ORDER_MAX + 160];
+    char reason[ORDER_MAX + 200];
     clear_batch(round);
     round->phase = ROUND_COLLECTING;
     bucket->update->again = true;
@@ -131,10 +131,11 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_archiver *arch
         end_round(bucket, archiver, 0, "");
         return;
     }
+    archiver->volume->needs_repair = true;
     snprintf(
         reason, sizeof reason,
-        "/%s cannot be uploaded, because its data is damaged on the voter; if `remora volume verify` cannot "
-        "repair it, write the file again or remove it",
+        "/%s cannot be uploaded, because its data is damaged on the voter; bring all voters online so that "
+        "it is repaired or given up, or write the file again or remove it",
         round->damaged);
     end_round(bucket, archiver, REPLICA_E_ABSENT, reason);
 }

@@ -3,6 +3,8 @@
 
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/check/bucket_inventory.h"
+#include "bucket/format/bucket_wire.h"
+#include "bucket/gc/bucket_collect.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
 #include "gossip/scope.h"
@@ -19,11 +21,35 @@
 #define POLL_MS      10
 #define WALK_RECORDS 16
 #define RETIRED_MAX  1000 /* in one commit, whose op list must fit into its record */
+#define SUSPECTS_MAX 256  /* Further ones are dropped, and the next failed read reports them again. */
+/* An automatic check lists the whole bucket. The pause after it has so many intervals between recovery points, and so many
+ * times its duration. */
+#define PAUSE_INTERVALS 4
+#define PAUSE_FACTOR    2
 
 struct bucket_checker {
     struct check *checks[CHECKS_MAX];
     struct check *automatic; /* NULL: none is running */
+    uint64_t automatic_at_ms;
+    struct replica_content_id suspects[SUSPECTS_MAX];
+    size_t suspects_n;
 };
+
+static struct bucket_checker *open_checker(struct bucket_volume *volume)
+{
+    if (volume->checker == NULL)
+        volume->checker = calloc(1, sizeof *volume->checker);
+    return volume->checker;
+}
+
+static bool is_suspect(const struct bucket_checker *checker, size_t first, size_t end,
+                       const struct replica_content_id *content)
+{
+    for (size_t i = first; i < end; i++)
+        if (replica_content_id_equal(&checker->suspects[i], content))
+            return true;
+    return false;
+}
 
 /* For the stages */
 
@@ -72,6 +98,9 @@ static int visit_kept(void *context, const struct replica_content_id *content)
     int rv = 0;
     if (walking->check->is_second_run && !bucket_id_set_has(&walking->check->reread, &key))
         return 0;
+    if (walking->check->is_automatic && walking->check->stage == CHECK_READING &&
+        !is_suspect(walking->check->volume->checker, 0, walking->check->suspects_n, content))
+        return 0;
     if (content->length > 0 && !bucket_id_set_has(&walking->check->seen, &key))
         rv = replica_map_refers(walking->bucket->map, &walking->check->volume->id, content, &is_in_version);
     walking->bucket->update->reads += 2;
@@ -119,9 +148,11 @@ static bool has_caught_up(struct gossip_bucket *bucket, struct check *check)
 }
 
 static int count_object(struct gossip_bucket *bucket, void *context, const struct replica_object *object,
-                        bool is_present)
+                        bool is_present, bool is_retired)
 {
     struct check *check = context;
+    if (is_retired)
+        return 0;
     check->totals.objects++;
     check->totals.object_bytes += object->size;
     check->totals.bad_objects += !is_present;
@@ -233,7 +264,9 @@ static int run_stage(struct gossip_bucket *bucket, struct check *check)
     case CHECK_LISTING:
         return check->has_called ? 0 : list_objects(bucket, check);
     case CHECK_READING:
-        return check->totals.repairs && !check->is_automatic ? bucket_check_read(bucket, check) : 0;
+        return check->totals.repairs && (!check->is_automatic || check->suspects_n > 0)
+                   ? bucket_check_read(bucket, check)
+                   : 0;
     case CHECK_FILES:
         return bucket_check_files(bucket, check);
     case CHECK_RETIRING:
@@ -339,28 +372,59 @@ static void remove_check(struct gossip_bucket *bucket, struct check **slot)
     *slot = NULL;
 }
 
-/* Nobody collects its findings. If it fails, the next collection asks for another. */
+static int begin_automatic_if_due(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_checker *checker = open_checker(volume);
+    if (checker == NULL)
+        return REPLICA_E_NOMEM;
+    if (bucket->time.now_ms >= checker->automatic_at_ms &&
+        bucket_collect_may_repack(volume)) /* Both would upload the same data. */
+        checker->automatic_at_ms = bucket->time.now_ms + PAGE_MS;
+    if (bucket->time.now_ms < checker->automatic_at_ms) {
+        gossip_update_wake(bucket->update, checker->automatic_at_ms);
+        return 0;
+    }
+    if ((checker->automatic = malloc(sizeof *checker->automatic)) == NULL)
+        return REPLICA_E_NOMEM;
+    *checker->automatic = (struct check){.volume = volume,
+                                         .is_automatic = true,
+                                         .suspects_n = checker->suspects_n,
+                                         .began_ms = bucket->time.now_ms,
+                                         .totals.repairs = true};
+    volume->needs_repair = false;
+    bucket->update->again = true;
+    return 0;
+}
+
+/* After a failure the suspects stay, and the next collection asks for another check. */
+static void end_automatic(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    struct bucket_checker *checker = volume->checker;
+    const struct check *check = checker->automatic;
+    const size_t cleared_n = check->code == 0 ? check->suspects_n : 0;
+    checker->suspects_n -= cleared_n;
+    memmove(checker->suspects, checker->suspects + cleared_n,
+            checker->suspects_n * sizeof *checker->suspects);
+    checker->automatic_at_ms = bucket->time.now_ms + (uint64_t)PAUSE_INTERVALS * bucket->options.archive_ms +
+                               PAUSE_FACTOR * (bucket->time.now_ms - check->began_ms);
+    volume->has_failed_repair = check->code != 0;
+    remove_check(bucket, &checker->automatic);
+    bucket->update->again = true;
+}
+
+/* Nobody collects its findings. */
 static int tick_automatic(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     struct check *check = volume->checker == NULL ? NULL : volume->checker->automatic;
-    if (check == NULL && (!volume->needs_repair || !bucket_is_archiver(bucket, volume)))
-        return 0;
-    if (check == NULL) {
-        if (volume->checker == NULL)
-            volume->checker = calloc(1, sizeof *volume->checker);
-        if (volume->checker == NULL || (check = volume->checker->automatic = malloc(sizeof *check)) == NULL)
-            return REPLICA_E_NOMEM;
-        *check = (struct check){
-            .volume = volume, .is_automatic = true, .began_ms = bucket->time.now_ms, .totals.repairs = true};
-        volume->needs_repair = false;
-    }
+    if (check == NULL)
+        return volume->needs_repair && bucket_is_archiver(bucket, volume)
+                   ? begin_automatic_if_due(bucket, volume)
+                   : 0;
     const int rv = continue_check(bucket, check);
     bucket->update->again |= check->findings.size > 0;
     replica_buffer_clear(&check->findings);
-    if (check->stage == CHECK_ENDED) {
-        volume->has_failed_repair = check->code != 0;
-        remove_check(bucket, &volume->checker->automatic);
-    }
+    if (check->stage == CHECK_ENDED)
+        end_automatic(bucket, volume);
     return rv;
 }
 
@@ -498,7 +562,7 @@ int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volu
     if (REPLICA_READ(payload, code_request, &asked) != 0)
         return REPLICA_E_MALFORMED;
     const struct gossip_bucket_check request = asked.check;
-    if (volume->checker == NULL && (volume->checker = calloc(1, sizeof *volume->checker)) == NULL)
+    if (open_checker(volume) == NULL)
         return REPLICA_E_NOMEM;
     slot = find_check_slot(volume->checker, &request.id);
     if (slot != NULL && *slot != NULL && replica_id_equal(&(*slot)->id, &request.id)) {
@@ -522,5 +586,50 @@ int bucket_check_method(struct gossip_bucket *bucket, struct bucket_volume *volu
         memcpy((*slot)->path, request.path.text, request.path.size);
         ask_for_page(bucket, *slot, caller, 0);
     }
+    return 0;
+}
+
+/* A reader with an old catalog misses the objects that the collector has replaced. */
+static int is_news(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                   const struct bucket_suspect *suspect, bool *ret_is)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, volume);
+    const struct replica_map *map = replica_volume_map(replica);
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    struct replica_stamp retirement;
+    bool is_referenced = false, is_lost = false, is_replaced = false;
+    int rv = replica_map_refers(bucket->map, &volume->id, &suspect->content, &is_referenced);
+    bucket->update->reads += 3;
+    if (rv == 0)
+        rv = replica_catalog_is_lost(map, seq, &suspect->content, &is_lost);
+    if (rv == 0)
+        rv = replica_catalog_retirement(map, seq, &suspect->object, &retirement);
+    if (rv == 0 && !replica_stamp_is_zero(&retirement))
+        rv = replica_catalog_covers(map, seq, &suspect->content, &bucket->update->reads,
+                                    replica_catalog_is_usable, NULL, &is_replaced);
+    *ret_is = rv == 0 && is_referenced && !is_lost && !is_replaced;
+    return rv;
+}
+
+int bucket_check_suspect_method(struct gossip_bucket *bucket, struct bucket_volume *volume,
+                                const struct bucket_caller *caller, const struct gossip_principal *from,
+                                struct replica_pack_reader *payload)
+{
+    struct bucket_checker *checker = open_checker(volume);
+    struct bucket_suspect suspect;
+    bool is_new;
+    (void)from;
+    if (REPLICA_READ(payload, bucket_wire_suspect, &suspect) != 0)
+        return REPLICA_E_MALFORMED;
+    const int rv = checker == NULL ? REPLICA_E_NOMEM : is_news(bucket, volume, &suspect, &is_new);
+    if (rv != 0)
+        return rv;
+    if (is_new && suspect.has_wrong_bytes && checker->suspects_n < SUSPECTS_MAX &&
+        !is_suspect(checker, checker->automatic == NULL ? 0 : checker->automatic->suspects_n,
+                    checker->suspects_n, &suspect.content))
+        checker->suspects[checker->suspects_n++] = suspect.content;
+    volume->needs_repair |= is_new;
+    bucket->update->again = true;
+    bucket_remote_answer(bucket, caller, NULL);
     return 0;
 }

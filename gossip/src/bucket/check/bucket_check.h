@@ -11,7 +11,8 @@
  * Chunks cannot be judged while the ids of their content are bad. So READING, FILES and RETIRING run a second time for the contents
  * whose ids have been repaired. A check without repairs has only LISTING, FILES and METADATA.
  *
- * After the collector has missed an object, the archiver runs an *automatic* check, which repairs without READING. */
+ * The archiver runs an *automatic* check after the collector has missed an object, a read has failed, or the backlog has lacked
+ * data. That check reads only the *suspects*: the contents for which a reader has got wrong bytes. */
 #ifndef GOSSIP_SRC_BUCKET_CHECK_H
 #define GOSSIP_SRC_BUCKET_CHECK_H
 
@@ -24,6 +25,8 @@ void bucket_check_pack_request(const struct gossip_bucket *bucket, const struct 
                                struct replica_buffer *out);
 /* BUCKET_METHOD_CHECK: id, page, repairs, path, the caller's applied vector → a page. */
 bucket_method_fn bucket_check_method;
+/* BUCKET_METHOD_SUSPECT. The report is only a hint, which an automatic check examines. */
+bucket_method_fn bucket_check_suspect_method;
 extern const struct bucket_part bucket_check_part, bucket_losses_part;
 
 /* Nodes whose caches may have what a running repair of the volume needs: first its caller, and then a random choice of the
@@ -68,7 +71,8 @@ struct check {
     struct replica_buffer position; /* of that walk */
     size_t retired_slot;            /* in bad_objects */
     bool is_automatic;
-    bool has_called; /* The stage has started its only call. */
+    size_t suspects_n; /* It reads so many of the volume's first suspects. */
+    bool has_called;   /* The stage has started its only call. */
     bool has_uploaded;
     struct replica_buffer lost; /* content ids, for RECORDING */
     struct check_reading *reading;

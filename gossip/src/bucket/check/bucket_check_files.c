@@ -273,12 +273,22 @@ static bool was_only_moved(const struct check *check, const struct item *item, b
            bucket_id_set_has(&check->damaged, &item->object);
 }
 
-/* Data that has never been in the bucket is not given up, because a voter that is offline may have it. */
+static bool are_all_voters_alive(const struct gossip_bucket *bucket, const struct check *check)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, check->volume)->configuration;
+    for (size_t i = 0; i < configuration->voters_n; i++)
+        if (!gossip_member_is_alive(bucket->member, &configuration->voters[i]))
+            return false;
+    return true;
+}
+
+/* Data that has never been in the bucket is not given up while a voter is offline. That voter may have the only copy, and
+ * could then be replaced without it. */
 static int note_loss(struct gossip_bucket *bucket, struct check *check, const struct item *item)
 {
     const struct replica_volume *replica = bucket_replica(bucket, check->volume);
     bool is_known;
-    if (!item->is_absent || replica_id_is_zero(&item->object) ||
+    if (!item->is_absent || (replica_id_is_zero(&item->object) && !are_all_voters_alive(bucket, check)) ||
         check->lost.size == BUCKET_ID_SET_MAX * sizeof item->content)
         return 0;
     const int rv = replica_catalog_is_lost(

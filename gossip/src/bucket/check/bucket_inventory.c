@@ -39,12 +39,13 @@ static int compare_object(void *context, const struct replica_object *object)
     inventory->bucket->update->reads++;
     rv = replica_catalog_retirement(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
                                     &object->id, &retirement);
-    if (rv != 0 || !replica_stamp_is_zero(&retirement))
+    if (rv != 0)
         return rv;
     return inventory->visit(inventory->bucket, inventory->job.context, object,
                             inventory->at < inventory->n &&
                                 replica_id_equal(&listed[inventory->at].id, &object->id) &&
-                                listed[inventory->at].size == object->size);
+                                listed[inventory->at].size == object->size,
+                            !replica_stamp_is_zero(&retirement));
 }
 
 static int add_listed(void *context, const struct gossip_bucket_listed *entry)

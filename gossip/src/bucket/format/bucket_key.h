@@ -5,6 +5,9 @@
 
 #include "gossip/bucket.h"
 
+/* The start of the keys of short-lived objects that test the bucket. `remora bucket check` names its objects alike. */
+#define BUCKET_KEY_TRIAL ".remora-check-"
+
 enum bucket_key_kind {
     BUCKET_KEY_CLAIM,    /* owners/EPOCH-ID.claim: the volume ID wants to own the prefix */
     BUCKET_KEY_OWNER,    /* owners/EPOCH-ID.owner: its claim had no rival */

@@ -1,5 +1,7 @@
 #include "bucket/format/bucket_wire.h"
 
+#include "replica/merkle.h"
+
 #include "runtime/record.h"
 
 #define OBJECT_SIZE_MAX (REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX)
@@ -52,6 +54,16 @@ static void code_sizes(struct replica_codec *c, struct replica_object *object)
     replica_codec_uint(c, &object->size, OBJECT_SIZE_MAX);
     replica_codec_uint(c, &object->index_size, REPLICA_OBJECT_INDEX_MAX);
     replica_codec_require(c, object->index_size <= object->size);
+}
+
+void bucket_wire_suspect(struct replica_codec *c, struct bucket_suspect *suspect)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &suspect->object);
+    replica_codec_content_id(c, &suspect->content);
+    replica_codec_bool(c, &suspect->has_wrong_bytes);
+    replica_codec_require(c, suspect->content.length <= REPLICA_CONTENT_SIZE_MAX);
+    replica_codec_end(c);
 }
 
 void bucket_wire_write_url(struct replica_codec *c, struct bucket_write_url *request)

@@ -35,6 +35,14 @@ void bucket_wire_read_urls(struct replica_codec *c, struct bucket_objects *objec
 void bucket_wire_signature(struct replica_codec *c, struct bucket_signature *signature);
 void bucket_wire_confirm(struct replica_codec *c, struct bucket_objects *objects);
 
+/* SUSPECT → nothing */
+struct bucket_suspect {
+    struct replica_id object;
+    struct replica_content_id content;
+    bool has_wrong_bytes; /* Otherwise the object is missing. */
+};
+void bucket_wire_suspect(struct replica_codec *c, struct bucket_suspect *suspect);
+
 /* WRITE_URL → a grant */
 struct bucket_write_url {
     struct replica_object object; /* without an id */

@@ -41,6 +41,12 @@ static struct bucket_collector *open_collector(struct bucket_volume *volume)
     return volume->collector;
 }
 
+bool bucket_collect_may_repack(const struct bucket_volume *volume)
+{
+    const struct bucket_round *round = volume->collector == NULL ? NULL : volume->collector->round;
+    return round != NULL && round->stage <= ROUND_RETIRING;
+}
+
 /* Uploads that no commit references yet */
 
 static void expire_kept(const struct gossip_bucket *bucket, struct bucket_collector *collector)

@@ -28,6 +28,9 @@ enum bucket_collect_mode {
 int bucket_collect_run(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        enum bucket_collect_mode mode, bucket_done_fn *done, void *context);
 
+/* Whether a round is running that may still upload data. */
+bool bucket_collect_may_repack(const struct bucket_volume *volume);
+
 /* BUCKET_METHOD_COLLECT: → as GOSSIP_BUCKET_COLLECT. BUCKET_METHOD_KEEP: since_ms → nothing.
  * BUCKET_METHOD_EVACUATE: ids of retired objects (bin), or nothing for all → nothing. */
 bucket_method_fn bucket_collect_method, bucket_collect_keep_method, bucket_collect_evacuate_method;

@@ -8,12 +8,14 @@
 #include "bucket/owner/bucket_owner.h"
 
 #include "bucket/format/bucket_record.h"
+#include "bucket/owner/bucket_witness.h"
 #include "replica/mutant.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define RETRY_MS 2000 /* after a failure, unless owner_ms is shorter */
+#define RETRY_MS      2000 /* after a failure, unless owner_ms is shorter */
+#define TRIAL_POLL_MS 5
 #define FENCED_TEXT                                                                                          \
     "so this volume is read-only permanently; copy its files to a new volume with `remora volume clone`"
 
@@ -38,7 +40,8 @@ static struct bucket_owner *open_owner(struct bucket_volume *volume)
 
 bool bucket_owner_is_confirmed(const struct bucket_volume *volume)
 {
-    return volume->owner != NULL && volume->owner->state == OWNER_CONFIRMED;
+    return volume->owner != NULL && volume->owner->state == OWNER_CONFIRMED &&
+           !bucket_witness_is_refused(volume);
 }
 
 bool bucket_owner_is_fenced(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
@@ -77,6 +80,34 @@ static void follow_epoch(const struct gossip_bucket *bucket, struct bucket_owner
     owner->epoch = epoch;
 }
 
+static bucket_done_fn on_claims;
+
+static int poll_trial(struct gossip_bucket *bucket, void *job, const struct bucket_answer *unused)
+{
+    (void)unused;
+    return on_claims(bucket, job, &(struct bucket_answer){.reason = ""});
+}
+
+/* The claim that this voter has found may be a copy on another server. */
+static int confirm_claim(struct gossip_bucket *bucket, struct bucket_job *job, struct bucket_owner *owner)
+{
+    const int rv = bucket_witness_verdict(bucket, owner->volume);
+    if (rv == REPLICA_E_AGAIN) {
+        bucket_job_set_timer(bucket, job, TRIAL_POLL_MS, poll_trial);
+        return 0;
+    }
+    if (rv == REPLICA_E_MISMATCH)
+        return bucket_job_fail(
+            bucket, job, REPLICA_E_IO,
+            "the other voters do not see what this voter writes to %s; give all voters the same endpoint",
+            job->entry.bucket.address);
+    if (rv == 0 && owner->state == OWNER_UNKNOWN) {
+        owner->state = OWNER_CONFIRMED;
+        bucket->update->again = true;
+    }
+    return rv != 0 ? rv : bucket_job_succeed(bucket, job, NULL);
+}
+
 static int on_claims(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     const struct bucket_job *job = context;
@@ -99,13 +130,12 @@ static int on_claims(struct gossip_bucket *bucket, void *context, const struct b
         return bucket_job_fail(bucket, context, REPLICA_E_READONLY, "%s", bucket_owner_error(bucket, volume));
     if (answer->code == REPLICA_E_MISMATCH) { /* Nothing may be written to this server. */
         owner->state = OWNER_UNKNOWN;
-        return bucket_job_fail(bucket, context, REPLICA_E_IO, "%s", answer->reason);
+        return bucket_witness_note_empty(bucket, volume) != 0
+                   ? REPLICA_E_NOMEM
+                   : bucket_job_fail(bucket, context, REPLICA_E_IO, "%s", answer->reason);
     }
-    if (answer->code == 0 && owner->state == OWNER_UNKNOWN) {
-        owner->state = OWNER_CONFIRMED;
-        bucket->update->again = true;
-    }
-    return bucket_job_finish(bucket, context, answer);
+    return answer->code == 0 ? confirm_claim(bucket, context, owner)
+                             : bucket_job_finish(bucket, context, answer);
 }
 
 void bucket_owner_yield_to_point(struct gossip_bucket *bucket, struct bucket_volume *volume)

@@ -15,9 +15,7 @@
 #define REASON_MAX  1024  /* The API passes on no longer reason. */
 #define TIMEOUT_MS  30000 /* of a request that has none */
 #define TARGETS_MAX 32    /* nodes that one request asks; a larger cluster is only sampled */
-/* Objects of other probes do not make a prefix used. `remora bucket check` names its objects alike. */
-#define KEY_PREFIX ".remora-check-"
-#define BODY       "Remora wrote this object to test its permissions. It can be deleted.\n"
+#define BODY        "Remora wrote this object to test its permissions. It can be deleted.\n"
 
 enum step { STEP_LIST, STEP_PUT, STEP_GET, STEP_DELETE, STEP_KEY_ID };
 
@@ -161,14 +159,15 @@ static int try_writing(struct gossip_bucket *bucket, void *context, const struct
     }
     gossip_random_id(&bucket->random, &id);
     replica_id_format(&id, digits);
-    snprintf(probe->key, sizeof probe->key, KEY_PREFIX "%s", digits);
+    snprintf(probe->key, sizeof probe->key, BUCKET_KEY_TRIAL "%s", digits);
     return run_step(bucket, probe, STEP_PUT);
 }
 
+/* Objects of other probes do not make a prefix used. */
 static int refuse_foreign(void *context, const struct gossip_bucket_listed *entry)
 {
     (void)context;
-    return strncmp(entry->key, KEY_PREFIX, strlen(KEY_PREFIX)) == 0 ? 0 : REPLICA_E_EXISTS;
+    return strncmp(entry->key, BUCKET_KEY_TRIAL, strlen(BUCKET_KEY_TRIAL)) == 0 ? 0 : REPLICA_E_EXISTS;
 }
 
 static int continue_listing(struct gossip_bucket *bucket, struct bucket_probe *probe,

@@ -4,6 +4,7 @@
 
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_owner.h"
+#include "bucket/owner/bucket_witness.h"
 #include "gossip/bucket_status.h"
 #include "replica/hlc.h"
 
@@ -45,8 +46,10 @@ static void describe(const struct gossip_bucket *bucket, const struct bucket_vol
                                             .is_fenced = bucket_owner_is_fenced(bucket, volume)};
     if (error[0] == '\0' && points != NULL)
         error = points->error[0] != '\0' ? points->error : points->clean_error;
+    if (error[0] == '\0')
+        error = bucket_witness_error(bucket, volume);
     if (error[0] == '\0' && volume->has_failed_repair)
-        error = "data objects are missing, and their repair has failed; run `remora volume verify`";
+        error = "file data is missing or damaged, and its repair has failed; run `remora volume verify`";
     snprintf(status->error, sizeof status->error, "%s",
              error[0] == '\0' && backlog.code != 0 ? backlog.reason : error);
     if (points == NULL)

@@ -7,6 +7,7 @@
 #include "bucket/read/bucket_read.h"
 
 #include "bucket/bucket_data_key.h"
+#include "cluster/control/control.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #define URLS_MAX 256 /* cached; at most 5 MB, and usually 150 KB */
 /* A URL is used for this part of its lifetime. The rest is left for the shell's retries. */
 #define URL_USED_PERCENT 75
+#define REPORTS_MAX      8 /* damaged objects that are reported within one interval between recovery points */
 
 struct url {
     struct replica_id volume, object;
@@ -36,6 +38,10 @@ struct bucket_reader {
     struct url urls[URLS_MAX];
     size_t next_url; /* the oldest */
     struct replica_list batches, waiting;
+    struct report {
+        struct replica_id object;
+        uint64_t until_ms;
+    } reports[REPORTS_MAX];
 };
 
 int bucket_read_new(struct gossip_bucket *bucket, struct bucket_reader **ret_reader)
@@ -88,6 +94,32 @@ static int fail(struct bucket_download *download, int code, const char *cause)
     return download->done(bucket, download->context, &(struct bucket_answer){.code = code, .reason = reason});
 }
 
+/* The archiver is told even if a peer can still supply the data, because that copy may be the last one. */
+static int report_damage(const struct bucket_download *download, int code)
+{
+    struct bucket_reader *reader = download->reader;
+    struct gossip_bucket *bucket = reader->bucket;
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
+    struct report *slot = NULL;
+    if ((code != REPLICA_E_NOTFOUND && code != REPLICA_E_MISMATCH) || download->extents_n == 0 ||
+        entry == NULL)
+        return 0;
+    for (struct report *report = reader->reports; report < reader->reports + REPORTS_MAX; report++)
+        if (bucket->time.now_ms >= report->until_ms)
+            slot = report;
+        else if (replica_id_equal(&report->object, &download->object))
+            return 0;
+    const struct bucket_question question = {
+        .volume = entry->id, .to = bucket_choose_archiver(bucket, entry), .method = BUCKET_METHOD_SUSPECT};
+    const struct bucket_suspect suspect = {download->object, download->extents[0].content,
+                                           code == REPLICA_E_MISMATCH};
+    if (slot == NULL ||
+        !control_feature_is_supported(bucket->control, &question.to, GOSSIP_FEATURE_LIFETIMES))
+        return 0;
+    *slot = (struct report){download->object, bucket->time.now_ms + bucket->options.archive_ms};
+    return BUCKET_ASK(bucket, question, bucket_wire_suspect, &suspect, NULL, NULL);
+}
+
 static int wait_for_url(struct bucket_download *download);
 
 static int on_result(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -100,6 +132,8 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
         const int rv = wait_for_url(download);
         return rv != 0 ? rv : bucket_read_flush(download->reader);
     }
+    if (report_damage(download, answer->code) != 0)
+        return REPLICA_E_NOMEM;
     return answer->code == 0 ? download->done(bucket, download->context, answer)
                              : fail(download, answer->code, answer->reason);
 }

@@ -7,7 +7,7 @@
  * The prefix is claimed only after the metadata has been read, so a recovery that fails on bad metadata or is interrupted
  * leaves the former owner alone. The point is looked up again after the claim, because only then can no newer one count.
  *
- * A drill has only the first point, READING, SEALING and the inventory.
+ * A drill has only the first point, READING, SEALING and the inventory, and then WALKING, which finds the unreadable files.
  *
  * Invariant: the volume enters the registry last, when its only voter has all of it on disk. Until then nobody can read,
  * write, archive or collect it. Its other voters then learn it, as in any change of voters. */
@@ -37,7 +37,7 @@
     "this node cannot be a voter of the recovered volume; run the command on a voter that has the cluster "  \
     "key"
 
-enum stage { CALLING, READING, SEALING };
+enum stage { CALLING, READING, SEALING, WALKING };
 
 struct recovery {
     uint64_t token;
@@ -50,6 +50,7 @@ struct recovery {
     struct replica_buffer announced;
     uint64_t missing_objects;
     bool is_listed;
+    struct bucket_drill drill;
     uint64_t progress_ms;
 };
 
@@ -86,6 +87,7 @@ static void end(struct gossip_bucket *bucket, struct recovery *recovery)
     bucket_call_forget(bucket, recovery);
     bucket_recover_replica_destroy(bucket, &recovery->replica);
     replica_buffer_close(&recovery->announced);
+    bucket_recover_drill_close(&recovery->drill);
     free(recovery);
 }
 
@@ -153,13 +155,15 @@ static int succeed(struct gossip_bucket *bucket, struct recovery *recovery)
                                              .files = state->totals.files,
                                              .bytes = state->totals.bytes,
                                              .missing_objects = recovery->missing_objects,
+                                             .unreadable_files = recovery->drill.files,
+                                             .unreadable_bytes = recovery->drill.bytes,
                                              .is_fork = recovery->is_fork,
                                              .is_listed = recovery->is_listed};
     const int rv =
         replica_catalog_count_lost(replica_volume_map(replica), state->applied_seq, &result.lost_files);
     if (rv != 0)
         return rv;
-    gossip_answer_give(bucket->update, recovery->token, &result, sizeof result, NULL, true);
+    gossip_answer_give(bucket->update, recovery->token, &result, sizeof result, &recovery->drill.paths, true);
     end(bucket, recovery);
     return 0;
 }
@@ -218,12 +222,16 @@ static int fence_and_create(struct gossip_bucket *bucket, struct recovery *recov
 
 /* Missing data does not stop a recovery, because the other files are still worth having. */
 static int count_missing(struct gossip_bucket *bucket, void *context, const struct replica_object *object,
-                         bool is_present)
+                         bool is_present, bool is_retired)
 {
+    struct recovery *recovery = context;
     (void)bucket;
-    (void)object;
-    ((struct recovery *)context)->missing_objects += !is_present;
-    return 0;
+    recovery->missing_objects += !is_present && !is_retired;
+    /* If the set is full, the drill names too few files, but still counts all objects. */
+    return !is_present && recovery->request.is_drill &&
+                   bucket_id_set_add(&recovery->drill.missing, &object->id) == REPLICA_E_NOMEM
+               ? REPLICA_E_NOMEM
+               : 0;
 }
 
 static int take_inventory(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -232,7 +240,18 @@ static int take_inventory(struct gossip_bucket *bucket, void *context, const str
     recovery->is_listed = answer->code == 0;
     if (!recovery->request.is_drill)
         return fence_and_create(bucket, recovery);
-    return recovery->is_listed ? succeed(bucket, recovery) : fail_call(bucket, recovery, answer);
+    recovery->stage = WALKING;
+    bucket->update->again = true;
+    return recovery->is_listed ? 0 : fail_call(bucket, recovery, answer);
+}
+
+static int continue_drill(struct gossip_bucket *bucket, struct recovery *recovery)
+{
+    const int rv = bucket_recover_drill_walk(&recovery->drill,
+                                             attached_volume_replica(bucket->table, &recovery->entry.id),
+                                             &bucket->update->reads);
+    bucket->update->again = true;
+    return rv == 0 ? succeed(bucket, recovery) : rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
 static int begin_inventory(struct gossip_bucket *bucket, struct recovery *recovery)
@@ -501,6 +520,8 @@ static void report_progress(struct gossip_bucket *bucket, struct recovery *recov
 static int advance(struct gossip_bucket *bucket, struct recovery *recovery)
 {
     char reason[BUCKET_REASON_MAX] = "";
+    if (recovery->stage == WALKING)
+        return continue_drill(bucket, recovery);
     const int rv = recovery->stage == READING
                        ? bucket_recover_replica_read(bucket, recovery->replica, reason)
                        : bucket_recover_replica_seal(bucket, recovery->replica, &recovery->announced, reason);
@@ -524,7 +545,7 @@ static int tick(struct gossip_bucket *bucket)
         report_progress(bucket, recovery);
         if (recovery->replica != NULL)
             bucket_recover_replica_keep(recovery->replica);
-        if (recovery->stage != READING && recovery->stage != SEALING)
+        if (recovery->stage == CALLING)
             continue;
         if (chosen != NULL)
             gossip_update_wake(bucket->update, bucket->time.now_ms + 1);

@@ -1,11 +1,13 @@
 /* Recovery of a volume from its bucket (gossip/bucket_recover.h).
  *
  *   bucket_recover.c          the sequence of a recovery
- *   bucket_recover_replica.c  builds the new volume's replica from a point */
+ *   bucket_recover_replica.c  builds the new volume's replica from a point
+ *   bucket_recover_drill.c    finds the files that would not come back */
 #ifndef GOSSIP_SRC_BUCKET_RECOVER_H
 #define GOSSIP_SRC_BUCKET_RECOVER_H
 
 #include "bucket/bucket.h"
+#include "bucket/bucket_id_set.h"
 #include "bucket/format/bucket_record.h"
 #include "gossip/answer.h"
 #include "gossip/bucket_recover.h"
@@ -17,6 +19,20 @@ int bucket_recover_request(struct gossip_bucket *bucket, uint64_t token,
                            const struct gossip_bucket_recovery *request);
 /* The caller of a request has gone. The recovery ends, unless it has claimed the prefix already. */
 void bucket_recover_cancel(struct gossip_bucket *bucket, uint64_t token);
+
+/* bucket_recover_drill.c */
+
+/* Caller-owned, and zeroed at first. */
+struct bucket_drill {
+    struct bucket_id_set missing; /* objects, retired or not */
+    uint64_t files, bytes;        /* that are unreadable */
+    struct replica_buffer paths;  /* as in gossip/bucket_recover.h */
+    struct replica_buffer position;
+};
+/* Continues a walk over the replica's files. Errors: AGAIN, CORRUPT, IO, NOMEM. */
+int bucket_recover_drill_walk(struct bucket_drill *drill, const struct replica_volume *replica,
+                              size_t *reads);
+void bucket_recover_drill_close(struct bucket_drill *drill);
 
 /* bucket_recover_replica.c */
 

@@ -10,7 +10,8 @@
  * again. After a failed upload, a last scan decides whether the voters may take the rest.
  *
  * Invariant: voters count the claims within a commit's deps. So when a stage is done, no content that this node has
- * written is covered within its deps only with the help of another node's claims. */
+ * written is covered within its deps only with the help of another node's claims. Voters also count the losses within the
+ * deps, so a lost content that this node has is treated as if another node had claimed it. */
 #include "bucket/write/bucket_stage.h"
 
 #include "bucket/format/bucket_wire.h"
@@ -73,6 +74,7 @@ struct stage {
     bool has_claimed;   /* An item that stays is claimed by others. */
     /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
     bool is_ahead;
+    bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */
     uint64_t releases; /* of the volume, when the scan began */
     uint64_t check_at_ms;
@@ -471,6 +473,22 @@ static int examine_catalog(struct gossip_bucket *bucket, const struct stage *sta
     return rv;
 }
 
+static int can_repair(struct gossip_bucket *bucket, const struct stage *stage,
+                      const struct replica_content_id *content, bool is_own, bool *ret_can)
+{
+    const struct replica_volume *replica = bucket_replica(bucket, stage->volume);
+    *ret_can = false;
+    if (!stage->has_losses || REPLICA_MUTANT(BUCKET_LEAVE_LOST_TO_VOTERS))
+        return 0;
+    bucket->update->reads += 2;
+    if (replica_id_is_zero(&stage->origin) &&
+        replica_contents_state(bucket->contents, content) < REPLICA_CONTENTS_FILLED &&
+        !(is_own && replica_contents_is_derived(bucket->contents, content)))
+        return 0;
+    return replica_catalog_is_lost(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                   content, ret_can);
+}
+
 /* A content that the volume has already is in the bucket or on the voters. It needs an upload only if this node has written
  * it again, and would otherwise rely on another node's claim or on a retired object. */
 static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage, struct item *item,
@@ -483,7 +501,10 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
     int rv = replica_map_refers(bucket->map, &stage->volume->id, &item->content, &verdict.is_in_volume);
     bucket->update->reads += 2;
     *ret_needs = false;
-    if (rv != 0 || (verdict.is_in_volume && !is_own && !insists))
+    if (rv == 0)
+        rv = can_repair(bucket, stage, &item->content, is_own, ret_needs);
+    item->is_claimed_by_others = *ret_needs;
+    if (rv != 0 || *ret_needs || (verdict.is_in_volume && !is_own && !insists))
         return rv;
     if (!is_copy && replica_contents_state(bucket->contents, &item->content) < REPLICA_CONTENTS_FILLED &&
         !replica_contents_is_derived(bucket->contents, &item->content))
@@ -562,8 +583,12 @@ static int work(struct gossip_bucket *bucket, struct stage *stage)
     const enum stage_phase phase = stage->phase;
     int rv = 0;
     if (phase == SCANNING && stage->at == 0) {
-        const struct replica_vector *applied =
-            &replica_volume_state(bucket_replica(bucket, stage->volume))->applied;
+        const struct replica_volume *replica = bucket_replica(bucket, stage->volume);
+        const struct replica_vector *applied = &replica_volume_state(replica)->applied;
+        uint64_t lost_n = 0;
+        rv = replica_catalog_count_lost(replica_volume_map(replica),
+                                        replica_volume_state(replica)->applied_seq, &lost_n);
+        stage->has_losses = lost_n > 0;
         (void)replica_vector_join(&stage->status.deps, applied);
         stage->volume->stages->generation +=
             replica_vector_covers(applied, &stage->volume->stages->unapplied);

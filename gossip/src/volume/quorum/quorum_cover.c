@@ -3,6 +3,7 @@
  * retired object finds the content, either in a need record or in the map. */
 #include "volume/quorum/quorum_voter.h"
 
+#include "cluster/control/control.h"
 #include "gossip/rpc.h"
 #include "replica/backlog.h"
 #include "replica/catalog.h"
@@ -146,6 +147,39 @@ static int is_covered(const struct gossip_quorum *quorum, const struct attached_
     return rv != 0 ? rv : judge.error;
 }
 
+/* An older writer leaves rewritten data to the voters, and an older voter would wait for lost data forever. */
+static bool involves_older_node(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                                const struct replica_delta *delta)
+{
+    struct gossip_seats seats;
+    gossip_configuration_seats(&entry_of(quorum, attached)->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (control_feature_is_lacking(quorum->control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES))
+            return true;
+    return control_feature_is_lacking(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES);
+}
+
+/* A lost content holds up neither a new voter, a tag, nor a commit that preceded the loss. Any other commit may be writing it
+ * again. But a writer that has seen the loss uploads the data if it has it (bucket_stage.c), so it only renames or copies. */
+static int counts_as_lost(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                          const struct replica_delta *delta, const struct replica_content_id *content,
+                          struct gossip_update *update, bool *ret_counts)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    const struct judge judge = {.volume = attached->volume, .delta = delta, .update = update};
+    struct replica_stamp loss;
+    const int rv =
+        replica_catalog_loss(replica_volume_map(attached->volume), state->applied_seq, content, &loss);
+    update->reads++;
+    *ret_counts = rv == 0 && !replica_stamp_is_zero(&loss);
+    if (!*ret_counts || delta == NULL || delta->tag.action != REPLICA_TAG_NONE ||
+        (delta->stamp_hlc != 0 && delta->stamp_hlc < loss.hlc &&
+         replica_vector_covers_dot(&state->applied, &delta->dot)))
+        return rv;
+    *ret_counts = false;
+    return involves_older_node(quorum, attached, delta) ? 0 : has_writer_seen(&judge, &loss, ret_counts);
+}
+
 /* Whether the map shows all locations on which the writer may rely. */
 static bool knows_locations(const struct gossip_quorum *quorum, const struct attached_volume *attached,
                             const struct replica_delta *delta)
@@ -196,12 +230,7 @@ int quorum_cover_count(const struct gossip_quorum *quorum, struct attached_volum
         return REPLICA_E_BUSY;
     }
     *ret_counts = is_here || covered;
-    /* A lost content must hold up neither a new voter nor a tag. Any other commit may be writing it again. */
-    if (*ret_counts || (delta != NULL && delta->tag.action == REPLICA_TAG_NONE))
-        return 0;
-    update->reads++;
-    return replica_catalog_is_lost(replica_volume_map(attached->volume),
-                                   replica_volume_state(attached->volume)->applied_seq, content, ret_counts);
+    return *ret_counts ? 0 : counts_as_lost(quorum, attached, delta, content, update, ret_counts);
 }
 
 /* Closures that wait */
@@ -221,6 +250,8 @@ static int continue_pass(const struct gossip_quorum *quorum, struct attached_vol
         }
         if (!replica_content_id_equal(&content, &closure->delta.ops_content))
             rv = is_covered(quorum, attached, &closure->delta, &content, update, &covered);
+        if (rv == 0 && !covered && !replica_content_id_equal(&content, &closure->delta.ops_content))
+            rv = counts_as_lost(quorum, attached, &closure->delta, &content, update, &covered);
         if (rv != 0)
             return rv;
         if (covered && replica_closure_arrived(closure, &content)) /* Another content may take its slot. */

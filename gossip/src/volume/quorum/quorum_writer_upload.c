@@ -118,8 +118,10 @@ static int note_result(struct gossip_quorum *quorum, struct commit *commit, cons
              entry->bucket.address, status->reason);
     if (!status->is_fatal && !REPLICA_MUTANT(BUCKET_FAIL_WITH_UPLOAD))
         return 0;
-    return quorum_writer_upload_fail(quorum, commit, REPLICA_E_UNAVAILABLE,
-                                     "another node's upload of the same data is not verified yet", update);
+    return quorum_writer_upload_fail(
+        quorum, commit, REPLICA_E_UNAVAILABLE,
+        "another node's upload of the same data is not verified yet, or the bucket has lost that data",
+        update);
 }
 
 int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commit, int code,

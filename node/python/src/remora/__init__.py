@@ -16,6 +16,7 @@ from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Space, Spa
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
 from .purges import Purge, PurgeStatus
+from .recovery import Drill
 from .show import CommitChange, CommitDetails
 from .trees import Difference
 from .volume import Volume
@@ -31,6 +32,7 @@ __all__ = [
     "CommitDetails",
     "Conflict",
     "Difference",
+    "Drill",
     "Error",
     "FileEntry",
     "FileEntryType",

@@ -28,6 +28,7 @@ class BucketStatus:
     fenced: bool  # another volume has taken over the prefix, so this one is read-only
     error: str | None  # why the voters cannot write to the bucket
     encrypted: bool = False
+    lost_files: int = 0  # files and earlier versions whose data could not be repaired
 
 
 def _encryption(socket: str, encrypt: bool) -> dict[str, Any]:
@@ -49,7 +50,7 @@ def parameters(socket: str, choice: Choice, encrypt: bool) -> dict[str, Any]:
 
 def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt: bool = False) -> BucketStatus:
     """Returns the status of the volume's [bucket](../guides/buckets.md): `url`, `size`, `objects`, `backlog`, `lag`,
-    `lag_commits`, `recovery_point`, `fenced`, `encrypted` and `error`. With `url`, it first gives the volume that
+    `lag_commits`, `recovery_point`, `fenced`, `encrypted`, `lost_files` and `error`. With `url`, it first gives the volume that
     bucket, which is [encrypted](../guides/buckets.md#encryption) if `encrypt` is true. With
     `wait`, it returns once every earlier commit can be recovered from the bucket. Raises Invalid if there is no bucket.
 
@@ -69,4 +70,5 @@ def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt:
         fenced=status["fenced"],
         error=status["error"],
         encrypted=status.get("encrypted", False),
+        lost_files=status.get("lost_files", 0),
     )

@@ -3,11 +3,48 @@
 from __future__ import annotations
 
 import warnings
-from datetime import datetime
+from dataclasses import dataclass
+from datetime import datetime, timezone
 
 from .connection import default_socket
 from .tags import format_time
 from .view import call
+
+
+@dataclass(frozen=True)
+class Drill:
+    complete: bool  # a recovery would get all files, tags and earlier versions
+    recovery_point: datetime
+    files: int
+    size: int
+    missing_objects: int
+    lost_files: int  # files and earlier versions that the owner could not repair
+    unreadable_files: int  # current files whose data would not be recovered
+    unreadable: tuple[str, ...]  # the paths of up to 1,000 of them
+
+
+def recover_drill(
+    bucket: str, *, at: datetime | str | None = None, allow_unencrypted: bool = False, socket: str | None = None
+) -> Drill:
+    """Runs a [restore drill](../guides/buckets.md#a-restore-drill), which only reads the bucket. Returns what `recover` would
+    get: `complete`, `recovery_point`, `files`, `size`, `missing_objects`, `lost_files`, `unreadable_files`, and the first
+    paths of those in `unreadable`.
+
+        remora.Volume.recover_drill("s3://models/weights").complete
+    """
+    time = format_time(at) if isinstance(at, datetime) else at
+    source = {"from": bucket, "allow_unencrypted": allow_unencrypted}
+    answer = call(socket or default_socket(), "volume.recover_drill", name="drill", at=time, **source)
+    return Drill(
+        complete=not (answer["missing_objects"] or answer["lost_files"] or answer["unreadable_files"]),
+        recovery_point=datetime.fromtimestamp(answer["point_ms"] / 1000, timezone.utc),
+        files=answer["files"],
+        size=answer["bytes"],
+        missing_objects=answer["missing_objects"],
+        lost_files=answer["lost_files"],
+        unreadable_files=answer["unreadable_files"],
+        unreadable=tuple(answer["unreadable"]),
+    )
 
 
 def recover(
@@ -27,7 +64,7 @@ def recover(
     answer = call(socket or default_socket(), "volume.recover", name=name, at=time, force=force, **source)
     if answer["forked"]:
         warnings.warn(f"the former owner of {bucket} was alive, so volume {name} may be a fork", stacklevel=2)
-    if answer.get("missing_objects"):
+    if answer.get("missing_objects") or answer.get("lost_files"):
         warnings.warn(
             f"data objects are missing or damaged in {bucket}; `remora volume fsck {name}` lists the affected files",
             stacklevel=2,

@@ -76,6 +76,7 @@ class Volume:
     rename = Call(_rename)
     delete = Call(_delete)
     recover = Call(recovery.recover)
+    recover_drill = Call(recovery.recover_drill)
 
     def __init__(self, name: str, socket: str, mount_options: dict[str, Any] | None = None) -> None:
         """Use `from_name`."""

@@ -32,6 +32,20 @@ static int read_time(struct api_call *call, struct gossip_bucket_recovery *recov
     return 0;
 }
 
+static void pack_unreadable(struct api_call *call, const struct gossip_bucket_recovered *result)
+{
+    struct replica_pack_reader paths =
+        GOSSIP_ANSWER_TAIL(struct gossip_bucket_recovered, call->answer, call->answer_n);
+    const char *path;
+    size_t n;
+    api_pack_uint(&call->result, "unreadable_files", result->unreadable_files);
+    api_pack_uint(&call->result, "unreadable_bytes", result->unreadable_bytes);
+    api_pack_list(&call->result, "unreadable");
+    while (replica_pack_read_str(&paths, REPLICA_PATH_MAX, &path, &n) == 0)
+        api_pack_str(&call->result, NULL, path, n);
+    api_pack_end(&call->result);
+}
+
 static void reply_recovered(struct api_call *call)
 {
     const struct recovering *recovering = call->state;
@@ -52,6 +66,8 @@ static void reply_recovered(struct api_call *call)
     api_pack_uint(&call->result, "missing_objects", result.missing_objects);
     api_pack_uint(&call->result, "lost_files", result.lost_files);
     api_pack_bool(&call->result, "data_listed", result.is_listed);
+    if (recovering->recovery.is_drill)
+        pack_unreadable(call, &result);
     api_call_reply(call);
 }
 

@@ -351,17 +351,27 @@ static bool read_lost(const struct replica_version *version, struct replica_cont
            ret_content->length <= REPLICA_CONTENT_SIZE_MAX;
 }
 
-int replica_catalog_is_lost(const struct replica_map *map, uint64_t seq,
-                            const struct replica_content_id *content, bool *ret_is)
+int replica_catalog_loss(const struct replica_map *map, uint64_t seq,
+                         const struct replica_content_id *content, struct replica_stamp *ret_stamp)
 {
     const struct replica_id id = replica_catalog_content_id(content);
     struct replica_content_id found;
     struct replica_version version;
     replica_version_init(&version);
     const int rv = get_by_id(map, seq, CATALOG_LOST, &id, &version);
-    *ret_is = rv == 0 && read_lost(&version, &found) && replica_content_id_equal(&found, content);
+    const bool is_lost = rv == 0 && read_lost(&version, &found) && replica_content_id_equal(&found, content);
+    *ret_stamp = is_lost ? version.stamp : (struct replica_stamp){.hlc = 0};
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int replica_catalog_is_lost(const struct replica_map *map, uint64_t seq,
+                            const struct replica_content_id *content, bool *ret_is)
+{
+    struct replica_stamp stamp;
+    const int rv = replica_catalog_loss(map, seq, content, &stamp);
+    *ret_is = !replica_stamp_is_zero(&stamp);
+    return rv;
 }
 
 int replica_catalog_count_lost(const struct replica_map *map, uint64_t seq, uint64_t *ret_n)

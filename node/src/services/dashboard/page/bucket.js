@@ -10,8 +10,9 @@ function describe(status, now) {
   const lag = status.lag_commits > 0 || status.backlog > 0 ? `lags by ${count(Math.round(status.lag_ms / 1000))} s, ${bytes(status.backlog)} to upload` : "no lag";
   const point = status.recovery_point_ms === null ? "no recovery point yet" : `recovery point ${ago(status.recovery_point_ms, now)}`;
   const requests = `${plural(status.this_node.requests, "request")} from this node, ${count(status.this_node.errors)} failed`;
+  const lost = status.lost_files > 0 ? `. The data of ${plural(status.lost_files, "file")} is lost` : "";
   const error = status.error ?? status.this_node.error;
-  return `${bytes(status.size)} in ${plural(status.objects, status.encrypted ? "encrypted object" : "object")}, ${lag}, ${point}, ${requests}${error === null ? "" : `. Error: ${shown(error)}`}`;
+  return `${bytes(status.size)} in ${plural(status.objects, status.encrypted ? "encrypted object" : "object")}, ${lag}, ${point}, ${requests}${lost}${error === null ? "" : `. Error: ${shown(error)}`}`;
 }
 
 /** @param {import("./main.js").Store} store @param {string} name */

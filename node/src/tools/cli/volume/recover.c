@@ -31,19 +31,36 @@ static void print_recovered(const struct cli *cli, const struct cli_value *resul
     cli_print_answer(cli, result);
 }
 
+static void print_unreadable(const struct cli *cli, const struct cli_value *result)
+{
+    const unsigned long long more =
+        cli_value_number(result, "unreadable_files") - cli_value_count(result, "unreadable");
+    if (cli->json)
+        return;
+    CLI_EACH (path, result, "unreadable")
+        printf("/%s: its data would not be recovered\n", cli_value_label(path, NULL));
+    if (more > 0)
+        printf("and %llu more\n", more);
+    fflush(stdout);
+}
+
 static int print_drill(const struct cli *cli, const struct cli_value *result)
 {
     const unsigned long long files = cli_value_number(result, "files"),
+                             unreadable = cli_value_number(result, "unreadable_files"),
                              missing = cli_value_number(result, "missing_objects"),
                              lost = cli_value_number(result, "lost_files");
-    cli_say(cli, "%llu %s (%s) would be recovered from the recovery point of %s", files,
-            replica_plural(files, "file", "files"), CLI_SIZE(cli_value_number(result, "bytes")),
-            CLI_TIME(cli_value_number(result, "point_ms")));
+    cli_say(cli,
+            "the recovery point of %s has %llu %s (%s), of which %llu would be recovered with their data",
+            CLI_TIME(cli_value_number(result, "point_ms")), files, replica_plural(files, "file", "files"),
+            CLI_SIZE(cli_value_number(result, "bytes")), files > unreadable ? files - unreadable : 0);
+    print_unreadable(cli, result);
     cli_print_answer(cli, result);
-    if (missing == 0 && lost == 0)
+    if (unreadable == 0 && missing == 0 && lost == 0)
         return 0;
     return cli_fail(CLI_FAILED,
-                    "the recovery would be incomplete (missing or damaged objects: %llu, lost files: %llu); "
+                    "the recovery would be incomplete (missing or damaged objects: %llu, lost files and "
+                    "earlier versions: %llu); "
                     "run `remora volume verify` on the volume",
                     missing, lost);
 }

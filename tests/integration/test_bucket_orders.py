@@ -198,7 +198,7 @@ class AnyServer(WithShells):
             self.proxy.inject("PUT", "wrong_request", "cut_request")
             self.voter(PUT, key, bytes=INDEX, extents=extents, digest=digest, **url)
             self.assertTrue(self.stored(key) == INDEX + data)
-        self.assertEqual(sum(request.method == "PUT" for request in self.proxy.requests), 6)
+        self.assertEqual(sum(request.method == "PUT" and ".remora-check-" not in request.target for request in self.proxy.requests), 6)
 
     def test_a_cut_download_resumes_and_wrong_bytes_are_requested_again(self):
         datas = [os.urandom(100_000) for _ in range(9)]

@@ -167,14 +167,14 @@ static void edits_at_once(void **state)
 {
     bool go = false;
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT, .edit = wait_for_go, .context = &go};
-    struct world_call *calls[EDITS_MAX];
+    struct world_call *calls[VIEW_EDITS_MAX];
     struct test_three three;
     (void)state;
     begin(&three, 3);
     request.view = three.views[3];
-    fill(&three, &request, calls, EDITS_MAX);
+    fill(&three, &request, calls, VIEW_EDITS_MAX);
     go = true;
-    expect_all(&three, calls, EDITS_MAX);
+    expect_all(&three, calls, VIEW_EDITS_MAX);
     test_three_end(&three);
 }
 

@@ -59,8 +59,7 @@ target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)
 target_link_options(test_node_file_ahead PRIVATE LINKER:--wrap=node_request LINKER:--wrap=node_now_ms)
 target_link_options(test_node_runs PRIVATE LINKER:--wrap=node_step LINKER:--wrap=node_wire_endpoint LINKER:--wrap=node_derived_fetch)
 target_link_options(test_node_bench_answer PRIVATE LINKER:--wrap=node_now_ms LINKER:--wrap=node_get_config LINKER:--wrap=node_wire_tell)
-set(REVOKER_WRAPS node_get_keyring node_get_transport node_get_peer node_transport_drop_revoked node_wire_tell store_record_write
-    gossip_peer_rpc gossip_peer_member gossip_member_changes gossip_member_pick)
+set(REVOKER_WRAPS node_get_keyring node_get_transport node_transport_drop_revoked store_record_write gossip_member_changes gossip_member_pick)
 list(TRANSFORM REVOKER_WRAPS PREPEND LINKER:--wrap=)
 target_link_options(test_node_revoker PRIVATE ${REVOKER_WRAPS})
 target_link_options(test_node_ports PRIVATE LINKER:--wrap=node_port_borrow)
@@ -93,6 +92,8 @@ endif()
 
 # remora-sim with the switches of replica/mutant.h, and with those tests to catch what they remove. Never installed. Only in plain builds: what a
 # sanitizer adds is for the code as it is.
+list(REMOVE_ITEM SCHEDULES test_world_replace) # It counts the calls of the kv.
+target_link_options(test_world_replace PRIVATE LINKER:--wrap=replica_kv_get LINKER:--wrap=replica_kv_cursor_open)
 list(REMOVE_ITEM SCHEDULES test_kv test_contents_draft_small test_kv_leveldb test_kv_wipe test_contents_lives test_contents_backlog test_contents_writeback test_contents_write) # each replaces a system call
 if(SCHEDULES AND SLOW EQUAL 1)
   set(declarations)

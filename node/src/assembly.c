@@ -116,6 +116,8 @@ static int start_stage(struct node *node, void *context, enum node_start_stage s
     case NODE_START_STORE:
         return start_with_store(node, parts, ret_message);
     case NODE_START_PEER:
+        gossip_revocation_attach(gossip_peer_revocation(node_get_peer(node)), &NODE_REVOKER_SET,
+                                 parts->revoker);
         return node_mounts_new(node, node_get_store(node)->log, &parts->mounts);
     case NODE_START_MAP:
         return start_serving(node, parts, ret_message);

@@ -16,6 +16,7 @@
 #include "damage.h"
 #include "gossip/bucket_check.h"
 #include "gossip/peer.h"
+#include "gossip/rpc.h"
 #include "memory_contents.h"
 #include "peer/peer.h"
 #include "replica/image.h"
@@ -501,9 +502,13 @@ static void read_payload(struct world *world, size_t n, struct replica_buffer *p
     }
 }
 
+#define SURVEY_FROM 224 /* From this byte on, the module is that of surveys and of the records of readers. */
+
 static void say(struct world *world)
 {
-    enum gossip_module module = (enum gossip_module)(next(world) % GOSSIP_MODULE_N);
+    const uint8_t choice = next(world);
+    enum gossip_module module =
+        (enum gossip_module)(choice >= SURVEY_FROM ? GOSSIP_MODULE_SURVEY : choice % GOSSIP_MODULE_N);
     uint8_t type = next(world);
     size_t from = 1 + next(world) % (MEMBERS - 1), n = next(world);
     struct replica_buffer payload;

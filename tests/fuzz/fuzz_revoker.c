@@ -9,8 +9,8 @@ static const struct replica_id WATCHED = {{1}};
 static void pack_valid(uint8_t type, struct replica_buffer *out)
 {
     replica_pack_array(out, 2);
-    replica_pack_id(out, type <= NODE_REVOKER_LIST ? &fixture.cluster_key : &WATCHED);
-    if (type == NODE_REVOKER_DIGEST)
+    replica_pack_id(out, type <= GOSSIP_REVOCATION_LIST ? &fixture.cluster_key : &WATCHED);
+    if (type == GOSSIP_REVOCATION_DIGEST)
         replica_pack_id(out, &WATCHED);
     else
         node_revoked_pack(node_revoker_set(fixture.revoker), NULL, &WATCHED, out);
@@ -18,7 +18,7 @@ static void pack_valid(uint8_t type, struct replica_buffer *out)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct node_revoker_push push = {.call.id = WATCHED};
+    struct gossip_revocation_push push = {.call.id = WATCHED};
     struct replica_buffer payload = {.size = 0};
     if (fixture.revoker == NULL)
         fixture_open(REVOKED);
@@ -31,10 +31,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         for (size_t i = 2, at = data[1] - 1u; i < n && at < payload.size; i++, at++)
             payload.data[at] ^= data[i];
     }
-    node_revoker_tick(fixture.revoker);
+    fixture_tick();
     gossip_rpc_add(&push.call, &PARTNER.store);
     gossip_rpc_add(&push.call, &STRANGER.store);
-    node_revoker_push(fixture.revoker, &push);
+    gossip_revocation_push(&fixture.revocation, &push);
     fixture_receive(&STRANGER, data[0], &payload);
     assert(gossip_rpc_find(&push.call, &PARTNER.store)->state != GOSSIP_RPC_ANSWERED);
     gossip_rpc_close(&push.call);

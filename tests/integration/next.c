@@ -40,7 +40,7 @@ int __wrap_node_transport_start(struct node_transport *transport, const struct n
 {
     struct node_transport_self next = *self;
     const char *without = getenv("REMORA_WITHOUT");
-    if (without != NULL && atoi(without) == NODE_MODULE_REVOCATION)
+    if (without != NULL && atoi(without) == GOSSIP_MODULE_REVOCATION)
         next.hello.features &= ~NODE_FEATURE_REVOCATION;
     next.hello.protocol_max++;
     next.hello.features |= UINT64_C(1) << 40;

@@ -64,7 +64,7 @@ class Fleet:
     def live(self):
         with self.lock:
             number = next(self.numbers)
-            node = self.cluster.add(f"sidecar{number}")
+            node = self.cluster.add(f"sidecar{number}", "--ephemeral")
         rng = random.Random(number)
         steps = [self.join, self.read_model, self.write, self.commit]
         fatal = rng.choices(steps, [1, 1, 1, 5])[0] if number % 3 == 0 else None

@@ -8,7 +8,7 @@ import bucket_cluster
 import buckets
 import remora
 from test_leases import ask
-from test_purge import MIB, found, put
+from test_purge import MIB, found, put, wait_complete
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 
@@ -41,7 +41,10 @@ class Previous(unittest.TestCase):
         writer.cli("tag", volume, writer.name)
         other.cli("tag", volume, writer.name, check=2)
         self.assert_files(cluster.nodes, f"{volume}@{writer.name}", {**files, "/secret": secret})
-        purger.cli("purge", volume, "/secret", "--force")
+        status = json.loads(purger.cli("purge", volume, "/secret", "--force", "--json", check=4).stdout)["status"][volume]
+        # An older voter records no readers. An older purger shows that entry by its store id.
+        self.assertIn([one["node"] for one in status["nodes"] if one["state"] != "confirmed"], (["unrecorded-readers"], ["0" * 32]))
+        self.assertFalse(status["running"])
         for node in cluster.nodes:
             if node.program == PREVIOUS:  # 0.2 can confirm before it has removed the file's draft.
                 remora.wait_for("the draft is removed", lambda: not found(node, secret))
@@ -81,6 +84,9 @@ class Previous(unittest.TestCase):
                     node.program = remora.REMORA
                     node.start().wait_cluster()
             self.assert_files(cluster.nodes, "v@second", files)
+            cluster[1].cli("purge", "v", "--status", check=4)
+            remora.wait_for("no voter is older", lambda: cluster[1].cli("cluster", "forget", "unrecorded-readers", check=None).returncode == 0)
+            wait_complete(cluster[1])
         successor = bucket_cluster.BucketCluster(1, server=server)
         successor[1].program = minority
         with successor:

@@ -101,22 +101,43 @@ class InCluster(unittest.TestCase):
             wait_complete(voter)
             self.assertEqual((answer(voter, "volume", "info", "v")["files"], found(voter, *secrets), found(cache, *secrets)), (0, [], []))
 
-    def test_a_restarted_voter_lists_a_cache_that_is_offline(self):
+    def test_restarted_voters_wait_for_exactly_the_readers_until_they_are_forgotten(self):
         cluster = remora.Cluster(3)
-        cache = cluster.add("cache")
+        cache, sidecar, stranger = cluster.add("cache"), cluster.add("sidecar", "--ephemeral"), cluster.add("stranger")
         with cluster:
-            cluster[1].cli("volume", "create", "v")
-            put(cache, "/secret", 100)
-            store = cache.wait_cluster()["store"].hex()
-            remora.wait_for("the voters know the cache", lambda: all(b"cache" in cluster[i].cli("cluster", "members").stdout for i in (2, 3)))
-            self.assertEqual(cache.stop(), 0)
-            cluster[1].cli("purge", "v", "/secret", "--no-wait")
-            for i in (2, 3):
-                remora.wait_for("the departure", lambda: states(answer(cluster[i], "purge", "v", "--status", check=4))["cache"] == "offline")
-            self.assertEqual(cluster[1].stop(), 0)
-            cluster[1].start().wait_cluster()
-            remora.wait_for("all voters confirm", lambda: states(answer(cluster[1], "purge", "v", "--status", check=4)) in [
-                {"n1": "confirmed", "n2": "confirmed", "n3": "confirmed", name: "offline"} for name in (store, "cache")], 120 * remora.SLOW)
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            secret = put(voter, "/secret", 100)
+            for node in cache, sidecar:
+                self.assertEqual(node.cli("cat", "v", "/secret").stdout, secret)
+            self.assertIn(b"cache is online", voter.cli("cluster", "forget", "cache", check=2).stderr)
+            for node in cache, sidecar, stranger:
+                self.assertEqual(node.stop(), 0)
+            voter.cli("purge", "v", "/secret", "--no-wait")
+
+            def awaits_only_the_cache():
+                return states(answer(voter, "purge", "v", "--status", check=4)) == {
+                    "n1": "confirmed", "n2": "confirmed", "n3": "confirmed", "cache": "offline"}
+
+            remora.wait_for("the voters confirm", awaits_only_the_cache, 120 * remora.SLOW)
+            for i in 1, 2, 3:
+                cluster[i].kill()
+            for i in 1, 2, 3:
+                cluster[i].start()
+            voter.wait_cluster()
+            remora.wait_for("the restarted voters confirm", awaits_only_the_cache, 120 * remora.SLOW)
+
+            for words in [], ["--dead-for", "soon"]:
+                voter.cli("cluster", "forget", *words, check=2)
+            self.assertEqual(answer(voter, "cluster", "forget", "nobody", "--dead-for", "30d"),
+                             {"forgotten": [], "online": [], "unknown": ["nobody"], "unreached": []})
+            self.assertEqual(voter.cli("cluster", "forget", "cache").stdout, b"forgot cache\n")
+            wait_complete(voter)
+            self.assertTrue(found(cache, secret))
+            cache.start()
+            remora.wait_for("the cache erases the file", lambda: states(answer(voter, "purge", "v", "--status", check=None)).get("cache") == "confirmed",
+                            120 * remora.SLOW)
+            self.assertEqual(found(cache, secret), [])
 
     def test_the_guide(self):
         session = guides.session("guides/purge.md", "Erasing a file")

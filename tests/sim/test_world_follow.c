@@ -311,6 +311,7 @@ static void only_a_reader_may_subscribe(void **state)
         world_say(scene.world, 0, &stranger, GOSSIP_MODULE_REPLICATION, SUBSCRIBE, &payload, NULL), 0);
     assert_int_equal(gossip_peer_malformed(world_peer(scene.world, 0)), 2);
     stranger.every_volume = true;
+    test_introduce(scene.world, 0, &stranger, &scene.volume);
     assert_int_equal(
         world_say(scene.world, 0, &stranger, GOSSIP_MODULE_REPLICATION, SUBSCRIBE, &payload, NULL), 1);
     assert_int_equal(

@@ -7,8 +7,8 @@
 
 #include <stdio.h>
 
-#define POLL_MS   2000  /* of readiness.c */
-#define POLLS_MAX 32    /* of readiness.c */
+#define POLL_MS   2000  /* of quorum_readiness.c */
+#define POLLS_MAX 32    /* of quorum_readiness.c */
 #define SETTLE_MS 10000 /* enough for an election, and for voters to catch up */
 #define TEXT_MAX  512
 

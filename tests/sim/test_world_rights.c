@@ -641,6 +641,7 @@ static void a_credential_allows_what_the_table_says(void **state)
     struct rights rights;
     (void)state;
     begin(&rights, NULL);
+    test_introduce(rights.world, rights.leader, &columns[1], &rights.three.volume);
     for (size_t i = 0; i < sizeof ROWS / sizeof ROWS[0]; i++) {
         char got[8] = "";
         for (size_t j = 0; j < columns_n; j++) {

@@ -3,8 +3,6 @@
 
 #include "gossip/lease.h"
 #include "gossip/survey.h"
-#include "replica/purge.h"
-#include "sim/purge.h"
 
 #define ROOMY_MS   120000
 #define REPEAT_MS  100
@@ -267,66 +265,6 @@ static void test_a_node_without_voters_is_its_own_arbiter(void **state)
 
 /* Surveys */
 
-static void survey(size_t node, struct gossip_rpc_call *call)
-{
-    const struct replica_id id = gossip_rpc_id(world_now(three.world));
-    assert_int_equal(gossip_survey_start(rpc_of(node), &three.volume, &id, call), 0);
-    await(call);
-}
-
-/* Loses the first message of a survey on each link. */
-static int lose_first(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
-{
-    unsigned *seen = context;
-    (void)type;
-    return (int)module == GOSSIP_MODULE_SURVEY && seen[from * NODES + to]++ == 0;
-}
-
-static void test_a_survey_confirms_a_purge_under_loss(void **state)
-{
-    (void)state;
-    unsigned seen[NODES * NODES] = {0};
-    struct gossip_rpc_call call;
-    assert_int_equal(world_cluster_enable_features(
-                         three.world, 0, gossip_control_volume(rpc_of(0)->control, &three.volume)->name),
-                     0);
-    test_publish(&three, 0, WORLD_SECRET, "a password that nobody should have committed");
-    assert_int_equal(world_view_reload(three.world, 0, &three.views[0]), 0);
-    assert_int_equal(
-        world_call_wait(three.world, world_purge_start(three.world, 0, &three.views[0], WORLD_SECRET)), 0);
-    world_run_for(three.world, 15000);
-    world_network_set_filter(three.world, lose_first, seen);
-    survey(CACHE, &call);
-    const struct replica_id digest = replica_purge_state(world_volume(three.world, 0, &three.volume))->digest;
-    assert_false(replica_id_is_zero(&digest));
-    for (size_t node = 0; node < NODES; node++) {
-        const struct gossip_survey_report *report = target_of(&call, node)->answer;
-        assert_non_null(report);
-        assert_int_equal(report->progress, GOSSIP_PURGE_DONE);
-        assert_memory_equal(&report->digest, &digest, sizeof digest);
-    }
-    gossip_rpc_close(&call);
-}
-
-static void test_a_survey_lists_silent_nodes_and_those_that_only_voters_remember(void **state)
-{
-    (void)state;
-    struct gossip_rpc_call call;
-    world_node_crash(three.world, OTHER_CACHE, false);
-    world_run_for(three.world, ROOMY_MS);
-    world_node_crash(three.world, CACHE, true);
-    world_node_boot(three.world, CACHE);
-    world_run_for(three.world, 10000);
-    assert_int_equal(gossip_member_count(rpc_of(CACHE)->member), NODES - 1);
-    deaf = 1;
-    survey(CACHE, &call);
-    assert_int_equal(call.n, NODES);
-    assert_int_equal(target_of(&call, 0)->state, GOSSIP_RPC_ANSWERED);
-    assert_int_equal(target_of(&call, deaf)->state, GOSSIP_RPC_SILENT);
-    assert_int_equal(target_of(&call, OTHER_CACHE)->state, GOSSIP_RPC_OFFLINE);
-    gossip_rpc_close(&call);
-}
-
 static void test_leases_and_surveys_need_permission_for_the_volume(void **state)
 {
     (void)state;
@@ -371,9 +309,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_silent_arbiter_delays_only_the_first_request, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_node_without_voters_is_its_own_arbiter, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_survey_confirms_a_purge_under_loss, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_survey_lists_silent_nodes_and_those_that_only_voters_remember,
-                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_leases_and_surveys_need_permission_for_the_volume, set_up,
                                         tear_down),
     };

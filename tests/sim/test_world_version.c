@@ -280,6 +280,7 @@ static void a_voter_tells_only_nodes_that_may_read(void **state)
     assert_int_equal(
         world_say(three.world, 0, &stranger, GOSSIP_MODULE_QUORUM, QUORUM_CUT_ASK, &payload, NULL), 0);
     stranger.every_volume = true;
+    test_introduce(three.world, 0, &stranger, &three.volume);
     assert_int_equal(
         world_say(three.world, 0, &stranger, GOSSIP_MODULE_QUORUM, QUORUM_CUT_ASK, &payload, NULL), 1);
     replica_buffer_close(&payload);

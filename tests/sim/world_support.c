@@ -1,6 +1,7 @@
 #include "world_support.h"
 
 #include "replica/error.h"
+#include "volume/replication/replication_wire.h"
 
 #include <stdio.h>
 
@@ -125,4 +126,15 @@ void test_forget_soon(void *context, size_t node, struct gossip_peer_options *op
     options->replication.history_ms = TEST_SHORT_MS;
     options->replication.history_min_ms = TEST_SHORT_MS / 4;
     options->replication.floor_ms = TEST_SHORT_MS;
+}
+
+void test_introduce(struct world *world, size_t voter, const struct gossip_principal *reader,
+                    const struct replica_id *volume)
+{
+    struct replica_buffer pull = {0};
+    VOLUME_ENCODE(&pull, volume, replication_wire_pull, &(struct pull){.volume = *volume});
+    assert_int_equal(world_say(world, voter, reader, GOSSIP_MODULE_REPLICATION, MESSAGE_PULL, &pull, NULL),
+                     0);
+    replica_buffer_close(&pull);
+    world_run_for(world, 500);
 }

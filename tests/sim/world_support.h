@@ -42,6 +42,9 @@ void test_expect_text(struct world *world, size_t node, const struct replica_id 
 void test_publish(struct test_three *three, size_t node, const char *path, const char *text);
 /* The node reloads its view, and finds text there. */
 void test_see(struct test_three *three, size_t node, const char *path, const char *text);
+/* Has the voters record an invented reader, so that they answer its requests in the same step. */
+void test_introduce(struct world *world, size_t voter, const struct gossip_principal *reader,
+                    const struct replica_id *volume);
 /* n bytes that depend on the seed. */
 void test_fill(uint8_t *bytes, size_t n, uint64_t seed);
 

@@ -45,6 +45,8 @@ enum gossip_member_state {
 #define GOSSIP_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES)
 /* A member announces this bit with its features if its data directory is encrypted. */
 #define GOSSIP_MEMBER_ENCRYPTED (1u << 31)
+/* It announces this bit if its data directory is destroyed with the node (gossip/readers.h). */
+#define GOSSIP_MEMBER_EPHEMERAL (1u << 30)
 
 enum gossip_store_state { GOSSIP_STORE_OK, GOSSIP_STORE_FULL, GOSSIP_STORE_FAILED };
 const char *gossip_member_store_state_name(enum gossip_store_state state); /* "ok", "full" or "failed" */

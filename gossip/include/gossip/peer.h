@@ -105,6 +105,7 @@ int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *upd
 /* The shell starts its own calls (gossip/rpc.h) and asks for leases (gossip/lease.h) between steps. */
 struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer);
 struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer);
+struct gossip_revocation *gossip_peer_revocation(const struct gossip_peer *peer); /* gossip/revocation.h */
 
 /* Read-only access for the shell's own answers (status, listings); valid between steps. */
 const struct gossip_member *gossip_peer_member(const struct gossip_peer *peer);

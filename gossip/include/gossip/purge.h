@@ -6,10 +6,15 @@
 #define GOSSIP_PURGE_H
 
 #include "gossip/peer.h"
-#include "gossip/retention.h"
+#include "gossip/survey.h"
 
 enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
                                                  const struct replica_id *volume);
+
+void gossip_purge_set_examiner(struct gossip_peer *peer, gossip_survey_examine_fn *examine, void *context);
+
+/* Whether reads of the volume have to wait, because this cache has been away and may have missed a purge. */
+bool gossip_purge_defers_reads(const struct gossip_peer *peer, const struct replica_id *volume);
 
 /* Whether a purge has discarded uncommitted changes since the last call. */
 bool gossip_purge_take_discarded(struct gossip_peer *peer);

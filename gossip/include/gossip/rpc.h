@@ -18,16 +18,18 @@
 #include "replica/codec.h"
 #include "replica/list.h"
 
-#define GOSSIP_RPC_ROUTES_MAX 16 /* calls of gossip_rpc_serve */
+#define GOSSIP_RPC_ROUTES_MAX 32 /* calls of gossip_rpc_serve */
 
 /* Modules that have only handlers. Their numbers lie among those of the shell's services. */
-#define GOSSIP_MODULE_LEASE  67
-#define GOSSIP_MODULE_SURVEY 69
+#define GOSSIP_MODULE_REVOCATION 66
+#define GOSSIP_MODULE_LEASE      67
+#define GOSSIP_MODULE_SURVEY     69
 
 /* Whether the messages of a module go to the peer. Any thread. */
 static inline bool gossip_rpc_is_peer_module(unsigned module)
 {
-    return module < GOSSIP_MODULE_N || module == GOSSIP_MODULE_LEASE || module == GOSSIP_MODULE_SURVEY;
+    return module < GOSSIP_MODULE_N || module == GOSSIP_MODULE_REVOCATION || module == GOSSIP_MODULE_LEASE ||
+           module == GOSSIP_MODULE_SURVEY;
 }
 
 /* Asking */

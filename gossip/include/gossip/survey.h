@@ -3,8 +3,8 @@
 #ifndef GOSSIP_SURVEY_H
 #define GOSSIP_SURVEY_H
 
-#include "gossip/purge.h"
-#include "gossip/rpc.h"
+#include "gossip/readers.h"
+#include "gossip/retention.h"
 
 #define GOSSIP_SURVEY_REASON_MAX 255
 /* In one report. The rest is left out, since one offline member keeps the purge incomplete. */
@@ -36,11 +36,40 @@ void gossip_survey_code_answer(struct replica_codec *c, struct gossip_survey_ans
 
 /* Only the shell knows the state of the store's files. Without an examiner, they count as clean. */
 typedef struct gossip_survey_store gossip_survey_examine_fn(void *context);
-void gossip_survey_set_examiner(struct gossip_peer *peer, gossip_survey_examine_fn *examine, void *context);
 
-/* Starts a call, which the caller closes. Its targets are the members that this node or the volume's voters know, and their
- * answers are gossip_survey_reports. id is random. Errors: NOMEM. */
-int gossip_survey_start(struct gossip_rpc *rpc, const struct replica_id *volume, const struct replica_id *id,
-                        struct gossip_rpc_call *call);
+enum gossip_survey_state {
+    GOSSIP_SURVEY_CONFIRMED,
+    GOSSIP_SURVEY_UNUSED, /* The node has no replica. */
+    GOSSIP_SURVEY_ERASING,
+    GOSSIP_SURVEY_COPIES,
+    GOSSIP_SURVEY_OFFLINE,
+    GOSSIP_SURVEY_OUTDATED,
+    GOSSIP_SURVEY_STATES_N
+};
+
+struct gossip_survey_node {
+    struct gossip_reader reader; /* Its store is zero for the gap. */
+    bool has_seat;
+    enum gossip_survey_state state;
+    /* Borrowed from the survey; NULL: the node has not answered. If it has missed a purge, its progress is STARTING. */
+    const struct gossip_survey_report *report;
+};
+
+struct gossip_survey_result {
+    struct gossip_survey_node *nodes; /* those that have answered or may have the data, sorted by store */
+    size_t n;
+    size_t counts[GOSSIP_SURVEY_STATES_N];
+    bool is_confirmed; /* No disk has the purged data, except those of forgotten nodes. */
+};
+
+struct gossip_survey;
+
+/* digest: of the purges that this node knows after a reload. id is random. Errors: NOMEM. */
+int gossip_survey_new(struct gossip_rpc *rpc, const struct replica_id *volume,
+                      const struct replica_id *digest, const struct replica_id *id,
+                      struct gossip_survey **ret_survey);
+void gossip_survey_destroy(struct gossip_survey **survey);
+/* Returns AGAIN until the survey has ended. The result is borrowed from the survey. Errors: NOMEM. */
+int gossip_survey_poll(struct gossip_survey *survey, const struct gossip_survey_result **ret_result);
 
 #endif

@@ -77,6 +77,8 @@ struct gossip_swarm_directory {
     /* Whether this node may read the volume and is not one of its voters. Only such volumes go through the cache group. NULL:
      * none does. */
     bool (*caches)(void *context, const struct replica_id *volume);
+    /* Whether that peer has to ask for the volume's data again later. NULL: never. */
+    bool (*defers)(void *context, const struct replica_id *volume, const struct replica_id *store);
 };
 
 struct gossip_swarm;

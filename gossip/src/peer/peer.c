@@ -106,6 +106,14 @@ static bool caches(void *context, const struct replica_id *volume)
            !gossip_control_has_seat(peer->control, volume, &peer->self);
 }
 
+/* The voters are served in any case, because a purge waits for the commits that they prepare. */
+static bool defers(void *context, const struct replica_id *volume, const struct replica_id *store)
+{
+    const struct gossip_peer *peer = context;
+    return purge_return_defers(&peer->returns, volume) &&
+           !gossip_control_has_seat(peer->control, volume, store);
+}
+
 static bool belongs(void *context, const struct replica_id *volume, const struct replica_content_id *content)
 {
     struct gossip_peer *peer = context;
@@ -211,6 +219,22 @@ static int make_retention(struct gossip_peer *peer, const struct gossip_peer_opt
     return retention_open(&peer->retention, options->contents_limit, options->seed);
 }
 
+static bool is_bucket_clean(void *peer, const struct replica_id *volume, const char **ret_reason)
+{
+    return gossip_peer_bucket_is_wiped(peer, volume, ret_reason);
+}
+
+static int make_readers(struct gossip_peer *peer)
+{
+    peer->readers = (struct gossip_readers){.self = peer->self, .running = &peer->running, .rpc = &peer->rpc};
+    peer->survey = (struct survey_responder){.retention = &peer->retention,
+                                             .readers = &peer->readers,
+                                             .is_bucket_clean = is_bucket_clean,
+                                             .bucket_context = peer};
+    gossip_rpc_serve(&peer->rpc, survey_handlers, &peer->survey);
+    return readers_open(&peer->readers, peer->log);
+}
+
 static int make_modules(struct gossip_peer *peer, const struct gossip_peer_options *options)
 {
     struct gossip_swarm_directory directory = {.context = peer,
@@ -224,6 +248,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .missed = missed,
                                                .needed = needed,
                                                .zone = zone_of,
+                                               .defers = defers,
                                                .caches = caches};
     struct gossip_control_options control = options->control;
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,
@@ -235,7 +260,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
         rv =
             gossip_control_new(&control, peer->log, peer->member, &peer->self, options->seed, &peer->control);
     peer->rpc = (struct gossip_rpc){.member = peer->member, .control = peer->control};
-    gossip_rpc_serve(&peer->rpc, peer_survey_handlers, peer);
+    if (rv == 0)
+        rv = make_readers(peer);
     if (rv == 0)
         rv = gossip_lease_new(&peer->rpc, &peer->self, options->seed, &peer->leases);
     if (rv == 0)
@@ -254,7 +280,11 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
     peer->edits.quorum = &peer->quorum;
+    peer->replication.readers = &peer->readers;
     peer->quorum.rpc = &peer->rpc;
+    peer->readiness.quorum = &peer->quorum;
+    peer->returns.retention = &peer->retention;
+    gossip_revocation_init(&peer->revocation, &peer->rpc, options->seed);
     peer->quorum.bucket = peer->swarm->bucket = peer->bucket;
     peer->quorum.bucket_ops = &bucket_interfaces_quorum;
     peer->swarm->bucket_ops = &bucket_interfaces_swarm;
@@ -309,6 +339,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     if (*peer == NULL)
         return;
     gossip_rpc_stop_all(&(*peer)->rpc);
+    readers_close(&(*peer)->readers);
     gossip_lease_destroy(&(*peer)->leases);
     bucket_destroy(&(*peer)->bucket);
     gossip_quorum_close(&(*peer)->quorum);
@@ -319,7 +350,9 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
     view_edits_close(&(*peer)->edits);
-    peer_readiness_close(*peer);
+    quorum_readiness_close(&(*peer)->readiness);
+    gossip_revocation_close(&(*peer)->revocation);
+    purge_return_close(&(*peer)->returns);
     retention_close(&(*peer)->retention);
     free(*peer);
     *peer = NULL;
@@ -335,6 +368,11 @@ struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer)
 struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer)
 {
     return peer->leases;
+}
+
+struct gossip_revocation *gossip_peer_revocation(const struct gossip_peer *peer)
+{
+    return (struct gossip_revocation *)&peer->revocation;
 }
 
 const struct gossip_member *gossip_peer_member(const struct gossip_peer *peer)

@@ -4,11 +4,13 @@
 
 #include "gossip/group.h"
 #include "gossip/peer.h"
-#include "gossip/survey.h"
+#include "gossip/revocation.h"
 #include "replica/transaction.h"
+#include "retention/purge_return.h"
 #include "retention/retention.h"
+#include "retention/survey.h"
 #include "volume/local/view_edits.h"
-#include "volume/quorum/quorum.h"
+#include "volume/quorum/quorum_readiness.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
 
@@ -32,8 +34,8 @@ struct gossip_peer {
     struct gossip_running running;
     struct gossip_rpc rpc;
     struct gossip_leases *leases;
-    gossip_survey_examine_fn *examine;
-    void *examine_context;
+    struct gossip_readers readers;
+    struct survey_responder survey;
     struct replica_views *views;
     struct attached_volume_table table;
     struct gossip_replication replication;
@@ -44,7 +46,9 @@ struct gossip_peer {
     bool ended; /* its store has lost what it had synced, and has said so */
     struct gossip_retention retention;
     struct peer_addresses addresses;
-    struct peer_readiness *readiness; /* NULL: no check is running */
+    struct quorum_readiness readiness;
+    struct gossip_revocation revocation;
+    struct purge_returns returns;
 };
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -55,21 +59,6 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
 /* Whether an event still concerns a peer whose store has failed; requests that do not are answered. */
 bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event *event,
                        struct gossip_update *update);
-
-/* readiness.c: checks whether another voter may be stopped. */
-int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_ms,
-                         struct gossip_update *update);
-void peer_readiness_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update);
-/* Looks at a message that its module has accepted. */
-void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                            struct gossip_update *update);
-/* Ends the running check, if there is one, with that error. */
-void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason,
-                         struct gossip_update *update);
-void peer_readiness_close(struct gossip_peer *peer);
-
-/* survey.c */
-extern const struct gossip_rpc_handler peer_survey_handlers[];
 
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);

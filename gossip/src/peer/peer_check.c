@@ -32,6 +32,7 @@ void gossip_peer_check_invariants(const struct gossip_peer *peer)
     if (gossip_member_count(peer->member) <= MEMBERS_CHECKED_MAX)
         member_check_invariants(peer->member);
     control_check_invariants(peer->control);
+    readers_table_check_invariants(&peer->readers);
     quorum_check_invariants(&peer->quorum);
     replica_view_check_invariants(peer->views);
     retention_check_invariants(&peer->retention);

@@ -33,7 +33,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
     peer->running.failed = code != 0 ? code : REPLICA_E_IO;
     view_edits_fail(&peer->edits, peer->running.failed, reason(peer->running.failed), update);
     retention_history_fail(&peer->retention, peer->running.failed, reason(peer->running.failed), update);
-    peer_readiness_fail(peer, peer->running.failed, reason(peer->running.failed), update);
+    quorum_readiness_fail(&peer->readiness, peer->running.failed, reason(peer->running.failed), update);
 }
 
 /* A private view ends with its caller, and what is left of it in the store with the next life. */

@@ -252,7 +252,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_BUCKET:
         return bucket_request(peer->bucket, event->request);
     case GOSSIP_PEER_READINESS:
-        return peer_readiness_begin(peer, event->request->token, event->time.now_ms, update);
+        return quorum_readiness_begin(&peer->readiness, event->request->token, event->time.now_ms, update);
     }
     return 0;
 }

@@ -14,9 +14,11 @@
 #include "replica/error.h"
 #include "retention/purge.h"
 #include "volume/quorum/quorum_admission.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/rescue.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #define NOTES_MAX 100000 /* in one step: more are a loop of our own making */
 
@@ -166,6 +168,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     int rv;
     if (peer->running.failed != 0 && note->kind != GOSSIP_NOTE_MEMBER_DEAD)
         return 0;
+    activity_mark(attached_volume_find(&peer->table, &note->volume));
     switch (note->kind) {
     case GOSSIP_NOTE_GIVE_WAY:
         quorum_amnesia_found(&peer->quorum);
@@ -178,6 +181,8 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
         peer->retention.usage.are_seats_stale = true;
+        readers_follow(&peer->readers, &note->volume);
+        purge_return_follow(&peer->returns, &note->volume);
         subscription_notify(&peer->replication, &note->volume, update);
         rv = attach_if_seated(peer, &note->volume, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_VOLUME, event, note, update);
@@ -251,8 +256,8 @@ static void review_reader(struct gossip_peer *peer, const struct gossip_principa
     }
 }
 
-static int message(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                   struct gossip_update *update)
+static int route_message(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                         struct gossip_update *update)
 {
     if (event->message.from->role != GOSSIP_ROLE_VOTER && event->message.from->role != GOSSIP_ROLE_CACHE)
         return REPLICA_E_DENIED; /* a client is no member, and nobody answers it */
@@ -277,12 +282,44 @@ static int message(struct gossip_peer *peer, const struct gossip_peer_event *eve
                                                                                        : REPLICA_E_MALFORMED;
 }
 
+static int message(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                   struct gossip_update *update)
+{
+    if (event->module == GOSSIP_MODULE_QUORUM || event->module == GOSSIP_MODULE_REPLICATION)
+        activity_mark_by_message(&peer->table, &event->message);
+    const int rv = route_message(peer, event, update);
+    readers_hold(&peer->readers, event->module, &event->message);
+    return rv;
+}
+
+/* A request that has waited for its sender's record takes a step of its own, as it would have on arrival. */
+static int serve_released(struct gossip_peer *peer, struct readers_held *held, struct gossip_peer_event event,
+                          struct gossip_update *update)
+{
+    event.module = held->module;
+    event.message = held->message;
+    const int rv = message(peer, &event, update);
+    free(held);
+    update->again = true;
+    return rv;
+}
+
+static void start_readers(struct gossip_peer *peer)
+{
+    for (size_t i = 0; i < peer->table.n; i++)
+        readers_recall(&peer->readers, &peer->table.items[i]->id);
+    readers_start(&peer->readers);
+    purge_return_start(&peer->returns);
+}
+
 static int start_modules(struct gossip_peer *peer, const struct gossip_peer_event *event,
                          struct gossip_update *update)
 {
     int rv = to_member(peer, GOSSIP_MEMBER_EVENT_START, event, update);
     if (rv == 0)
         rv = to_control(peer, GOSSIP_CONTROL_EVENT_START, event, NULL, NULL, update);
+    if (rv == 0)
+        start_readers(peer);
     for (size_t i = 0; rv == 0 && i < gossip_control_volumes(peer->control); i++)
         rv = attach_if_seated(peer, &gossip_control_volume_at(peer->control, i)->id, update);
     if (rv == 0)
@@ -297,6 +334,7 @@ static int timer_of_failed(struct gossip_peer *peer, const struct gossip_peer_ev
     int rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
     if (rv == 0)
         rv = retention_opened_continue(&peer->retention, event->time.now_ms, update);
+    gossip_revocation_tick(&peer->revocation);
     return rv != 0 ? rv : to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
 }
 
@@ -313,6 +351,7 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
+    activity_begin_timers(&peer->table, event->time.now_ms);
     int rv = retention_purge_continue(&peer->retention, event->time.now_ms, update);
     if (rv == 0)
         rv = bucket_tick(peer->bucket);
@@ -330,8 +369,13 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
         rv = to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
         view_edits_step(&peer->edits, event->time, update);
+    if (rv == 0) {
+        readers_tick(&peer->readers);
+        purge_return_tick(&peer->returns);
+        gossip_revocation_tick(&peer->revocation);
+    }
     if (rv == 0)
-        peer_readiness_continue(peer, event->time.now_ms, update);
+        quorum_readiness_continue(&peer->readiness, event->time.now_ms, update);
     return rv;
 }
 
@@ -401,11 +445,15 @@ static int leave(struct gossip_peer *peer, const struct gossip_peer_event *event
 static int route(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
+    struct readers_held *held;
     switch (event->kind) {
     case GOSSIP_PEER_EVENT_START:
         return start_modules(peer, event, update);
     case GOSSIP_PEER_EVENT_TIMER:
-        return peer->running.failed != 0 ? timer_of_failed(peer, event, update) : timer(peer, event, update);
+        if (peer->running.failed != 0)
+            return timer_of_failed(peer, event, update);
+        held = readers_take_released(&peer->readers);
+        return held != NULL ? serve_released(peer, held, *event, update) : timer(peer, event, update);
     case GOSSIP_PEER_EVENT_MESSAGE:
         return message(peer, event, update);
     case GOSSIP_PEER_EVENT_SYNCED:
@@ -463,6 +511,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     peer->running.synced = event->synced;
     replica_transaction_begin(&peer->log_transaction, &update->log);
     replica_transaction_begin(&peer->map_transaction, &update->map);
+    activity_begin_step(&peer->table);
     gossip_rpc_begin_step(&peer->rpc, event->time.now_ms, update);
     bucket_begin_step(peer->bucket, event->time, update);
     const bool is_handled =
@@ -471,7 +520,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     if (!is_handled && (peer->running.failed == 0 || peer_failed_takes(peer, event, update)))
         rv = route(peer, event, update);
     if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
-        peer_readiness_receive(peer, event, update);
+        quorum_readiness_receive(&peer->readiness, event->module, &event->message, update);
     if (rv == REPLICA_E_MALFORMED || rv == REPLICA_E_DENIED) {
         peer->malformed++;
         if (event->kind == GOSSIP_PEER_EVENT_MESSAGE)

@@ -3,10 +3,21 @@
 #include "peer/peer.h"
 #include "retention/purge.h"
 
+void gossip_purge_set_examiner(struct gossip_peer *peer, gossip_survey_examine_fn *examine, void *context)
+{
+    peer->survey.examine = examine;
+    peer->survey.examine_context = context;
+}
+
 enum gossip_purge_progress gossip_purge_progress(const struct gossip_peer *peer,
                                                  const struct replica_id *volume)
 {
     return retention_purge_progress(&peer->retention, volume);
+}
+
+bool gossip_purge_defers_reads(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    return purge_return_defers(&peer->returns, volume);
 }
 
 bool gossip_purge_take_discarded(struct gossip_peer *peer)

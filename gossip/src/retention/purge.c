@@ -3,6 +3,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
 #include "volume/quorum/quorum_voter.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 #include "volume/replication/trim.h"
 
@@ -283,7 +284,8 @@ static int start_purge_jobs(struct gossip_retention *retention, uint64_t now_ms,
     if (checks_copies)
         retention->purges.copies_ms = now_ms + PURGE_COPIES_MS;
     for (size_t i = 0; rv == 0 && i < retention->table->n; i++)
-        if (has_whole_map(retention->table->items[i]))
+        if ((checks_copies || activity_is_due(retention->table, retention->table->items[i])) &&
+            has_whole_map(retention->table->items[i]))
             rv = start_purge_job(retention, retention->table->items[i], checks_copies, update);
     return rv;
 }
@@ -372,6 +374,16 @@ enum gossip_purge_progress retention_purge_progress(const struct gossip_retentio
     if (job->retry_ms != 0 && (job->stage == PURGE_FETCHES || job->stage == PURGE_CONTENTS))
         return GOSSIP_PURGE_AWAITING_USE;
     return job->stage < PURGE_WANTS_WIPE ? GOSSIP_PURGE_ERASING : GOSSIP_PURGE_WIPING;
+}
+
+/* A view whose commit is in progress has to wait, and its node must go on serving that commit. */
+bool retention_purge_has_hidden(const struct gossip_retention *retention, const struct replica_id *volume)
+{
+    const struct purge_job *job = find_purge_job(retention, volume);
+    if (job == NULL)
+        return !replica_purge_state(attached_volume_replica(retention->table, volume))->is_due;
+    return !replica_purge_pass_is_outdated(job->pass) &&
+           (job->stage > PURGE_VIEWS || (job->stage == PURGE_VIEWS && job->retry_ms != 0));
 }
 
 bool retention_purge_take_discarded(struct gossip_retention *retention)

@@ -76,6 +76,8 @@ void retention_purge_close(struct gossip_retention *retention);
 /* gossip/purge.h describes these. */
 enum gossip_purge_progress retention_purge_progress(const struct gossip_retention *retention,
                                                     const struct replica_id *volume);
+/* Whether no view shows a file that the applied purges cover. */
+bool retention_purge_has_hidden(const struct gossip_retention *retention, const struct replica_id *volume);
 bool retention_purge_take_discarded(struct gossip_retention *retention);
 bool retention_purge_begin_wipe(struct gossip_retention *retention);
 bool retention_purge_wipes_path(const struct gossip_retention *retention, const struct replica_id *volume,

@@ -295,7 +295,10 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
     for (size_t i = 0; i < n; i++) {
         if (items[i].code != 0)
             continue;
-        if (!has_piece(swarm, &items[i]))
+        if (swarm->directory.defers != NULL &&
+            swarm->directory.defers(swarm->directory.context, &items[i].volume, &from->store))
+            items[i].code = REPLICA_E_BUSY;
+        else if (!has_piece(swarm, &items[i]))
             items[i].code = serve_missing(swarm, peer, &items[i], update);
         else if (items[i].kind != REPLICA_PIECE_CHUNK &&
                  !swarm_ledger_gives_ids(swarm, &items[i].content, &from->store))

@@ -7,7 +7,7 @@
 {{- $probes = printf "remora wait --mount /volumes/%s --timeout 3" $name | append $probes }}
 {{- end }}
 {{- $settings := dict "advertise" "tcp://$(POD_IP):7410" "join" (default (printf "tcp://%s:7410" (include "remora.service" .)) $sidecar.join)
-                      "cache-size" $sidecar.cacheSize "shutdown-timeout" (sub $sidecar.gracePeriodSeconds 10) }}
+                      "ephemeral" true "cache-size" $sidecar.cacheSize "shutdown-timeout" (sub $sidecar.gracePeriodSeconds 10) }}
 {{- if $mounts }}
 {{- $settings = merge $settings (dict "mount" (join "," $mounts) "mountd" "/run/remora-mountd/mountd.sock" "keep-mounts" true) }}
 {{- end }}

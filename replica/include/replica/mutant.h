@@ -225,6 +225,13 @@
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \
+    X(SERVE_UNRECORDED, "a reader is recorded before it is served")                                          \
+    X(RECORD_WITHOUT_QUORUM, "the record of a reader is on a majority of the voters")                        \
+    X(CHANGE_WITHOUT_READERS, "the next voters take over the records of readers")                            \
+    X(UPGRADE_WITHOUT_GAP, "a volume of an older release has unrecorded readers")                            \
+    X(READERS_ARE_LEASES, "only the record of an ephemeral reader expires")                                  \
+    X(SURVEY_OF_MEMBERS_ONLY, "a purge waits for the recorded readers")                                      \
+    X(RETURN_WITHOUT_PURGE, "a cache that returns purges before it serves")                                  \
     X(PURGE_WITHOUT_FENCE, "a writer that has missed a purge cannot commit")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \

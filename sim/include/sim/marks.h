@@ -61,6 +61,7 @@ struct world;
     X(BUCKET_RECOVERED, "a lost cluster's volume was recovered from its bucket")                             \
     X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(PURGED, "a committed version was purged")                                                              \
+    X(PURGE_CONFIRMED, "a survey confirmed a purge")                                                         \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

@@ -18,7 +18,8 @@ const char *const AGE_VOLUME_NAMES[AGE_VOLUMES] = {"plain", "bucketed"};
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
 {
     (void)context;
-    (void)node;
+    if (node >= AGE_VOTERS)
+        options->self.features |= GOSSIP_MEMBER_EPHEMERAL;
     options->replication.floor_ms = MINUTE_MS;
     options->replication.history_ms = options->replication.history_min_ms = AGE_HISTORY_MS;
     options->bucket.direct_bytes = 32 << 10;

@@ -210,6 +210,17 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_BUCKET_USE_ANY_SERVER] =
         "test_bucket_damage/a_voter_that_the_others_contradict_writes_nothing",
     [REPLICA_MUTANT_BUCKET_RELY_ON_MISSING] = "test_bucket_confirm/the_same_data_is_stored_again",
+    [REPLICA_MUTANT_SERVE_UNRECORDED] =
+        "test_world_readers/a_new_reader_needs_a_quorum_and_a_known_one_does_not",
+    [REPLICA_MUTANT_RECORD_WITHOUT_QUORUM] =
+        "test_world_readers/a_new_reader_needs_a_quorum_and_a_known_one_does_not",
+    [REPLICA_MUTANT_CHANGE_WITHOUT_READERS] =
+        "test_world_readers/the_next_voters_remember_readers_and_former_voters",
+    [REPLICA_MUTANT_UPGRADE_WITHOUT_GAP] = "test_world_readers/a_volume_from_before_the_upgrade_has_a_gap",
+    [REPLICA_MUTANT_READERS_ARE_LEASES] = "test_world_readers/an_offline_reader_is_awaited_across_restarts",
+    [REPLICA_MUTANT_SURVEY_OF_MEMBERS_ONLY] =
+        "test_world_readers/an_offline_reader_is_awaited_across_restarts",
+    [REPLICA_MUTANT_RETURN_WITHOUT_PURGE] = "test_world_readers/a_forgotten_node_purges_before_it_serves",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =

@@ -37,6 +37,7 @@ void oracle_destroy(struct oracle **ref)
     if (oracle == NULL)
         return;
     ledger_close(oracle);
+    gossip_survey_destroy(&oracle->purge.survey);
     for (size_t i = 0; i < oracle->volumes_n; i++) {
         oracle_bucket_unwatch(&oracle->volumes[i], oracle->nodes_n);
         free(oracle->volumes[i].nodes);
@@ -139,6 +140,7 @@ void oracle_after_step(struct world *world, size_t node)
     }
     commit_follow(world, node);
     oracle_group_look(world, node);
+    oracle_purge_look(world, node);
     bounds_look(world, node);
 }
 

@@ -5,6 +5,7 @@
 #define SIM_SRC_ORACLE_ORACLE_H
 
 #include "gossip/step.h"
+#include "gossip/survey.h"
 #include "replica/contents.h"
 #include "replica/vector.h"
 
@@ -36,6 +37,10 @@ void oracle_destroy(struct oracle **oracle);
 size_t oracle_watch(struct world *world, const struct replica_id *volume);
 size_t oracle_index(const struct world *world, const struct replica_id *volume);
 
+/* From now on the node surveys the volume's purges again and again, and each result is checked. */
+void oracle_purge_watch(struct world *world, size_t node, const struct replica_id *volume);
+void oracle_purge_surveyed(struct world *world, size_t node, const struct replica_id *volume,
+                           const struct gossip_survey_result *result);
 void oracle_after_step(struct world *world, size_t node);
 /* A message leaves its node: what was marked durable is. */
 void oracle_sent(struct world *world, size_t node, const struct gossip_send *send, const uint8_t *bytes);

@@ -107,7 +107,17 @@ struct control_seen {
     size_t volumes_n;
 };
 
+struct purge_watched {
+    bool is_watched;
+    size_t node;
+    struct replica_id volume;
+    struct gossip_survey *survey; /* NULL: the next one begins at next_ms */
+    uint64_t life, next_ms;
+    struct replica_id digest; /* of the survey */
+};
+
 struct oracle {
+    struct purge_watched purge;
     bool history_lost; /* world_expect_lost_history */
     size_t nodes_n;
     struct volume_watched volumes[VOLUMES_WATCHED];
@@ -230,6 +240,7 @@ bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume);
 
 /* purge.c */
 bool oracle_purge_is_secret(struct replica_path path);
+void oracle_purge_look(struct world *world, size_t node);
 void oracle_purge_end(struct world *world, size_t node);
 
 /* bounds.c */

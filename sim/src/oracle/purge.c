@@ -1,5 +1,5 @@
 /* Once all is at rest, every node finishes the purges, and has none of the data that they cover. The oracle works that out from
- * the ledger, and uses no digests. */
+ * the ledger, and uses no digests. And at any time, a purge that a survey confirms has left no copy on a disk that was not forgotten. */
 #include "oracle/promises.h"
 
 #include "gossip/bucket_wipe.h"
@@ -7,9 +7,11 @@
 #include "replica/purge.h"
 #include "sim/purge.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#define PURGED_MS 200000 /* A voter asks the writer of an abandoned proposal only after two minutes. */
+#define SURVEY_PAUSE_MS 3000
+#define PURGED_MS       200000 /* A voter asks the writer of an abandoned proposal only after two minutes. */
 
 bool oracle_purge_is_secret(struct replica_path path)
 {
@@ -112,6 +114,17 @@ static void check_bucket(const struct purged *purged)
                    (unsigned long long)purged->put->token);
 }
 
+static bool is_purged_put(struct purged *purged, const struct world_call *put)
+{
+    if (put->kind != CALL_EDIT || put->edit != EDIT_PUT || put->size < WORLD_SECRET_BYTES ||
+        strcmp(put->path, WORLD_SECRET) != 0)
+        return false;
+    purged->put = put;
+    purged->is_covered = purged->stays = false;
+    each_applied_op(purged, note_version);
+    return purged->is_covered && !purged->stays;
+}
+
 static void check_purged(struct purged *purged)
 {
     struct world *world = purged->world;
@@ -120,13 +133,8 @@ static void check_purged(struct purged *purged)
     if (!world_run_until(world, has_wiped_bucket, purged, PURGED_MS))
         world_fail(world, "the bucket is not wiped: %s", purged->bucket_reason);
     for (size_t i = 0; i < world->calls_n && !world->failed; i++) {
-        const struct world_call *put = purged->put = world->calls[i];
-        if (put->kind != CALL_EDIT || put->edit != EDIT_PUT || put->size < WORLD_SECRET_BYTES ||
-            strcmp(put->path, WORLD_SECRET) != 0)
-            continue;
-        purged->is_covered = purged->stays = false;
-        each_applied_op(purged, note_version);
-        if (!purged->is_covered || purged->stays)
+        const struct world_call *put = world->calls[i];
+        if (!is_purged_put(purged, put))
             continue;
         oracle_mark(world, WORLD_MARK_PURGED);
         check_bucket(purged);
@@ -145,4 +153,71 @@ void oracle_purge_end(struct world *world, size_t node)
         if (purged.hlc > 0 && !oracle_is_deleted(world, node, &world->oracle->volumes[volume].id))
             check_purged(&purged);
     }
+}
+
+/* Surveys */
+
+/* A node that has confirmed can still get a late commit, which it then erases, so its disk is checked at the end. A disk that was
+ * rolled back or copied is a backup, which no purge reaches. */
+static bool is_accountable(const struct node *node, const struct gossip_survey_result *result)
+{
+    for (size_t i = 0; i < result->n; i++)
+        if (replica_id_equal(&result->nodes[i].reader.store, &node->disk.store))
+            return false;
+    return !node->is_forgotten && !node->has_lost_store;
+}
+
+void oracle_purge_surveyed(struct world *world, size_t node, const struct replica_id *volume,
+                           const struct gossip_survey_result *result)
+{
+    struct purged purged = {.world = world, .node = node, .volume = oracle_index(world, volume)};
+    if (!result->is_confirmed || purged.volume == SIZE_MAX)
+        return;
+    oracle_mark(world, WORLD_MARK_PURGE_CONFIRMED);
+    each_applied_op(&purged, note_purge);
+    for (size_t i = 0; i < world->calls_n; i++) {
+        const struct world_call *put = world->calls[i];
+        if (!is_purged_put(&purged, put))
+            continue;
+        for (size_t at = 0; at < world->options.nodes && !world->failed; at++)
+            if (is_accountable(&world->nodes[at], result) &&
+                world_purge_finds(world, at, put->bytes, put->size))
+                world_fail(world, "a purge is confirmed, but node %zu has the data of edit %llu", at,
+                           (unsigned long long)put->token);
+    }
+}
+
+void oracle_purge_watch(struct world *world, size_t node, const struct replica_id *volume)
+{
+    gossip_survey_destroy(&world->oracle->purge.survey);
+    world->oracle->purge = (struct purge_watched){.is_watched = true, .node = node, .volume = *volume};
+}
+
+void oracle_purge_look(struct world *world, size_t node)
+{
+    struct purge_watched *watched = &world->oracle->purge;
+    const struct gossip_survey_result *result;
+    if (!watched->is_watched || node != watched->node || world->now_ms < watched->next_ms)
+        return;
+    const struct gossip_peer *peer = world_peer(world, node);
+    const struct replica_volume *replica = gossip_peer_volume(peer, &watched->volume);
+    const struct replica_purge_state *state = replica == NULL ? NULL : replica_purge_state(replica);
+    if (state == NULL || state->records_n == 0 ||
+        gossip_control_volume(gossip_peer_control(peer), &watched->volume) == NULL)
+        return;
+    if (watched->life != world->nodes[node].life || !replica_id_equal(&watched->digest, &state->digest))
+        gossip_survey_destroy(&watched->survey);
+    watched->life = world->nodes[node].life;
+    watched->digest = state->digest;
+    const struct replica_id id = gossip_rpc_id(~world->now_ms);
+    if (watched->survey == NULL && gossip_survey_new(gossip_peer_rpc(peer), &watched->volume, &state->digest,
+                                                     &id, &watched->survey) != 0)
+        abort();
+    if (gossip_survey_poll(watched->survey, &result) != 0)
+        return;
+    if (gossip_purge_progress(peer, &watched->volume) == GOSSIP_PURGE_DONE) /* No newer purge is applied. */
+        oracle_purge_surveyed(world, node, &watched->volume, result);
+    watched->is_watched = !result->is_confirmed;
+    watched->next_ms = world->now_ms + SURVEY_PAUSE_MS;
+    gossip_survey_destroy(&watched->survey);
 }

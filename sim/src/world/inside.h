@@ -173,6 +173,7 @@ struct node {
     struct disk *kept;        /* a copy of it from before; NULL: none */
     bool went_back;           /* … since it was up last: so have its views */
     bool copied;              /* its disk is that of another one, with views that go on there */
+    bool is_forgotten;        /* or ephemeral, since its last start */
     bool has_lost_store;      /* wiped, rolled back or overwritten by a copy, at any time */
     uint32_t identity;        /* raised when the store at this address becomes another */
     struct gossip_peer *peer; /* NULL: down */

@@ -50,6 +50,7 @@ static int load(struct world *world, size_t at)
     if (rv != 0)
         return rv;
     choose_options(world, at, &options);
+    node->is_forgotten = (options.self.features & GOSSIP_MEMBER_EPHEMERAL) != 0;
     for (size_t i = 0; i < world->options.founders; i++)
         join[i] = world->nodes[i].endpoint;
     options.join = join;

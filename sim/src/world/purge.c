@@ -1,12 +1,18 @@
 #include "sim/purge.h"
 
 #include "replica/merkle.h"
+#include "replica/purge.h"
 #include "replica/purge_plan.h"
+#include "replica/scan.h"
 #include "sim/bucket.h"
 #include "world/inside.h"
 
 #include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#define ASKING_MS 60000
 
 static void ignore_sharer(void *context, const struct replica_purge_sharer *sharer)
 {
@@ -33,9 +39,74 @@ struct world_call *world_purge_start(struct world *world, size_t node, const str
         replica_purge_plan_build(plan, found, &id, ignore_sharer, NULL, &ops) == 0 &&
         replica_op_list_finish(&ops) == 0)
         call = world_call_request(world, node, &request);
+    if (call != NULL)
+        oracle_purge_watch(world, node, &replica_view_info(found)->options.volume);
     replica_purge_plan_destroy(&plan);
     replica_op_list_close(&ops);
     return call;
+}
+
+static bool has_survey_ended(void *survey)
+{
+    const struct gossip_survey_result *result;
+    return gossip_survey_poll(survey, &result) == 0;
+}
+
+const struct gossip_survey_result *world_purge_survey(struct world *world, size_t node,
+                                                      const struct replica_id *volume,
+                                                      struct gossip_survey **ret_survey)
+{
+    static const struct gossip_survey_result NONE;
+    const struct gossip_survey_result *result = &NONE;
+    const struct replica_id id = gossip_rpc_id(world->now_ms);
+    if (gossip_survey_new(gossip_peer_rpc(world_peer(world, node)), volume,
+                          &replica_purge_state(world_volume(world, node, volume))->digest, &id,
+                          ret_survey) != 0)
+        abort();
+    if (!world_run_until(world, has_survey_ended, *ret_survey, ASKING_MS) ||
+        gossip_survey_poll(*ret_survey, &result) != 0)
+        world_fail(world, "a survey of node %zu does not end", node);
+    oracle_purge_surveyed(world, node, volume, result);
+    return result;
+}
+
+static bool has_call_ended(void *call)
+{
+    return !gossip_rpc_is_running(call);
+}
+
+size_t world_purge_forget(struct world *world, size_t node, const char *name, uint64_t dead_for_ms)
+{
+    struct gossip_readers_forget forget = {
+        .has_dead_for = name == NULL, .dead_for_ms = dead_for_ms, .names_n = name != NULL};
+    const struct replica_id id = gossip_rpc_id(world->now_ms);
+    size_t n = 0;
+    snprintf(forget.names[0], sizeof forget.names[0], "%s", name == NULL ? "" : name);
+    if (gossip_readers_forget_start(gossip_peer_rpc(world_peer(world, node)), &id, &forget) != 0)
+        abort();
+    if (!world_run_until(world, has_call_ended, &forget.call, ASKING_MS))
+        world_fail(world, "node %zu does not finish forgetting", node);
+    for (size_t i = 0; i < forget.matches_n; i++) {
+        n += forget.matches[i].is_forgotten;
+        for (size_t at = 0; forget.matches[i].is_forgotten && at < world->options.nodes; at++)
+            world->nodes[at].is_forgotten |=
+                replica_id_equal(&world->nodes[at].disk.store, &forget.matches[i].store);
+    }
+    gossip_readers_forget_close(&forget);
+    return n;
+}
+
+/* A node that is down has no open store of contents, but the log has the head of each content. */
+static bool has_content(const struct disk *disk, const struct replica_content_id *content)
+{
+    struct replica_scan scan = REPLICA_SCAN(disk->log, "Cc", 2);
+    bool is_found = false;
+    if (disk->contents != NULL)
+        return replica_contents_state(disk->contents, content) != REPLICA_CONTENTS_ABSENT;
+    while (!is_found && replica_scan_next(&scan))
+        is_found = memmem(scan.rest, scan.rest_n, content->root, sizeof content->root) != NULL;
+    (void)replica_scan_end(&scan);
+    return is_found;
 }
 
 static bool is_in_records(struct replica_kv *kv, const void *bytes)
@@ -61,8 +132,7 @@ bool world_purge_finds(const struct world *world, size_t node, const void *bytes
     struct replica_content_id content;
     assert(n >= WORLD_SECRET_BYTES);
     replica_merkle_content(bytes, n, &content);
-    return replica_contents_state(disk->contents, &content) != REPLICA_CONTENTS_ABSENT ||
-           is_in_records(disk->log, bytes) || is_in_records(disk->map, bytes);
+    return has_content(disk, &content) || is_in_records(disk->log, bytes) || is_in_records(disk->map, bytes);
 }
 
 bool world_purge_finds_in_bucket(struct world_bucket *bucket, const char *address, const void *bytes)

@@ -3,6 +3,7 @@
 #define TESTS_REVOKER_FIXTURE_H
 
 #include "daemon/revocation/revoker.h"
+#include "daemon/shell/node_service.h"
 
 #include <assert.h>
 #include <sodium.h>
@@ -18,7 +19,8 @@ static struct {
     struct node_keyring *keyring;
     struct node_revoker *revoker;
     struct replica_id cluster_key;
-    size_t sent_n, sent_bytes;
+    struct gossip_rpc rpc;
+    struct gossip_revocation revocation;
 } fixture;
 
 const struct node_keyring *__wrap_node_get_keyring(struct node *node)
@@ -40,22 +42,6 @@ int __wrap_store_record_write(int directory, const char *name, const void *data,
     return 0;
 }
 
-const struct gossip_peer *__wrap_node_get_peer(struct node *node)
-{
-    return NULL;
-}
-
-struct gossip_rpc *__wrap_gossip_peer_rpc(const struct gossip_peer *peer)
-{
-    static struct gossip_rpc rpc;
-    return &rpc;
-}
-
-const struct gossip_member *__wrap_gossip_peer_member(const struct gossip_peer *peer)
-{
-    return NULL;
-}
-
 uint64_t __wrap_gossip_member_changes(const struct gossip_member *member)
 {
     return 0;
@@ -68,11 +54,15 @@ bool __wrap_gossip_member_pick(const struct gossip_member *member, struct gossip
     return true;
 }
 
-void __wrap_node_wire_tell(struct node *node, const struct replica_id *to, uint8_t module, uint8_t type,
-                           const struct replica_buffer *payload)
+static inline void fixture_tick(void)
 {
-    fixture.sent_n++;
-    fixture.sent_bytes += payload->size;
+    struct gossip_update update;
+    gossip_update_init(&update);
+    NODE_REVOKER_SERVICE.tick(fixture.revoker);
+    gossip_rpc_begin_step(&fixture.rpc, fixture.rpc.now_ms + GOSSIP_REVOCATION_TICK_MS, &update);
+    gossip_revocation_tick(&fixture.revocation);
+    gossip_rpc_end_step(&fixture.rpc);
+    gossip_update_close(&update);
 }
 
 /* Revokes the ids whose first byte is 1 to n, and whose other bytes are zero. */
@@ -92,18 +82,27 @@ static inline void fixture_open(uint8_t n)
             abort();
         replica_buffer_close(&list);
     }
-    node_revoker_tick(fixture.revoker);
+    gossip_revocation_init(&fixture.revocation, &fixture.rpc, 1 /* seed */);
+    gossip_revocation_attach(&fixture.revocation, &NODE_REVOKER_SET, fixture.revoker);
+    fixture_tick();
 }
 
 /* Closes the payload, and returns the size of the reply. */
 static inline size_t fixture_receive(const struct gossip_principal *from, uint8_t type,
                                      struct replica_buffer *payload)
 {
-    fixture.sent_n = fixture.sent_bytes = 0;
-    node_revoker_receive(fixture.revoker, &(struct gossip_message){from, type, payload->data, payload->size});
+    struct gossip_update update;
+    int code;
+    gossip_update_init(&update);
+    fixture.rpc.update = &update;
+    gossip_rpc_route(&fixture.rpc, GOSSIP_MODULE_REVOCATION,
+                     &(struct gossip_message){from, type, payload->data, payload->size}, false, &code);
+    fixture.rpc.update = NULL;
+    const size_t size = update.bytes.size;
+    assert(update.sends_n <= 1);
+    gossip_update_close(&update);
     replica_buffer_close(payload);
-    assert(fixture.sent_n <= 1);
-    return fixture.sent_bytes;
+    return size;
 }
 
 #endif

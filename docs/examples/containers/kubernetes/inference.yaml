@@ -31,6 +31,7 @@ spec:
             - { name: REMORA_JOIN, value: "tcp://remora:7410" } # This name resolves to all founders.
             - { name: REMORA_KEY, value: /etc/remora/cluster.key }
             - { name: REMORA_CACHE_SIZE, value: 40Gi }
+            - { name: REMORA_EPHEMERAL, value: "true" } # The data directory is deleted with the pod.
           startupProbe:
             exec: { command: [remora, wait, --volume, weights, --timeout, "3"] }
             timeoutSeconds: 5

@@ -27,6 +27,7 @@ spec:
             - { name: REMORA_JOIN, value: "tcp://remora:7410" } # This name resolves to all founders.
             - { name: REMORA_KEY, value: /etc/remora/cluster.key }
             - { name: REMORA_CACHE_SIZE, value: 40Gi }
+            - { name: REMORA_EPHEMERAL, value: "true" } # The data directory is deleted with the pod.
             - { name: REMORA_MOUNT, value: "runs:/volumes/runs" }
             - { name: REMORA_MOUNTD, value: /run/remora-mountd/mountd.sock }
             - { name: REMORA_KEEP_MOUNTS, value: "true" }

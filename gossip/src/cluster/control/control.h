@@ -308,8 +308,9 @@ struct gossip_control {
     struct control_watch watch;
     struct control_course *courses[CONTROL_COURSES_MAX];
     size_t courses_n;
-    uint64_t drive_ms; /* when to look at them next */
-    uint64_t era_ms;   /* when to tell of a takeover next */
+    uint32_t quick_changes; /* that have ended since the last slow one; each lets one more run at a time */
+    uint64_t drive_ms;      /* when to look at them next */
+    uint64_t era_ms;        /* when to tell of a takeover next */
 };
 
 /* Messages: a record of the cluster's id and of the fields that `code` describes. */

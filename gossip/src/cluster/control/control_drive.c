@@ -18,6 +18,10 @@
 
 #define DRIVE_HEARTBEATS 2 /* between looks at what is under way, when no report comes */
 #define LATELY_ELECTIONS 4 /* a seat that reported within so many election times is there */
+/* options.changes limits the copying of large volumes. Small volumes take only rounds of messages, so while changes end within
+ * QUICK_ELECTIONS election times, up to QUICK_FACTOR times as many run together, and share their steps and syncs. */
+#define QUICK_ELECTIONS 10
+#define QUICK_FACTOR    8
 
 static struct control_course *find_course(const struct gossip_control *control,
                                           const struct replica_id *volume)
@@ -35,6 +39,7 @@ static struct control_course *course_of(struct gossip_control *control, const st
     if (course == NULL && control->courses_n < CONTROL_COURSES_MAX &&
         (course = calloc(1, sizeof *course)) != NULL) {
         course->volume = volume->id;
+        course->began_ms = control->now_ms;
         control->courses[control->courses_n++] = course;
     }
     if (course != NULL &&
@@ -296,7 +301,8 @@ static void begin_changes(struct gossip_control *control, struct gossip_update *
         return;
     for (size_t i = 0; i < control->registry.n; i++)
         changing += control->registry.by_id[i]->configuration.phase != GOSSIP_PHASE_FINAL;
-    for (size_t i = 0; i < control->registry.n && changing < control->options.changes; i++) {
+    for (size_t i = 0;
+         i < control->registry.n && changing < control->options.changes + control->quick_changes; i++) {
         const struct gossip_volume *volume = control->registry.by_id[i];
         struct control_proposal step = {.change = CONTROL_CHANGE_LEARN};
         struct control_course *course;
@@ -307,20 +313,28 @@ static void begin_changes(struct gossip_control *control, struct gossip_update *
             propose(control, course, volume, &step, update);
         changing++;
     }
+    if (changing == 0)
+        control->quick_changes = 0;
 }
 
 /* Forgets changes that have ended. */
 static void drop_ended(struct gossip_control *control)
 {
+    bool has_slow = false;
     for (size_t i = control->courses_n; i > 0; i--) {
         struct control_course *course = control->courses[i - 1];
         const struct gossip_volume *volume = control_registry_find(&control->registry, &course->volume);
+        if (control->now_ms - course->began_ms > (uint64_t)control->options.election_ms * QUICK_ELECTIONS)
+            has_slow = true;
         if (course->proposed > control->registry.index ||
             (volume != NULL && volume->configuration.phase != GOSSIP_PHASE_FINAL))
             continue;
         free(course);
         control->courses[i - 1] = control->courses[--control->courses_n];
+        control->quick_changes += control->quick_changes < control->options.changes * (QUICK_FACTOR - 1);
     }
+    if (has_slow)
+        control->quick_changes = 0;
 }
 
 void control_drive_timer(struct gossip_control *control, struct gossip_update *update)
@@ -329,6 +343,7 @@ void control_drive_timer(struct gossip_control *control, struct gossip_update *u
         return;
     if (control_watch_look(control, update)) {
         control_members_change(control, update);
+        drop_ended(control);
         begin_changes(control, update);
     }
     if (control->now_ms >= control->drive_ms) {

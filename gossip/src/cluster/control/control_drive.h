@@ -30,7 +30,8 @@ struct control_course {
     enum gossip_phase phase;
     uint64_t progress_ms; /* … and when it last came closer to the next one */
     uint64_t lacking;     /* of contents that the next members lack, when last looked at */
-    uint64_t proposed;    /* the entry that is under way; 0: none */
+    uint64_t began_ms;
+    uint64_t proposed; /* the entry that is under way; 0: none */
     bool has_goal;
     /* What was committed when enough seats had first reported under this phase. Who lacks some of it is not
      * current, though it may know of nothing that it lacks */

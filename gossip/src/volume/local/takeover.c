@@ -122,6 +122,8 @@ static int take_volume(const struct takeover *takeover, struct attached_volume *
     replica_volume_order_undo(attached->volume, &update->log);
     attached->loaded_seq = state->applied_seq;
     attached_volume_mark(attached, takeover->running->batch, update);
+    /* The lost majority may have recorded other readers. */
+    readers_note(quorum->replication->readers, &attached->id, READERS_GAP);
     control_takeover_volume(takeover->control, &attached->id, &kept, state->promised);
     for (size_t i = 0; i < replica_view_table_count(quorum->views); i++) {
         struct replica_view *view = replica_view_table_at(quorum->views, i);

@@ -160,6 +160,8 @@ static int route_message(struct gossip_quorum *quorum, const struct gossip_quoru
     if (says_what_voters_say(event->message.type) && event->message.from->role != GOSSIP_ROLE_VOTER &&
         !REPLICA_MUTANT(BELIEVE_ANY_VOTER))
         return REPLICA_E_DENIED;
+    if (event->message.type == QUORUM_PREPARE) /* A writer has data without having read any. */
+        replication_note_sender(quorum->replication, &event->message);
     switch (event->message.type) {
     case QUORUM_PREPARE:
     case QUORUM_MINT:

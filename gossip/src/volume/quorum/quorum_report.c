@@ -36,6 +36,7 @@ void quorum_report(struct gossip_quorum *quorum, struct attached_volume *attache
         report.current = false;
         report.lacking += attached->trim.handover_lacking;
     }
+    report.current &= readers_list_is_handed_over(quorum->replication->readers, volume);
     if (time.now_ms >= voting->report_at_ms || is_news(voting, &report)) {
         gossip_control_report(quorum->control, &report, update);
         voting->reported = report;

@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -249,6 +250,14 @@ static bool concerns_all(enum gossip_quorum_event_kind kind)
            kind == GOSSIP_QUORUM_EVENT_DAMAGED || kind == GOSSIP_QUORUM_EVENT_VERDICT;
 }
 
+/* Such a volume must not miss the arrival of a content. */
+static bool is_at_work(const struct attached_volume *attached)
+{
+    const struct attached_voting *voting = attached->voting;
+    return voting != NULL &&
+           (voting->busy || voting->prepares_n > 0 || voting->aheads_n > 0 || voting->learning != NULL);
+}
+
 /* Something has happened that closures, proposals or a check may have waited for: each part goes on as far as
  * it can. */
 static int go_on(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -326,6 +335,10 @@ int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_
         const struct gossip_volume *volume;
         int rv = 0;
         if (!concerns_all(event->kind) && !replica_id_equal(&attached->id, &event->volume))
+            continue;
+        if (concerns_all(event->kind) && event->kind != GOSSIP_QUORUM_EVENT_START &&
+            event->kind != GOSSIP_QUORUM_EVENT_DAMAGED && !is_at_work(attached) &&
+            !activity_visits(quorum->table, attached, update))
             continue;
         volume = gossip_control_volume(quorum->control, &attached->id);
         if (volume == NULL)

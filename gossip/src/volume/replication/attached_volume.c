@@ -14,6 +14,7 @@
 #include "replica/array.h"
 #include "replica/error.h"
 #include "replica/scan.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -120,6 +121,7 @@ static int attach(struct attached_volume_table *table, const struct replica_id *
     attached->durable = state->held;
     attached->loaded_seq = state->ordered_seq;
     attached->applying = true;
+    activity_mark(attached);
     *ret_attached = attached;
     return 0;
 }
@@ -299,6 +301,7 @@ void attached_volume_synced(struct attached_volume *attached, uint64_t synced)
     replica_volume_set_durable(attached->volume, &attached->durable);
     replica_volume_order_synced(attached->volume, attached->marks[done - 1].ordered_seq);
     attached->applying = true;
+    activity_mark(attached);
     attached->marks_n -= done;
     memmove(attached->marks, attached->marks + done, attached->marks_n * sizeof attached->marks[0]);
 }

@@ -76,6 +76,7 @@ struct attached_volume {
     struct replica_volume *volume;
     const struct replica_secret *secret; /* the table's */
     /* both modules */
+    uint8_t activity;            /* activity.h: the sweeps until it is no longer active */
     struct attached_mark *marks; /* at most MARKS_MAX; for one there is always a place */
     size_t marks_n, marks_capacity;
     struct replica_vector durable; /* held, as of the last sync: what this voter counts of itself */
@@ -121,6 +122,9 @@ struct attached_volume_table {
     struct replica_secret secret;   /* of self */
     struct attached_volume **items; /* sorted by id */
     size_t n, capacity;
+    /* activity.h */
+    bool is_sweep;
+    uint64_t sweep_ms, visits;
     struct replica_id leaving; /* detached, and its records are being erased; zero: none */
 };
 

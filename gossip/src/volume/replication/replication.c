@@ -5,7 +5,9 @@
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "replica/history.h"
 #include "replica/mutant.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 #include "volume/replication/replication_wire.h"
 #include "volume/replication/trim.h"
@@ -52,7 +54,8 @@ const struct gossip_configuration *replication_configuration(const struct gossip
 bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct replica_id *store)
 {
-    return gossip_scope_may_store(replication->member, store,
+    return readers_may_serve(replication->readers, volume, store) &&
+           gossip_scope_may_store(replication->member, store,
                                   gossip_control_volume(replication->control, volume)) &&
            gossip_access_check_metadata(replication->control, volume, store, true) == 0;
 }
@@ -69,7 +72,19 @@ bool replication_admit(const struct gossip_replication *replication, const struc
 {
     const bool is_permitted = replication_may_read(replication, volume, principal);
     *ret_code = is_permitted ? 0 : REPLICA_E_DENIED; /* An older node is not to blame for asking. */
+    if (is_permitted && !readers_admit(replication->readers, volume, &principal->store))
+        return false;
     return gossip_access_check_metadata(replication->control, volume, &principal->store, is_permitted) == 0;
+}
+
+void replication_note_sender(const struct gossip_replication *replication,
+                             const struct gossip_message *message)
+{
+    struct replica_pack_reader reader;
+    struct replica_id volume;
+    if (volume_message_open(message, 1, REPLICA_CODEC_FIELDS_MAX, &reader, &volume) == 0 &&
+        replication_may_read(replication, &volume, message->from))
+        readers_note(replication->readers, &volume, &message->from->store);
 }
 
 bool replication_take_vectors(const struct gossip_replication *replication, const struct replica_id *volume,
@@ -134,6 +149,21 @@ static void forget_readers(struct gossip_replication *replication, uint64_t now_
 
 /* Steps */
 
+static int tick_volume(struct gossip_replication *replication, struct attached_volume *attached,
+                       const struct gossip_replication_event *event, struct gossip_update *update)
+{
+    const size_t reads = update->reads;
+    int rv = image_tick(replication, attached, event, update);
+    if (rv == 0)
+        rv = trim_tick(replication, attached, event, update);
+    if (rv != 0)
+        return rv;
+    pull_begin(replication, attached, NULL, event->time, update);
+    if (update->reads > reads || attached->image != NULL || replica_volume_is_sweeping(attached->volume))
+        activity_mark(attached);
+    return 0;
+}
+
 static int tick(struct gossip_replication *replication, const struct gossip_replication_event *event,
                 struct gossip_update *update)
 {
@@ -145,12 +175,12 @@ static int tick(struct gossip_replication *replication, const struct gossip_repl
     }
     gossip_update_wake(update, replication->digest_at_ms);
     for (size_t i = 0; i < replication->table->n; i++) {
-        int rv = image_tick(replication, replication->table->items[i], event, update);
-        if (rv == 0)
-            rv = trim_tick(replication, replication->table->items[i], event, update);
+        struct attached_volume *attached = replication->table->items[i];
+        const int rv = activity_visits(replication->table, attached, update)
+                           ? tick_volume(replication, attached, event, update)
+                           : 0;
         if (rv != 0)
             return rv;
-        pull_begin(replication, replication->table->items[i], NULL, event->time, update);
     }
     subscription_tick(replication, event->time.now_ms, update);
     return subscribers_tick(replication, event->time.now_ms, update);

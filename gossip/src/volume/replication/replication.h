@@ -2,6 +2,7 @@
 #ifndef GOSSIP_SRC_REPLICATION_H
 #define GOSSIP_SRC_REPLICATION_H
 
+#include "cluster/readers/readers.h"
 #include "gossip/member.h"
 #include "gossip/replication.h"
 #include "replica/view.h"
@@ -17,7 +18,8 @@ struct gossip_replication {
     struct replica_id self;
     struct gossip_random random;
     uint64_t digest_at_ms, forget_readers_at_ms;
-    bool map_syncing; /* one was ordered and has not come back */
+    bool map_syncing;               /* one was ordered and has not come back */
+    struct gossip_readers *readers; /* borrowed; the peer sets it */
     struct subscriptions subscriptions;
     struct subscribers subscribers;
 };
@@ -71,6 +73,9 @@ bool replication_may_read(const struct gossip_replication *replication, const st
 bool replication_may_push(const struct gossip_replication *replication, const struct replica_id *volume,
                           const struct replica_id *store);
 
+/* Begins to record the sender of a message about a volume as a node that may have its data. */
+void replication_note_sender(const struct gossip_replication *replication,
+                             const struct gossip_message *message);
 /* As replication_may_read, before metadata is served; it also audits the access. If it returns false, *ret_code is the result of the
  * message. */
 bool replication_admit(const struct gossip_replication *replication, const struct replica_id *volume,

@@ -41,8 +41,9 @@ int node_roll_init(struct node_roll *roll, struct node *node)
             member->peer =
                 (struct node_transport_peer){.lineage = *node_keyring_lineage(node_get_keyring(node), 0),
                                              .features = NODE_FEATURE_REVOCATION};
-        if (refresh_member(roll, member))
-            node_revoker_compare(node_get_revoker(node), &member->store);
+        if (refresh_member(roll,
+                           member)) /* Opening the link reveals the node's credential to the transport. */
+            gossip_revocation_compare(gossip_peer_revocation(node_get_peer(node)), &member->store);
     }
     qsort(roll->members, roll->n, sizeof *roll->members, compare_roll_members);
     return 0;

@@ -5,6 +5,7 @@
 #include "backends/store/identity.h"
 #include "daemon/shell/node_orders.h"
 #include "daemon/shell/node_wipe.h"
+#include "gossip/purge.h"
 #include "platform/http/client.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_write.h"
@@ -90,7 +91,7 @@ static void set_peer_hooks(struct node *node)
 {
     gossip_peer_rpc(node->peer)->wake = node_step_soon;
     gossip_peer_rpc(node->peer)->wake_context = node;
-    gossip_survey_set_examiner(node->peer, node_purge_examine_store, node);
+    gossip_purge_set_examiner(node->peer, node_purge_examine_store, node);
     NODE_SERVICES_EACH (node, admit)
         gossip_peer_set_auditor(node->peer, service->hooks->admit, self);
 }
@@ -128,7 +129,8 @@ static int make_peer(struct node *node, char **ret_message)
     self->weight = node_config_group_weight(node->config);
     self->endpoint = node->endpoint;
     self->version = REMORA_VERSION;
-    self->features = GOSSIP_FEATURES | (node->principal.is_encrypted ? GOSSIP_MEMBER_ENCRYPTED : 0);
+    self->features = GOSSIP_FEATURES | (node->principal.is_encrypted ? GOSSIP_MEMBER_ENCRYPTED : 0) |
+                     (node->config->ephemeral ? GOSSIP_MEMBER_EPHEMERAL : 0);
     rv = gossip_directory_new(&node->directory);
     options.directory = node->directory;
     if (rv == 0)

@@ -279,6 +279,8 @@ static const struct setting SETTINGS[] = {
      "seconds between background commits of mounts and other auto views (default 5)"},
     {"vote", BOOL, AT(vote), 0, 0, NULL,
      "run as a storage node, which can become a voter and store whole volumes"},
+    {"ephemeral", BOOL, AT(ephemeral), 0, 0, NULL,
+     "the data directory is destroyed with this node, so purges do not wait for it once it is gone"},
     {"data-plain", BOOL, AT(data_plain), 0, 0, NULL,
      "transfer file data unencrypted (it is still verified); must be the same on all nodes"},
     {"no-prefetch", BOOL, AT(no_prefetch), 0, 0, NULL,

@@ -61,6 +61,7 @@ struct node_config {
     uint32_t mount_timeout_s;
     uint32_t background_commit_s; /* of AUTO views; 5 */
     bool vote;
+    bool ephemeral;
     bool data_plain;
     bool keep_mounts;
     bool no_prefetch;

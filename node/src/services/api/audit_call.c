@@ -67,6 +67,7 @@ static const struct rule {
     {"volume.check_bucket", IN_PARTS, NULL},
     {"key.revoke", NODE_WIDE, NULL},
     {"cluster.recover", NODE_WIDE, NULL},
+    {"cluster.forget", NODE_WIDE, NULL},
     {"dashboard.link", NODE_WIDE, NULL},
     {"volume.space", REFUSALS, NULL},
 };

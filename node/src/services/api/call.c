@@ -13,6 +13,7 @@
 #include "services/api/audit.h"
 
 #include "daemon/revocation/exclusion.h"
+#include "gossip/purge.h"
 #include "platform/process/log.h"
 
 #include <assert.h>
@@ -22,6 +23,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#define PURGES_POLL_MS      5
 #define STEPS_TOLD_MS       100 /* well within the time by which a client's timeout exceeds the node's */
 #define MESSAGE_TEXT_MAX    1024
 #define PROGRESS_QUEUED_MAX (64u << 10) /* a client that does not read needs no news of progress */
@@ -456,11 +458,29 @@ static struct api_call *new_call(struct node_api *api, struct api_session *sessi
     return call;
 }
 
+/* A cache that has been away erases purged files before it shows any file. */
+static bool must_await_purges(struct api_call *call)
+{
+    return call->method->subject != API_ON_NODE && call->method->subject != API_ON_VOLUME &&
+           call->method->needs == NODE_RIGHT_READ &&
+           gossip_purge_defers_reads(api_peer(call), &call->volume_id);
+}
+
+static void await_purges(struct api_call *call)
+{
+    API_TASK (call) {
+        while (must_await_purges(call))
+            API_AWAIT(call, api_task_sleep(call, PURGES_POLL_MS));
+        if (api_params_get_subject(call) == 0)
+            API_AWAIT(call, api_task_call(call, call->method->run));
+    }
+}
+
 /* The method also starts over here after a look-up of its volume. */
 void api_call_run(struct api_call *call)
 {
     if (api_audit_call_admit(call) == 0 && api_params_get_subject(call) == 0)
-        api_task_call(call, call->method->run);
+        api_task_call(call, must_await_purges(call) ? await_purges : call->method->run);
 }
 
 static int check_space(const struct api_call *call, char ret_text[MESSAGE_TEXT_MAX])

@@ -16,7 +16,7 @@ static const char *const STANDING_KEYS[STANDINGS] = {"confirmed", "excluded", "o
 
 struct revoking {
     struct node_revoker *revoker;
-    struct node_revoker_push push;
+    struct gossip_revocation_push push;
     struct node_roll roll;
     struct node_revoked *proposed; /* verified, but not in force */
     bool is_forced;
@@ -81,7 +81,7 @@ static void start_push(struct api_call *call, struct revoking *revoking)
             api_call_fail(call, REPLICA_E_NOMEM, NULL);
             return;
         }
-    node_revoker_push(revoking->revoker, &revoking->push);
+    gossip_revocation_push(gossip_peer_revocation(api_peer(call)), &revoking->push);
 }
 
 /* Checks */
@@ -185,8 +185,8 @@ static void begin_revoking(struct api_call *call)
     struct revoking *revoking = call->state;
     struct replica_pack_reader id;
     revoking->revoker = node_get_revoker(api_node(call->api));
-    revoking->push = (struct node_revoker_push){.call = {.context = revoking, .silence_ms = CONFIRM_MS},
-                                                .is_needed = needs_push};
+    revoking->push = (struct gossip_revocation_push){.call = {.context = revoking, .silence_ms = CONFIRM_MS},
+                                                     .is_needed = needs_push};
     if (API_PARAMS(call, API_BOOL("force", &revoking->is_forced)) != 0)
         return;
     if (!api_params_find(call, "id", &id) || replica_pack_read_id(&id, &revoking->push.call.id) != 0)

@@ -17,6 +17,7 @@ static const struct api_method METHODS[] = {
     {"cluster.transfers", api_cluster_transfers, API_ON_NODE, NODE_RIGHT_READ, false, API_READS},
     {"cluster.recover", api_cluster_recover, API_ON_NODE, NODE_RIGHT_ALL, false, API_CHANGES},
     {"cluster.leave", api_cluster_leave, API_ON_NODE, NODE_RIGHT_ALL, false, API_CHANGES},
+    {"cluster.forget", api_cluster_forget, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS},
     {"key.list", api_key_list, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS},
     {"key.revoke", api_key_revoke, API_ON_NODE, NODE_RIGHT_ALL, false,
      API_READS}, /* It must work on a full disk. */

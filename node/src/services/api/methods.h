@@ -17,6 +17,7 @@ void api_cluster_transfers(struct api_call *call);
 
 /* volume_voters.c */
 void api_cluster_recover(struct api_call *call);
+void api_cluster_forget(struct api_call *call);
 void api_cluster_leave(struct api_call *call);
 void api_volume_voters(struct api_call *call);
 void api_volume_voters_progress(struct api_call *call);

@@ -1,7 +1,7 @@
 /* volume.purge_status: which nodes have carried out all purges of a volume, and whether its bucket is clean. */
 #include "services/api/methods.h"
 
-#include "gossip/survey.h"
+#include "gossip/purge.h"
 #include "replica/hlc.h"
 #include "replica/purge.h"
 
@@ -14,83 +14,79 @@
 struct purge_status {
     struct replica_purge_state expected;
     bool has_bucket;
-    struct gossip_rpc_call survey;
+    struct gossip_survey *survey;
     uint64_t until_ms;
 };
 
-enum node_state {
-    STATE_CONFIRMED,
-    STATE_UNUSED,
-    STATE_ERASING,
-    STATE_COPIES,
-    STATE_OFFLINE,
-    STATE_OUTDATED,
-    STATE_N
-};
+static const char *const STATE_NAMES[GOSSIP_SURVEY_STATES_N] = {
+    [GOSSIP_SURVEY_CONFIRMED] = "confirmed", [GOSSIP_SURVEY_UNUSED] = "unused",
+    [GOSSIP_SURVEY_ERASING] = "erasing",     [GOSSIP_SURVEY_COPIES] = "copies",
+    [GOSSIP_SURVEY_OFFLINE] = "offline",     [GOSSIP_SURVEY_OUTDATED] = "outdated"};
 
-static const char *const STATE_NAMES[STATE_N] = {"confirmed", "unused",  "erasing",
-                                                 "copies",    "offline", "outdated"};
-
-struct standing {
-    enum node_state state;
-    const char *reason;
-};
-
-static const struct standing BY_REACH[] = {
-    [GOSSIP_RPC_SILENT] = {STATE_ERASING, "it has not answered"},
-    [GOSSIP_RPC_OFFLINE] = {STATE_OFFLINE,
-                            "it erases the data when it returns; if it is revoked or retired, wipe its disk"},
-    [GOSSIP_RPC_OLDER] = {STATE_OUTDATED, "it runs an older version, and erases the data after an upgrade"},
-};
-
-static const struct standing BY_PROGRESS[] = {
-    [GOSSIP_PURGE_NO_REPLICA] = {STATE_UNUSED, ""},
-    [GOSSIP_PURGE_DONE] = {STATE_CONFIRMED, ""},
-    [GOSSIP_PURGE_STARTING] = {STATE_ERASING, "it is catching up with the volume"},
-    [GOSSIP_PURGE_ERASING] = {STATE_ERASING, "it is deleting versions and unreferenced data"},
-    [GOSSIP_PURGE_AWAITING_COMMIT] = {STATE_ERASING, "it waits for a commit in progress that has the data"},
+static const char *const REASONS_BY_PROGRESS[] = {
+    [GOSSIP_PURGE_NO_REPLICA] = "",
+    [GOSSIP_PURGE_DONE] = "",
+    [GOSSIP_PURGE_STARTING] = "it is catching up with the volume",
+    [GOSSIP_PURGE_ERASING] = "it is deleting versions and unreferenced data",
+    [GOSSIP_PURGE_AWAITING_COMMIT] = "it waits for a commit in progress that has the data",
     [GOSSIP_PURGE_AWAITING_USE] =
-        {STATE_ERASING, "the data is being fetched, or has uncommitted edits; commit or discard them"},
-    [GOSSIP_PURGE_WIPING] = {STATE_ERASING, "it is rewriting its databases and data files"},
+        "the data is being fetched, or has uncommitted edits; commit or discard them",
+    [GOSSIP_PURGE_WIPING] = "it is rewriting its databases and data files",
 };
 
-static bool is_up_to_date(const struct purge_status *status, const struct gossip_rpc_target *member)
+/* The voters forget such a node soon, so the command waits for it. */
+static bool is_expiring(const struct gossip_survey_node *node)
 {
-    const struct gossip_survey_report *report = member->answer;
-    return report != NULL && replica_id_equal(&report->digest, &status->expected.digest);
+    return node->state == GOSSIP_SURVEY_OFFLINE && node->reader.is_ephemeral && !node->has_seat;
 }
 
-static struct standing judge_member(const struct purge_status *status, const struct gossip_rpc_target *member)
+static const char *explain_offline(const struct gossip_survey_node *node)
 {
-    const struct gossip_survey_report *report = member->answer;
-    if (member->state != GOSSIP_RPC_ANSWERED)
-        return BY_REACH[member->state];
-    if (report->progress != GOSSIP_PURGE_NO_REPLICA && !is_up_to_date(status, member))
-        return BY_PROGRESS[GOSSIP_PURGE_STARTING];
-    if (report->progress == GOSSIP_PURGE_DONE && report->copies_n > 0)
-        return (struct standing){STATE_COPIES, "another volume, a newer commit or an uncommitted change has "
-                                               "the data or the path; purge that too"};
-    if (report->progress == GOSSIP_PURGE_DONE && report->store.has_quarantine)
-        return (struct standing){STATE_CONFIRMED, "except for its contents/quarantine, which has files of "
-                                                  "other or unknown paths; inspect and delete them"};
+    if (replica_id_is_zero(&node->reader.store))
+        return "nodes may have read the volume while the voters kept no records (an older version, or a "
+               "recovery); when all nodes have been online since or are wiped, run `remora cluster "
+               "forget " GOSSIP_READERS_GAP "`";
+    if (is_expiring(node))
+        return "its disk is ephemeral, so it is forgotten a minute after it went offline";
+    return node->has_seat ? "it erases the data when it returns; if its disk is gone, replace this voter and "
+                            "run `remora cluster forget`"
+                          : "it erases the data when it returns; if its disk is gone or wiped, run `remora "
+                            "cluster forget`";
+}
+
+static const char *explain_state(const struct gossip_survey_node *node)
+{
+    const struct gossip_survey_report *report = node->report;
+    if (node->state == GOSSIP_SURVEY_OFFLINE)
+        return explain_offline(node);
+    if (node->state == GOSSIP_SURVEY_OUTDATED)
+        return "it runs an older version, and erases the data after an upgrade";
+    if (report == NULL)
+        return "it has not answered";
+    if (node->state == GOSSIP_SURVEY_COPIES)
+        return "another volume, a newer commit or an uncommitted change has the data or the path; purge that "
+               "too";
+    if (node->state == GOSSIP_SURVEY_CONFIRMED && report->store.has_quarantine)
+        return "except for its contents/quarantine, which has files of other or unknown paths; inspect and "
+               "delete them";
     if (report->progress == GOSSIP_PURGE_WIPING && report->store.has_failed)
-        return (struct standing){
-            STATE_ERASING, "it could not rewrite its files, and will try again; see wipe_failed in its log"};
-    return BY_PROGRESS[report->progress];
+        return "it could not rewrite its files, and will try again; see wipe_failed in its log";
+    return REASONS_BY_PROGRESS[report->progress];
 }
 
 /* Returns whether the bucket is clean, or there is none. */
-static bool pack_bucket_state(const struct purge_status *status, bool lacks_voter, struct api_pack *out)
+static bool pack_bucket_state(const struct purge_status *status, const struct gossip_survey_result *result,
+                              bool lacks_voter, struct api_pack *out)
 {
     const char *reason = "";
     size_t voters = 0, clean = 0;
     bool is_clean;
     if (!api_pack_has(out, "bucket", status->has_bucket))
         return true;
-    for (size_t i = 0; i < status->survey.n; i++) {
-        const struct gossip_rpc_target *member = &status->survey.targets[i];
-        const struct gossip_survey_report *report = member->answer;
-        if (!member->has_seat || !is_up_to_date(status, member))
+    for (size_t i = 0; i < result->n; i++) {
+        const struct gossip_survey_report *report = result->nodes[i].report;
+        if (!result->nodes[i].has_seat || report == NULL ||
+            !replica_id_equal(&report->digest, &status->expected.digest))
             continue;
         voters++;
         clean += report->is_bucket_clean;
@@ -107,31 +103,48 @@ static bool pack_bucket_state(const struct purge_status *status, bool lacks_vote
     return is_clean;
 }
 
-static void reply_purge_status(struct api_call *call)
+static void pack_node(struct api_pack *out, const struct gossip_survey_node *node)
+{
+    api_pack_map(out, NULL);
+    api_pack_cstr(out, "node", node->reader.name);
+    api_pack_bool(out, "voter", node->has_seat);
+    api_pack_cstr(out, "state", STATE_NAMES[node->state]);
+    api_pack_cstr(out, "reason", explain_state(node));
+    api_pack_end(out);
+}
+
+static void reply_purge_status(struct api_call *call, const struct gossip_survey_result *result)
 {
     const struct purge_status *status = call->state;
-    size_t counts[STATE_N] = {0};
-    bool is_bucket_clean, lacks_voter = false;
+    bool is_bucket_clean, lacks_voter = false, is_running = result->counts[GOSSIP_SURVEY_ERASING] > 0;
     api_pack_uint(&call->result, "time_ms", replica_hlc_to_ms(status->expected.hlc));
     api_pack_list(&call->result, "nodes");
-    for (size_t i = 0; i < status->survey.n; i++) {
-        const struct gossip_rpc_target *member = &status->survey.targets[i];
-        const struct standing standing = judge_member(status, member);
-        counts[standing.state]++;
-        lacks_voter = lacks_voter || (member->has_seat && standing.state == STATE_OFFLINE);
-        api_pack_map(&call->result, NULL);
-        api_pack_store_name(&call->result, "node", gossip_peer_member(api_peer(call)), &member->store);
-        api_pack_bool(&call->result, "voter", member->has_seat);
-        api_pack_cstr(&call->result, "state", STATE_NAMES[standing.state]);
-        api_pack_cstr(&call->result, "reason", standing.reason);
-        api_pack_end(&call->result);
+    for (size_t i = 0; i < result->n; i++) {
+        const struct gossip_survey_node *node = &result->nodes[i];
+        lacks_voter = lacks_voter || (node->has_seat && node->state == GOSSIP_SURVEY_OFFLINE);
+        is_running = is_running || is_expiring(node);
+        if (call->result.bytes.size < API_REPLY_MAX)
+            pack_node(&call->result, node);
     }
     api_pack_end(&call->result);
-    is_bucket_clean = pack_bucket_state(status, lacks_voter, &call->result);
-    api_pack_bool(&call->result, "complete",
-                  is_bucket_clean && counts[STATE_CONFIRMED] + counts[STATE_UNUSED] == status->survey.n);
-    api_pack_bool(&call->result, "running", counts[STATE_ERASING] > 0 || (!is_bucket_clean && !lacks_voter));
+    is_bucket_clean = pack_bucket_state(status, result, lacks_voter, &call->result);
+    api_pack_bool(&call->result, "complete", is_bucket_clean && result->is_confirmed);
+    api_pack_bool(&call->result, "running", is_running || (!is_bucket_clean && !lacks_voter));
     api_call_reply(call);
+}
+
+/* Answers the call once the survey has ended. */
+static void poll_survey(struct api_call *call)
+{
+    const struct purge_status *status = call->state;
+    const struct gossip_survey_result *result = &(struct gossip_survey_result){.is_confirmed = true};
+    const int rv = status->survey == NULL ? 0 : gossip_survey_poll(status->survey, &result);
+    if (rv == REPLICA_E_AGAIN)
+        api_task_sleep(call, STATUS_POLL_MS);
+    else if (rv != 0)
+        api_call_fail(call, rv, NULL);
+    else
+        reply_purge_status(call, result);
 }
 
 static void start_survey(struct api_call *call, const struct gossip_volume *volume)
@@ -142,13 +155,14 @@ static void start_survey(struct api_call *call, const struct gossip_volume *volu
     status->expected = *replica_purge_state(gossip_peer_volume(api_peer(call), &volume->id));
     status->has_bucket = volume->bucket.address[0] != '\0';
     if (status->expected.records_n > 0 &&
-        gossip_survey_start(gossip_peer_rpc(api_peer(call)), &volume->id, &id, &status->survey) != 0)
+        gossip_survey_new(gossip_peer_rpc(api_peer(call)), &volume->id, &status->expected.digest, &id,
+                          &status->survey) != 0)
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
 }
 
 static void free_purge_status(void *state)
 {
-    gossip_rpc_close(&((struct purge_status *)state)->survey);
+    gossip_survey_destroy(&((struct purge_status *)state)->survey);
     free(state);
 }
 
@@ -176,9 +190,8 @@ void api_volume_purge_status(struct api_call *call)
                           "this node is still catching up with volume %s; try again", volume->name);
         } else {
             API_AWAIT(call, start_survey(call, volume));
-            while (gossip_rpc_is_running(&status->survey))
-                API_AWAIT(call, api_task_sleep(call, STATUS_POLL_MS));
-            reply_purge_status(call);
+            for (;;)
+                API_AWAIT(call, poll_survey(call));
         }
     }
 }

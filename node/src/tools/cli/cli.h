@@ -145,6 +145,7 @@ int cli_verb_volume_fsck(struct cli *cli);
 int cli_verb_volume_gc(struct cli *cli);
 int cli_verb_volume_break_lease(struct cli *cli);
 int cli_verb_cluster_init(struct cli *cli);
+int cli_verb_cluster_forget(struct cli *cli);
 int cli_verb_cluster_leave(struct cli *cli);
 int cli_verb_cluster_recover(struct cli *cli);
 int cli_verb_cluster_members(struct cli *cli);

@@ -143,6 +143,10 @@ static const struct cli_option CLUSTER_RECOVER[] = {
     {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
     END,
 };
+static const struct cli_option CLUSTER_FORGET[] = {
+    {0, "dead-for", CLI_TEXT, "DURATION", "forget all nodes that have been offline for this long, e.g. 30d"},
+    END,
+};
 static const struct cli_option GC[] = {
     {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"},
     {0, "history", CLI_TEXT, "NAME", "instead, free the history of this volume on all its voters"},
@@ -395,6 +399,11 @@ const struct cli_verb CLI_VERBS[] = {
      "Use this command to remove a node permanently; a node that is merely stopped remains a voter. The\n"
      "command reports what it is waiting for.",
      NULL, 0, 0, cli_verb_cluster_leave},
+    {"cluster forget", "[NODE...]", "record that the disks of offline nodes are gone for good",
+     "A purge waits for every node that may have the volume's data, however long it is offline. Run this\n"
+     "command on a storage node after you have wiped or destroyed such a node's disk. NODE is a name or a\n"
+     "store id. A forgotten node that returns erases the purged data, and is recorded again.",
+     CLUSTER_FORGET, 0, -1, cli_verb_cluster_forget},
     {"cluster recover", "", "make this node the only voter, after the others were lost permanently",
      "Run this command on one surviving voter, the one with the newest commits. It shows what may be lost "
      "and\n"

@@ -9,7 +9,7 @@
  *
  * The check uses the messages of reloads (ASK, HELD) and of the amnesia check (RETURN, RETURNED). Earlier
  * versions reply to them, so the check also works during an upgrade. It changes no state on any node. */
-#include "peer/peer.h"
+#include "volume/quorum/quorum_readiness.h"
 
 #include "cluster/control/control.h"
 #include "volume/quorum/quorum_wire.h"
@@ -30,7 +30,7 @@
 struct poll {
     bool is_log;
     bool needs_spare; /* false for a volume that was created with a single voter */
-    struct gossip_peer *peer;
+    struct quorum_readiness *readiness;
     char title[GOSSIP_VOLUME_NAME_MAX + 16];
     struct gossip_configuration configuration;
     struct gossip_rpc_call call;
@@ -38,7 +38,7 @@ struct poll {
     struct replica_vector target, progress[GOSSIP_VOTERS_MAX];
 };
 
-struct peer_readiness {
+struct readiness_check {
     uint64_t token;
     uint64_t until_ms;
     size_t volumes_n, next_volume; /* in the registry */
@@ -46,26 +46,27 @@ struct peer_readiness {
     struct poll polls[POLLS_MAX];
 };
 
-static void close_polls(struct peer_readiness *readiness)
+static void close_polls(struct readiness_check *check)
 {
-    while (readiness != NULL && readiness->polls_n > 0)
-        gossip_rpc_close(&readiness->polls[--readiness->polls_n].call);
+    while (check != NULL && check->polls_n > 0)
+        gossip_rpc_close(&check->polls[--check->polls_n].call);
 }
 
-void peer_readiness_close(struct gossip_peer *peer)
+void quorum_readiness_close(struct quorum_readiness *readiness)
 {
-    close_polls(peer->readiness);
-    free(peer->readiness);
-    peer->readiness = NULL;
+    close_polls(readiness->check);
+    free(readiness->check);
+    readiness->check = NULL;
 }
 
-static void finish(struct gossip_peer *peer, int code, const char *reason, struct gossip_update *update)
+static void finish(struct quorum_readiness *readiness, int code, const char *reason,
+                   struct gossip_update *update)
 {
     if (code == 0)
-        gossip_update_answer(update, peer->readiness->token, 0, NULL, false);
+        gossip_update_answer(update, readiness->check->token, 0, NULL, false);
     else
-        quorum_answer_code(update, peer->readiness->token, code, reason, false);
-    peer_readiness_close(peer);
+        quorum_answer_code(update, readiness->check->token, code, reason, false);
+    quorum_readiness_close(readiness);
 }
 
 /* Judging */
@@ -75,14 +76,14 @@ static bool is_current(const struct poll *poll, size_t seat)
     return (poll->replied >> seat & 1) && replica_vector_covers(&poll->progress[seat], &poll->target);
 }
 
-static bool has_passed(const struct gossip_peer *peer, const struct poll *poll)
+static bool has_passed(const struct quorum_readiness *readiness, const struct poll *poll)
 {
     const struct gossip_configuration *configuration = &poll->configuration;
     gossip_seat_set current = 0;
     for (size_t i = 0; i < configuration->voters_n; i++)
         current |= (gossip_seat_set)is_current(poll, i) << i;
     for (size_t i = 0; i < configuration->voters_n; i++) {
-        bool is_self = replica_id_equal(&configuration->voters[i], &peer->self);
+        bool is_self = replica_id_equal(&configuration->voters[i], &readiness->quorum->self.store);
         gossip_seat_set stopped = is_self || !poll->needs_spare ? 0 : (gossip_seat_set)1 << i;
         if ((is_self && !is_current(poll, i)) ||
             !gossip_configuration_decides(configuration, current & ~stopped))
@@ -90,24 +91,26 @@ static bool has_passed(const struct gossip_peer *peer, const struct poll *poll)
     }
     /* This node's list of volumes must be complete before they are polled. */
     return !poll->is_log || poll->target.n == 0 ||
-           peer->control->registry.index >= poll->target.entries[0].seq;
+           readiness->quorum->control->registry.index >= poll->target.entries[0].seq;
 }
 
-static void explain(const struct gossip_peer *peer, const struct poll *poll, char ret_text[TEXT_MAX])
+static void explain(const struct quorum_readiness *readiness, const struct poll *poll,
+                    char ret_text[TEXT_MAX])
 {
     const struct gossip_configuration *configuration = &poll->configuration;
     struct gossip_member_record self, voter;
     char name[GOSSIP_NAME_MAX + 1];
-    gossip_member_self(peer->member, &self);
+    gossip_member_self(readiness->quorum->member, &self);
     for (size_t i = 0; i < configuration->voters_n; i++) {
         const char *problem = poll->replied >> i & 1 ? "is still catching up" : "does not reply";
         if (is_current(poll, i))
             continue;
-        gossip_member_name(peer->member, &configuration->voters[i], name);
-        if (strcmp(name, self.name) == 0 && !replica_id_equal(&configuration->voters[i], &peer->self))
+        gossip_member_name(readiness->quorum->member, &configuration->voters[i], name);
+        if (strcmp(name, self.name) == 0 &&
+            !replica_id_equal(&configuration->voters[i], &readiness->quorum->self.store))
             problem = "is an earlier store of this node, which is replaced after --replace-after";
         if (!poll->is_log && poll->replied >> i & 1 &&
-            gossip_member_find(peer->member, &configuration->voters[i], &voter) &&
+            gossip_member_find(readiness->quorum->member, &configuration->voters[i], &voter) &&
             voter.capacity_free < LOW_SPACE)
             snprintf(
                 ret_text, TEXT_MAX,
@@ -138,13 +141,14 @@ static void note_log_end(struct poll *poll, size_t seat, uint64_t term, uint64_t
         poll->target = *progress;
 }
 
-static void note_own_log(const struct gossip_peer *peer, struct poll *poll)
+static void note_own_log(const struct quorum_readiness *readiness, struct poll *poll)
 {
-    const struct gossip_control *control = peer->control;
+    const struct gossip_control *control = readiness->quorum->control;
     uint64_t last = control_log_last(&control->log), term = 0;
-    if (gossip_configuration_is_voter(&poll->configuration, &peer->self) && !control->is_checking &&
-        control_log_term(&control->log, last, &term))
-        note_log_end(poll, (size_t)quorum_seat(&poll->configuration, &peer->self), term, last);
+    if (gossip_configuration_is_voter(&poll->configuration, &readiness->quorum->self.store) &&
+        !control->is_checking && control_log_term(&control->log, last, &term))
+        note_log_end(poll, (size_t)quorum_seat(&poll->configuration, &readiness->quorum->self.store), term,
+                     last);
 }
 
 /* No reply is final, because a later reply of another voter can raise the target. */
@@ -153,7 +157,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
 {
     const struct poll *poll = call->context;
     if (poll->is_log)
-        control_amnesia_encode_return(poll->peer->control, gossip_rpc_number(call), out);
+        control_amnesia_encode_return(poll->readiness->quorum->control, gossip_rpc_number(call), out);
     else
         quorum_audit_encode_ask(&call->volume, gossip_rpc_number(call), out);
     return !is_current(poll, (size_t)quorum_seat(&poll->configuration, to));
@@ -167,18 +171,19 @@ static const struct gossip_rpc_kind VOLUME_POLL = {
     .module = GOSSIP_MODULE_QUORUM, .type = QUORUM_ASK, .repeat_ms = REPEAT_MS, .encode = encode_question};
 
 /* volume: NULL for the control log. */
-static void start_poll(struct gossip_peer *peer, const struct gossip_volume *volume, uint64_t now_ms)
+static void start_poll(struct quorum_readiness *readiness, const struct gossip_volume *volume,
+                       uint64_t now_ms)
 {
-    struct poll *poll = &peer->readiness->polls[peer->readiness->polls_n++];
-    assert(peer->readiness->polls_n <= POLLS_MAX);
-    peer->readiness->until_ms = now_ms + POLL_MS;
+    struct poll *poll = &readiness->check->polls[readiness->check->polls_n++];
+    assert(readiness->check->polls_n <= POLLS_MAX);
+    readiness->check->until_ms = now_ms + POLL_MS;
     *poll = (struct poll){
-        .peer = peer,
+        .readiness = readiness,
         .is_log = volume == NULL,
         .needs_spare = volume == NULL || volume->voters_wanted > 1,
         .title = "control log",
-        .configuration = volume == NULL ? peer->control->members : volume->configuration,
-        .call = {.kind = &LOG_POLL, .context = poll, .id = gossip_rpc_id(++peer->quorum.rounds)},
+        .configuration = volume == NULL ? readiness->quorum->control->members : volume->configuration,
+        .call = {.kind = &LOG_POLL, .context = poll, .id = gossip_rpc_id(++readiness->quorum->rounds)},
     };
     if (volume != NULL) {
         poll->call.kind = &VOLUME_POLL;
@@ -186,76 +191,79 @@ static void start_poll(struct gossip_peer *peer, const struct gossip_volume *vol
         snprintf(poll->title, sizeof poll->title, "volume %s", volume->name);
     }
     for (size_t i = 0; i < poll->configuration.voters_n; i++)
-        if (!poll->is_log || !replica_id_equal(&poll->configuration.voters[i], &peer->self))
-            peer->rpc.update->failed |= gossip_rpc_add(&poll->call, &poll->configuration.voters[i]) == NULL;
-    peer->rpc.update->failed |= gossip_rpc_start(&peer->rpc, &poll->call) != 0;
+        if (!poll->is_log ||
+            !replica_id_equal(&poll->configuration.voters[i], &readiness->quorum->self.store))
+            readiness->quorum->rpc->update->failed |=
+                gossip_rpc_add(&poll->call, &poll->configuration.voters[i]) == NULL;
+    readiness->quorum->rpc->update->failed |= gossip_rpc_start(readiness->quorum->rpc, &poll->call) != 0;
 }
 
-static void poll_next_volumes(struct gossip_peer *peer, uint64_t now_ms)
+static void poll_next_volumes(struct quorum_readiness *readiness, uint64_t now_ms)
 {
-    struct peer_readiness *readiness = peer->readiness;
-    size_t volumes_n = gossip_control_volumes(peer->control);
-    if (volumes_n < readiness->volumes_n) /* A volume was purged, and the later ones have moved up. */
-        readiness->next_volume = 0;
-    readiness->volumes_n = volumes_n;
-    close_polls(readiness);
-    while (readiness->next_volume < volumes_n && readiness->polls_n < POLLS_MAX) {
+    struct readiness_check *check = readiness->check;
+    size_t volumes_n = gossip_control_volumes(readiness->quorum->control);
+    if (volumes_n < check->volumes_n) /* A volume was purged, and the later ones have moved up. */
+        check->next_volume = 0;
+    check->volumes_n = volumes_n;
+    close_polls(check);
+    while (check->next_volume < volumes_n && check->polls_n < POLLS_MAX) {
         const struct gossip_volume *volume =
-            gossip_control_volume_at(peer->control, readiness->next_volume++);
+            gossip_control_volume_at(readiness->quorum->control, check->next_volume++);
         if (!volume->deleted)
-            start_poll(peer, volume, now_ms);
+            start_poll(readiness, volume, now_ms);
     }
 }
 
 /* NULL: all groups that are being polled have passed. */
-static const struct poll *find_unfinished(const struct gossip_peer *peer)
+static const struct poll *find_unfinished(const struct quorum_readiness *readiness)
 {
-    for (size_t i = 0; i < peer->readiness->polls_n; i++) {
-        const struct poll *poll = &peer->readiness->polls[i];
-        if (poll->configuration.phase != GOSSIP_PHASE_FINAL || !has_passed(peer, poll))
+    for (size_t i = 0; i < readiness->check->polls_n; i++) {
+        const struct poll *poll = &readiness->check->polls[i];
+        if (poll->configuration.phase != GOSSIP_PHASE_FINAL || !has_passed(readiness, poll))
             return poll;
     }
     return NULL;
 }
 
-void peer_readiness_continue(struct gossip_peer *peer, uint64_t now_ms, struct gossip_update *update)
+void quorum_readiness_continue(struct quorum_readiness *readiness, uint64_t now_ms,
+                               struct gossip_update *update)
 {
-    struct peer_readiness *readiness = peer->readiness;
+    struct readiness_check *check = readiness->check;
     const struct poll *poll;
     char text[TEXT_MAX];
-    if (readiness == NULL)
+    if (check == NULL)
         return;
-    if (readiness->polls[0].is_log)
-        note_own_log(peer, &readiness->polls[0]);
-    if (find_unfinished(peer) == NULL)
-        poll_next_volumes(peer, now_ms);
-    poll = find_unfinished(peer);
+    if (check->polls[0].is_log)
+        note_own_log(readiness, &check->polls[0]);
+    if (find_unfinished(readiness) == NULL)
+        poll_next_volumes(readiness, now_ms);
+    poll = find_unfinished(readiness);
     if (poll == NULL) {
-        finish(peer, 0, NULL, update);
+        finish(readiness, 0, NULL, update);
     } else if (poll->configuration.phase != GOSSIP_PHASE_FINAL) {
         snprintf(text, sizeof text, "%s: its voters are changing", poll->title);
-        finish(peer, REPLICA_E_UNAVAILABLE, text, update);
-    } else if (now_ms >= readiness->until_ms) {
-        explain(peer, poll, text);
-        finish(peer, REPLICA_E_UNAVAILABLE, text, update);
+        finish(readiness, REPLICA_E_UNAVAILABLE, text, update);
+    } else if (now_ms >= check->until_ms) {
+        explain(readiness, poll, text);
+        finish(readiness, REPLICA_E_UNAVAILABLE, text, update);
     } else {
         gossip_update_wake(update, now_ms + REPEAT_MS);
     }
 }
 
 /* Why no check can start now. 0: one can. */
-static int find_obstacle(const struct gossip_peer *peer, const char **ret_reason)
+static int find_obstacle(const struct quorum_readiness *readiness, const char **ret_reason)
 {
     struct gossip_control_status status;
     struct gossip_member_record self;
-    gossip_control_status(peer->control, &status);
-    gossip_member_self(peer->member, &self);
-    if (!(self.roles & GOSSIP_MEMBER_VOTE) || peer->principal.role != GOSSIP_ROLE_VOTER) {
+    gossip_control_status(readiness->quorum->control, &status);
+    gossip_member_self(readiness->quorum->member, &self);
+    if (!(self.roles & GOSSIP_MEMBER_VOTE) || readiness->quorum->self.role != GOSSIP_ROLE_VOTER) {
         *ret_reason =
             "this node is a cache; run the check on a node that was started with --vote or --expect";
         return REPLICA_E_REFUSED;
     }
-    if (peer->readiness != NULL) {
+    if (readiness->check != NULL) {
         *ret_reason = "another readiness check is running on this node";
         return REPLICA_E_BUSY;
     }
@@ -266,28 +274,29 @@ static int find_obstacle(const struct gossip_peer *peer, const char **ret_reason
     return 0;
 }
 
-int peer_readiness_begin(struct gossip_peer *peer, uint64_t token, uint64_t now_ms,
-                         struct gossip_update *update)
+int quorum_readiness_begin(struct quorum_readiness *readiness, uint64_t token, uint64_t now_ms,
+                           struct gossip_update *update)
 {
     const char *reason;
-    int code = find_obstacle(peer, &reason);
+    int code = find_obstacle(readiness, &reason);
     if (code != 0) {
         quorum_answer_code(update, token, code, reason, false);
         return 0;
     }
-    peer->readiness = calloc(1, sizeof *peer->readiness);
-    if (peer->readiness == NULL)
+    readiness->check = calloc(1, sizeof *readiness->check);
+    if (readiness->check == NULL)
         return REPLICA_E_NOMEM;
-    peer->readiness->token = token;
-    start_poll(peer, NULL, now_ms);
-    peer_readiness_continue(peer, now_ms, update);
+    readiness->check->token = token;
+    start_poll(readiness, NULL, now_ms);
+    quorum_readiness_continue(readiness, now_ms, update);
     return 0;
 }
 
-void peer_readiness_fail(struct gossip_peer *peer, int code, const char *reason, struct gossip_update *update)
+void quorum_readiness_fail(struct quorum_readiness *readiness, int code, const char *reason,
+                           struct gossip_update *update)
 {
-    if (peer->readiness != NULL)
-        finish(peer, code, reason, update);
+    if (readiness->check != NULL)
+        finish(readiness, code, reason, update);
 }
 
 /* Replies */
@@ -306,25 +315,25 @@ static void note_held(struct poll *poll, size_t seat, struct quorum_held *answer
     poll->replied |= (gossip_seat_set)1 << seat;
 }
 
-void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_event *event,
-                            struct gossip_update *update)
+void quorum_readiness_receive(struct quorum_readiness *readiness, enum gossip_module module,
+                              const struct gossip_message *message, struct gossip_update *update)
 {
-    const struct gossip_message *message = &event->message;
-    bool is_log = event->module == GOSSIP_MODULE_CONTROL && message->type == CONTROL_RETURNED;
-    bool is_held = event->module == GOSSIP_MODULE_QUORUM && message->type == QUORUM_HELD;
+    bool is_log = module == GOSSIP_MODULE_CONTROL && message->type == CONTROL_RETURNED;
+    bool is_held = module == GOSSIP_MODULE_QUORUM && message->type == QUORUM_HELD;
     struct replica_pack_reader reader;
     struct replica_id volume;
     struct control_returned returned = {0};
     struct quorum_held held = {0};
-    if (peer->readiness == NULL || !(is_log || is_held) || message->from->role != GOSSIP_ROLE_VOTER)
+    if (readiness->check == NULL || !(is_log || is_held) || message->from->role != GOSSIP_ROLE_VOTER)
         return;
     if (is_log ? CONTROL_READ(message, control_amnesia_code_returned, &returned) != 0
                : volume_message_open(message, 0, QUORUM_FIELDS_MAX, &reader, &volume) != 0 ||
                      REPLICA_READ(&reader, quorum_wire_held, &held) != 0)
         return;
     const uint64_t round = is_log ? returned.round : held.round;
-    const struct gossip_rpc_call *call = gossip_rpc_match(&peer->rpc, is_log ? &LOG_POLL : &VOLUME_POLL,
-                                                          gossip_rpc_id(round), &message->from->store);
+    const struct gossip_rpc_call *call =
+        gossip_rpc_match(readiness->quorum->rpc, is_log ? &LOG_POLL : &VOLUME_POLL, gossip_rpc_id(round),
+                         &message->from->store);
     if (call == NULL)
         return;
     struct poll *poll = call->context;
@@ -333,5 +342,5 @@ void peer_readiness_receive(struct gossip_peer *peer, const struct gossip_peer_e
         note_held(poll, seat, &held);
     else
         note_log_end(poll, seat, returned.last_term, returned.last);
-    peer_readiness_continue(peer, event->time.now_ms, update);
+    quorum_readiness_continue(readiness, readiness->quorum->rpc->now_ms, update);
 }

@@ -1,0 +1,59 @@
+/* `remora cluster forget`: records that the disks of offline nodes are gone, so that purges no longer wait for them. */
+#include "tools/cli/cli.h"
+
+#include "platform/process/quantity.h"
+
+static void print_forgotten(const struct cli *cli, const struct cli_value *answer)
+{
+    cli_print_json(cli, FIELDS(cli_value_pick(answer, "forgotten"), cli_value_pick(answer, "online"),
+                               cli_value_pick(answer, "unknown"), cli_value_pick(answer, "unreached")));
+    if (cli->json || cli->quiet)
+        return;
+    CLI_EACH (node, answer, "forgotten")
+        printf("forgot %s%s\n", cli_value_label(node, "node"),
+               cli_value_bool(node, "voter") ? "; purges wait for it until it is replaced as a voter" : "");
+    fflush(stdout);
+    if (cli_value_count(answer, "forgotten") == 0)
+        cli_say(cli, "no node was forgotten");
+}
+
+/* A name that no voter knows is not an error, so that the command can be repeated. */
+static int check_forgotten(const struct cli_value *answer)
+{
+    int code = 0;
+    CLI_EACH (name, answer, "unknown")
+        cli_warn("no purge waits for a node named %s: it has read no volume, or is already forgotten",
+                 cli_value_text(name, NULL));
+    CLI_EACH (name, answer, "unreached")
+        code = cli_fail(CLI_INDETERMINATE,
+                        "voter %s did not answer and keeps its records; repeat this command when it is back",
+                        cli_value_text(name, NULL));
+    CLI_EACH (name, answer, "online")
+        code = cli_fail(CLI_REFUSED, "%s is online; stop it, and wait until it is listed as dead or left",
+                        cli_value_text(name, NULL));
+    return code;
+}
+
+int cli_verb_cluster_forget(struct cli *cli)
+{
+    const char *dead_for = cli_text(cli, "dead-for");
+    const bool has_dead_for = dead_for != NULL;
+    uint64_t dead_for_ms = 0;
+    struct cli_value *answer = NULL;
+    if (cli->args.words_n == 0 && !has_dead_for)
+        return cli_fail(CLI_REFUSED, "name the nodes to forget, or use --dead-for DURATION");
+    if (has_dead_for && node_quantity_parse_duration(dead_for, NODE_SECOND_MS, &dead_for_ms) != 0)
+        return cli_fail(CLI_REFUSED, "--dead-for takes a duration such as 12h or 30d, not \"%s\"", dead_for);
+    int code = cli_connect(cli);
+    if (code == 0)
+        code = cli_call_method(cli, "cluster.forget",
+                               FIELDS(field_texts("nodes", (char *const *)cli->args.words, cli->args.words_n),
+                                      field_if(has_dead_for, field_uint("dead_for_ms", dead_for_ms))),
+                               &answer);
+    if (code != 0)
+        return code;
+    print_forgotten(cli, answer);
+    code = check_forgotten(answer);
+    cli_value_destroy(&answer);
+    return code;
+}

@@ -66,6 +66,7 @@ static void stall(struct node_mount *mount, const char *reason)
     struct mount_follow *follow = &mount->follow;
     follow->phase = FOLLOW_IDLE;
     follow->failed_ms = node_now_ms();
+    follow->failed_tree = follow->tree;
     follow->retry_ms = follow->retry_ms == 0                 ? RETRY_MS
                        : 2 * follow->retry_ms < RETRY_MS_MAX ? 2 * follow->retry_ms
                                                              : RETRY_MS_MAX;
@@ -143,10 +144,9 @@ static bool check_tag(struct node_mount *mount, const struct replica_volume *vol
 {
     const char *name = mount->options.version.text;
     char reason[REPLICA_TAG_NAME_MAX + 32];
-    struct replica_id tree;
     if (mount->options.version.kind != REPLICA_VIEW_TAG ||
         replica_tag_find(replica_volume_map(volume), replica_volume_state(volume)->applied_seq, name,
-                         &tree) != REPLICA_E_NOTFOUND)
+                         &mount->follow.tree) != REPLICA_E_NOTFOUND)
         return true;
     snprintf(reason, sizeof reason, "the tag %s was deleted", name);
     stall(mount, reason);
@@ -234,7 +234,8 @@ void mount_follow_describe(const struct node_mount *mount, struct node_mount_inf
     const struct mount_follow *follow = &mount->follow;
     const struct replica_volume *volume = volume_of(mount);
     info->follow = mount->options.follow;
-    info->is_warming = follow->phase == FOLLOW_WARMING;
+    info->is_warming = follow->phase == FOLLOW_WARMING &&
+                       (follow->problem[0] == '\0' || !replica_id_equal(&follow->tree, &follow->failed_tree));
     info->follow_problem = follow->problem;
     info->follow_state = mount->options.follow == NODE_MOUNT_FOLLOW_OFF ? ""
                          : is_held(mount)                               ? "held"

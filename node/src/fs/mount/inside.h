@@ -71,6 +71,8 @@ struct mount_follow {
     uint64_t next_ms;            /* No round starts before this time … */
     uint64_t grow_ms;            /* … or before this one, if it would only let open files grow. */
     uint64_t failed_ms, retry_ms;
+    struct replica_id tree,
+        failed_tree;   /* that the mount's tag named in this round, and in the last that failed */
     bool is_held;      /* It waits for the view to be released. */
     char problem[512]; /* why the last round failed, or "" */
 };

@@ -125,7 +125,7 @@ struct node_mount_info {
     struct replica_id view, volume;
     bool read_only, manual, verifies;
     uint32_t read_timeout_ms;
-    bool is_warming; /* It fetches the files of a newer version, possibly after a stall. */
+    bool is_warming; /* It fetches the files of a newer version, which has not stalled it before. */
     enum node_mount_follow follow;
     const char *follow_state;   /* as docs/reference/api.md lists them; "" unless it follows */
     const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */

@@ -108,7 +108,7 @@ static int resume(struct api_call *call)
     const int rv = view == NULL ? REPLICA_E_NOTFOUND : replica_view_group_read(view, &last);
     if (rv != 0)
         return api_call_fail(call, rv, NULL);
-    if (last.published > rank->published) {
+    if (last.published == rank->published + 1) {
         const struct gossip_committed committed = {
             .token = {.volume = call->volume_id, .epoch = last.dot.actor.epoch, .dot = last.dot},
             .commit = last.commit,
@@ -121,7 +121,8 @@ static int resume(struct api_call *call)
     const struct replica_view_info *info = replica_view_info(view);
     if (info->commit != REPLICA_COMMIT_NONE && rank->waited_ms < call->timeout_ms)
         return REPLICA_E_AGAIN;
-    if (info->commit == REPLICA_COMMIT_NONE && (info->options.flags & REPLICA_VIEW_FRAGMENT))
+    if (last.published == rank->published && info->commit == REPLICA_COMMIT_NONE &&
+        (info->options.flags & REPLICA_VIEW_FRAGMENT))
         return 0;
     return api_call_fail(call, REPLICA_E_INDETERMINATE,
                          "the node has restarted, and does not know whether group %s was published",

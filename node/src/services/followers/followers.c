@@ -55,7 +55,7 @@ static bool follows(const struct node_mount_info *mount, const struct replica_vi
     return memcmp(&followed, tag, sizeof followed) == 0;
 }
 
-/* A stalled mount that is fetching again counts as warming, because its problem may date from an earlier version. */
+/* A mount's problem may date from an earlier version, so warming takes precedence. */
 static enum followers_state state_of(const struct node_mount_info *mount,
                                      const struct replica_view_options *view, const struct replica_id *tree)
 {

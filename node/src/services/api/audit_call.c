@@ -1,5 +1,5 @@
-/* Every call that names an audited volume is recorded from its parameters, unless RULES says otherwise. A new method is therefore
- * audited without further code. */
+/* Every call that names an audited volume is recorded from its parameters, as the row of its method in
+ * methods.c specifies. */
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
 
@@ -10,66 +10,13 @@
 #define BATCH_SIZE   ((size_t)256 << 10) /* bytes of one call's records that are written together */
 #define VALUE_MAX    2048                /* No valid parameter, other than a path, is longer. */
 
-enum treatment {
-    RECORDED,
-    IN_PARTS,  /* recorded, but repetitions are left out */
-    REFUSALS,  /* It returns no file data and changes no volume, or it calls api_audit_call_open. */
-    NODE_WIDE, /* It concerns all volumes, and must work even if the log does not. */
-};
-
-static const struct rule {
-    const char *method;
-    enum treatment treatment;
-    const char *event; /* the name that mounts use too; NULL: the method's name */
-} RULES[] = {
-    {"fs.open", REFUSALS, "open"},
-    {"fs.read", REFUSALS, "open"},
-    {"fs.put", RECORDED, "create"},
-    {"fs.mkdir", RECORDED, "create"},
-    {"fs.write", IN_PARTS, "write"},
-    {"fs.set", RECORDED, "set"},
-    {"fs.remove", RECORDED, "delete"},
-    {"fs.rename", RECORDED, "rename"},
-    {"fs.link", RECORDED, "link"},
-    {"fs.copy", RECORDED, "copy"},
-    {"view.copy", RECORDED, "copy"},
-    {"fs.stat", REFUSALS, NULL},
-    {"fs.list", REFUSALS, NULL},
-    {"fs.diff", REFUSALS, NULL},
-    {"fs.fetch", REFUSALS, NULL},
-    {"fs.verify", REFUSALS, NULL},
-    {"fs.hold", REFUSALS, NULL},
-    {"fs.release", REFUSALS, NULL},
-    {"view.close", REFUSALS, NULL},
-    {"view.list", REFUSALS, NULL},
-    {"view.reload", REFUSALS, NULL},
-    {"view.hold", REFUSALS, NULL},
-    {"view.limits", REFUSALS, NULL},
-    {"view.cancel", REFUSALS, NULL},
-    {"view.group_state", REFUSALS, NULL},
-    {"view.group_leave", REFUSALS, NULL},
-    {"mount.remove", REFUSALS, NULL},
-    {"lease.acquire", REFUSALS, NULL},
-    {"lease.release", REFUSALS, NULL},
-    {"lease.query", REFUSALS, NULL},
-    {"tag.followers", REFUSALS, NULL},
-    {"tag.list", REFUSALS, NULL},
-    {"volume.purge_status", REFUSALS, NULL},
-    {"volume.info", REFUSALS, NULL},
-    {"volume.voters_progress", REFUSALS, NULL},
-    {"volume.evict", REFUSALS, NULL},
-    {"volume.unpin", REFUSALS, NULL},
-    {"cluster.transfers", REFUSALS, NULL},
-    {"volume.log", IN_PARTS, NULL},
-    {"volume.changes", IN_PARTS, NULL},
-    {"volume.watch", IN_PARTS, NULL},
-    {"volume.bucket", IN_PARTS, NULL},
-    {"volume.check_bucket", IN_PARTS, NULL},
-    {"key.revoke", NODE_WIDE, NULL},
-    {"cluster.recover", NODE_WIDE, NULL},
-    {"cluster.forget", NODE_WIDE, NULL},
-    {"dashboard.link", NODE_WIDE, NULL},
-    {"volume.space", REFUSALS, NULL},
+/* The events that mounts cause too. Any other event has the name of its method. */
+static const struct {
+    const char *method, *event;
+} EVENTS[] = {
+    {"fs.open", "open"},   {"fs.read", "open"}, {"fs.put", "create"},    {"fs.mkdir", "create"},
+    {"fs.write", "write"}, {"fs.set", "set"},   {"fs.remove", "delete"}, {"fs.rename", "rename"},
+    {"fs.link", "link"},   {"fs.copy", "copy"}, {"view.copy", "copy"},
 };
 
 /* The parameters that are copied into records. File data, attributes and secrets are not among them. */
@@ -92,12 +39,12 @@ static struct node_audit *audit_of(const struct api_call *call)
     return node_get_audit(api_node(call->api));
 }
 
-static struct rule find_rule(const struct api_call *call)
+static const char *event_of(const struct api_call *call)
 {
-    for (size_t i = 0; i < COUNT(RULES); i++)
-        if (strcmp(RULES[i].method, call->method->name) == 0)
-            return RULES[i];
-    return (struct rule){.treatment = RECORDED};
+    for (size_t i = 0; i < COUNT(EVENTS); i++)
+        if (strcmp(EVENTS[i].method, call->method->name) == 0)
+            return EVENTS[i].event;
+    return call->method->name;
 }
 
 /* Subjects */
@@ -275,17 +222,15 @@ static void add_paths(const struct api_call *call, const struct subject *subject
         add_path(record, "to", subject->sub, path);
 }
 
-static int record_subject(const struct api_call *call, struct rule rule, const struct subject *subject,
-                          int error)
+static int record_subject(const struct api_call *call, const struct subject *subject, int error)
 {
-    struct audit_record record =
-        record_of_session(call->session, rule.event != NULL ? rule.event : call->method->name, error);
+    struct audit_record record = record_of_session(call->session, event_of(call), error);
     struct replica_pack_reader items;
     struct subject other;
     const size_t n = error == 0 ? find_items(call, &items) : 0;
     int rv;
-    record.is_repetitive = rule.treatment == IN_PARTS;
-    record.is_outcome = rule.treatment != REFUSALS && may_read(call, subject);
+    record.is_repetitive = call->method->audit == API_AUDIT_ONCE;
+    record.is_outcome = call->method->audit != API_AUDIT_REFUSALS && may_read(call, subject);
     begin_record(call, subject, &record);
     if (find_subject(call,
                      !subject->is_source               ? "source"
@@ -307,22 +252,21 @@ static int record_subject(const struct api_call *call, struct rule rule, const s
 
 static int record_call(const struct api_call *call, int error)
 {
-    struct rule rule;
     int rv = 0;
     if (call->session == NULL || call->method == NULL ||
         (!audit_volumes_any(audit_of(call)) && !enables_audit(call)))
         return 0;
-    rule = find_rule(call);
-    if (rule.treatment == NODE_WIDE)
-        (void)record_subject(call, rule, &(struct subject){0}, error);
-    if (rule.treatment == NODE_WIDE || (rule.treatment == REFUSALS && error != REPLICA_E_DENIED))
+    if (call->method->audit == API_AUDIT_NODE)
+        (void)record_subject(call, &(struct subject){0}, error);
+    if (call->method->audit == API_AUDIT_NODE ||
+        (call->method->audit == API_AUDIT_REFUSALS && error != REPLICA_E_DENIED))
         return 0;
     for (size_t i = 0; i < COUNT(SUBJECTS) && rv == 0; i++) {
         struct subject subject;
         if (find_subject(call, SUBJECTS[i], &subject) &&
             (audit_volumes_has(audit_of(call), &subject.volume) || enables_audit(call)) &&
             (error != 0 || may_read(call, &subject)))
-            rv = record_subject(call, rule, &subject, error);
+            rv = record_subject(call, &subject, error);
     }
     return rv;
 }

@@ -54,6 +54,14 @@ enum api_subject {
     API_ON_WRITABLE, /* `view`, which must not be read-only */
 };
 
+/* Which calls of a method are recorded in the audit log, if they name an audited volume. */
+enum api_audit {
+    API_AUDIT_ALL,
+    API_AUDIT_ONCE,     /* all, but repetitions are left out */
+    API_AUDIT_REFUSALS, /* It returns no file data and changes no volume, or it calls api_audit_call_open. */
+    API_AUDIT_NODE,     /* It concerns all volumes, and must work even if the log does not. */
+};
+
 struct api_method {
     const char *name;
     api_task_fn run;
@@ -61,6 +69,7 @@ struct api_method {
     enum node_right needs; /* of the caller, for the volume or view that it names; ALL: only the node's own */
     bool takes_fds;        /* its params, or their entries, may name descriptors */
     enum api_effect effect;
+    enum api_audit audit;
 };
 /* NULL: no such method. */
 const struct api_method *api_methods_find(const char *name, size_t n);

@@ -151,6 +151,10 @@ static void nothing_of_an_image_that_was_given_up_is_shown(void **state)
         for (; number < 20; number++)
             commit(&three, 0, number);
         test_sound(three.world);
+        /* A voter without a quorum serves only the readers that it has recorded. */
+        const struct gossip_principal newcomer = {
+            .store = world_store(three.world, NEWCOMER), .role = GOSSIP_ROLE_CACHE, .every_volume = true};
+        test_introduce(three.world, 2, &newcomer, &three.volume);
         world_run_for(three.world, 3000);
         world_link_isolate(three.world, 2); /* stays behind */
         for (; number < 1000; number++)

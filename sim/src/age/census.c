@@ -61,6 +61,9 @@ static void allow_records(struct age *age, const struct age_model *model)
     allow(result, "log Cn", 0, all_n);
     allow(result, "log Cp", 0, model->large_contents);
     allow(result, "log Cm", 0, all_n);
+    /* Of the recorded readers, only the voters remain: a marker, each voter, and each voter for each volume. */
+    const uint64_t readers_n = 1 + AGE_VOTERS + AGE_VOTERS * AGE_VOLUMES;
+    allow(result, "log W", readers_n, readers_n);
     /* The control log and its outcomes are rings. */
     allow(result, "log Re", 0, world_peer(age->world, 0)->control->options.snapshot_entries);
     allow(result, "log Vo", 0, CONTROL_OUTCOMES_MAX);

@@ -271,25 +271,31 @@ static void a_lease_does_not_run_out_while_the_voters_are_paused(void **state)
     finish(&three);
 }
 
-/* The server is down during the change. The new voter has the data as soon as the change is complete. */
+/* Three voters keep an expired file for the server, which is down. */
+static struct replica_content_id prepare_change(struct test_three *three)
+{
+    struct world_options options = options_of(7, test_forget_soon);
+    options.candidates = NODES;
+    test_three_begin(three, &options);
+    const struct test_roles roles = test_roles_of(three, NODES);
+    if (roles.voters[0] >= VOTERS || roles.voters[1] >= VOTERS || roles.voters[2] >= VOTERS) {
+        test_change_ask(three, WRITER, (const size_t[]){0, 1, 2}, VOTERS);
+        test_change_await(three, WRITER, 2, GOSSIP_PHASE_FINAL);
+    }
+    const struct replica_content_id open = open_replaced(three, "model", 1);
+    world_run_for(three->world, COLLECTED_MS);
+    world_node_crash(three->world, SERVER, true);
+    return open;
+}
+
+/* The new voter has the data as soon as the change is complete. */
 static void a_lease_survives_the_replacement_of_all_voters(void **state)
 {
-    static const size_t NEXT[] = {SPARE};
-    struct world_options options = options_of(7, test_forget_soon);
     struct test_three three;
     (void)state;
-    options.candidates = NODES;
-    test_three_begin(&three, &options);
-    const struct test_roles roles = test_roles_of(&three, NODES);
-    if (roles.voters[0] >= VOTERS || roles.voters[1] >= VOTERS || roles.voters[2] >= VOTERS) {
-        test_change_ask(&three, WRITER, (const size_t[]){0, 1, 2}, VOTERS);
-        test_change_await(&three, WRITER, 2, GOSSIP_PHASE_FINAL);
-    }
-    const struct replica_content_id open = open_replaced(&three, "model", 1);
-    world_run_for(three.world, COLLECTED_MS);
-    world_node_crash(three.world, SERVER, true);
+    const struct replica_content_id open = prepare_change(&three);
     const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
-    test_change_ask(&three, WRITER, NEXT, 1);
+    test_change_ask(&three, WRITER, (const size_t[]){SPARE}, 1);
     test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
     assert_true(has(&three, SPARE, &open));
     world_run_for(three.world, COLLECTED_MS);
@@ -300,6 +306,70 @@ static void a_lease_survives_the_replacement_of_all_voters(void **state)
     assert_string_equal(ask_voters(&three, GOSSIP_PEER_FREE_HISTORY, "").holders.leased.path, "/model");
     expect_readable(&three, &open);
     finish(&three);
+}
+
+/* Only voter 0 is heard. */
+static int drop_handovers(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)to;
+    return from != 0 && module == GOSSIP_MODULE_REPLICATION && type == MESSAGE_HANDOVER;
+}
+
+static int drop_transfers(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)to, (void)type;
+    return from == SPARE && module == GOSSIP_MODULE_SWARM;
+}
+
+/* The new voter has the volume's current data before the filter is set. */
+static void expect_change_to_wait(world_filter_fn filter)
+{
+    struct test_three three;
+    struct replica_buffer current = {0};
+    const struct replica_content_id open = prepare_change(&three);
+    const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
+    assert_int_equal(world_view_read(three.world, SPARE, &three.views[SPARE], "model", &current), 0);
+    replica_buffer_close(&current);
+    world_network_set_filter(three.world, filter, NULL);
+    test_change_ask(&three, WRITER, (const size_t[]){SPARE}, 1);
+    world_run_for(three.world, 40000);
+    assert_int_equal(test_configuration(&three, WRITER)->phase, GOSSIP_PHASE_LEARNING);
+    world_network_set_filter(three.world, NULL, NULL);
+    test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    assert_true(has(&three, SPARE, &open));
+    world_node_boot(three.world, SERVER);
+    finish(&three);
+}
+
+static void a_new_voter_waits_for_the_leases_of_a_majority(void **state)
+{
+    (void)state;
+    expect_change_to_wait(drop_handovers);
+}
+
+static void a_new_voter_waits_for_leased_data_that_a_live_voter_has(void **state)
+{
+    (void)state;
+    expect_change_to_wait(drop_transfers);
+}
+
+/* Only a voter that never returns has the data. */
+static void a_new_voter_gives_up_leased_data_that_no_live_voter_has(void **state)
+{
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id open = prepare_change(&three);
+    const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
+    world_node_crash(three.world, 2, true);
+    for (size_t i = 0; i < 2; i++) {
+        (void)world_disk_damage(three.world, i, WORLD_DAMAGE_FLIP,
+                                0); /* The oracles then expect a loss there. */
+        world_disk_damage_content(three.world, i, &open);
+    }
+    test_change_ask(&three, WRITER, (const size_t[]){0, 1, SPARE}, VOTERS);
+    test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    assert_false(has(&three, SPARE, &open));
+    test_three_end(&three);
 }
 
 static void limit_voters(void *context, size_t node, struct gossip_peer_options *options)
@@ -517,6 +587,9 @@ int main(void)
         cmocka_unit_test(the_bucket_keeps_an_open_file_until_it_is_closed),
         cmocka_unit_test(a_purge_wipes_an_open_file_from_the_bucket),
         cmocka_unit_test(a_new_voter_keeps_an_open_file_in_the_bucket),
+        cmocka_unit_test(a_new_voter_waits_for_the_leases_of_a_majority),
+        cmocka_unit_test(a_new_voter_waits_for_leased_data_that_a_live_voter_has),
+        cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,9 +2,10 @@
  * Until then it does not report that it is current, so the change of voters waits (quorum_report.c).
  *
  * The holders could not do this themselves: they may be offline, and the new voter cannot verify a file whose version has
- * expired. A voter that is offline or silent is left out. */
-#include "retention/retention.h"
+ * expired. It asks the voters in turn, and repeats that *pass* until a majority has listed all its leases. */
+#include "retention/handover.h"
 
+#include "cluster/readers/readers.h"
 #include "replica/mutant.h"
 
 #include <stdlib.h>
@@ -16,8 +17,9 @@
 struct handover {
     struct gossip_rpc_call call; /* to the voter in hand; its volume is the handover's */
     struct replica_link link;
-    uint64_t epoch, check_ms;
-    size_t voters_asked, leases_n; /* the latter from the voter in hand */
+    uint64_t epoch, check_ms, pass_ms;
+    size_t voters_asked, leases_n; /* in this pass; from the voter in hand */
+    gossip_seat_set finished;      /* the voters that have listed all their leases */
     struct lease_key after;
     struct replica_vector goal; /* what the voters with leases had applied */
 };
@@ -27,6 +29,14 @@ static bool is_joining(const struct gossip_retention *retention, const struct go
     return volume != NULL && volume->configuration.phase == GOSSIP_PHASE_LEARNING &&
            gossip_configuration_has_seat(&volume->configuration, &retention->self) &&
            !gossip_configuration_is_voter(&volume->configuration, &retention->self);
+}
+
+bool retention_handover_can_answer(const struct gossip_retention *retention, const struct replica_id *voter)
+{
+    struct gossip_member_record record;
+    return gossip_member_is_alive(retention->rpc->member, voter) &&
+           gossip_member_find(retention->rpc->member, voter, &record) &&
+           record.store_state != GOSSIP_STORE_FAILED;
 }
 
 static struct handover *find_handover(const struct gossip_retention *retention,
@@ -104,6 +114,37 @@ bool retention_handover_is_behind(const struct gossip_retention *retention, cons
             !replica_vector_covers(&replica_volume_state(replica)->applied, &handover->goal));
 }
 
+/* Older voters have no leases, and count as finished. The others need a majority of their own, unless the rest of them cannot
+ * answer: it must remain possible to replace these. */
+static bool has_enough_lists(const struct gossip_retention *retention, const struct handover *handover,
+                             const struct gossip_configuration *configuration)
+{
+    const gossip_seat_set older = readers_older_seats(retention->control, configuration);
+    size_t finished_n = 0, older_n = 0, awaited_n = 0;
+    for (size_t i = 0; i < configuration->voters_n; i++) {
+        if ((handover->finished >> i & 1) != 0)
+            finished_n++;
+        else if ((older >> i & 1) != 0)
+            older_n++;
+        else
+            awaited_n += retention_handover_can_answer(retention, &configuration->voters[i]);
+    }
+    return finished_n + older_n > configuration->voters_n / 2 &&
+           (finished_n > (configuration->voters_n - older_n) / 2 || awaited_n == 0);
+}
+
+static int continue_pass(struct gossip_retention *retention, struct handover *handover,
+                         const struct gossip_volume *volume, struct gossip_update *update)
+{
+    const size_t i = handover->voters_asked++;
+    update->again = true;
+    if ((handover->finished >> i & 1) != 0)
+        return 0;
+    handover->after = (struct lease_key){.volume = volume->id};
+    handover->leases_n = 0;
+    return ask_voter(retention, handover, volume->configuration.voters[i]);
+}
+
 static int continue_handover(struct gossip_retention *retention, struct handover *handover, uint64_t now_ms,
                              struct gossip_update *update)
 {
@@ -113,10 +154,19 @@ static int continue_handover(struct gossip_retention *retention, struct handover
         drop_handover(&retention->leased, handover);
         return 0;
     }
-    if (handover->voters_asked < volume->configuration.voters_n && !REPLICA_MUTANT(LEASES_NOT_HANDED_OVER)) {
-        handover->after = (struct lease_key){.volume = volume->id};
-        handover->leases_n = 0;
-        return ask_voter(retention, handover, volume->configuration.voters[handover->voters_asked++]);
+    if (handover->check_ms == 0 && !REPLICA_MUTANT(LEASES_NOT_HANDED_OVER)) {
+        if (now_ms < handover->pass_ms) {
+            gossip_update_wake(update, handover->pass_ms);
+            return 0;
+        }
+        if (handover->voters_asked < volume->configuration.voters_n)
+            return continue_pass(retention, handover, volume, update);
+        if (!has_enough_lists(retention, handover, &volume->configuration)) {
+            handover->voters_asked = 0;
+            handover->pass_ms = now_ms + REPEAT_MS;
+            gossip_update_wake(update, handover->pass_ms);
+            return 0;
+        }
     }
     if (now_ms >= handover->check_ms) {
         handover->check_ms = now_ms + CHECK_MS;
@@ -178,8 +228,9 @@ int retention_handover_receive_answer(void *context, const struct gossip_message
     const struct replica_volume *volume = attached_volume_replica(retention->table, &handover->call.volume);
     if (answer.has_lease && !replica_id_equal(&answer.lease.list.volume, &handover->call.volume))
         return REPLICA_E_MALFORMED;
-    if (!answer.has_lease || volume == NULL || answer.purges_n < replica_purge_state(volume)->records_n ||
-        ++handover->leases_n > LEASES_MAX) {
+    const bool is_finished = !answer.has_lease || ++handover->leases_n > LEASES_MAX;
+    if (is_finished || volume == NULL || answer.purges_n < replica_purge_state(volume)->records_n) {
+        handover->finished |= (gossip_seat_set)is_finished << (handover->voters_asked - 1);
         (void)gossip_rpc_accept(&handover->call, from);
         return 0;
     }

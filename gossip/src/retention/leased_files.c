@@ -10,6 +10,8 @@
 
 #include "replica/mutant.h"
 #include "replica/scan.h"
+#include "retention/handover.h"
+#include "transfer/swarm_holder.h"
 #include "volume/quorum/quorum_cover.h"
 
 #include <assert.h>
@@ -220,6 +222,18 @@ static int examine_leased(struct gossip_retention *retention, struct leased_file
     return rv;
 }
 
+static bool may_be_on_a_voter(const struct gossip_retention *retention, const struct leased_file *file)
+{
+    const struct gossip_volume *volume = gossip_control_volume(retention->control, &file->volume);
+    if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &retention->self))
+        return false;
+    for (size_t i = 0; i < volume->configuration.voters_n; i++)
+        if (retention_handover_can_answer(retention, &volume->configuration.voters[i]) &&
+            swarm_holder_may_have(retention->swarm, &file->content, &volume->configuration.voters[i]))
+            return true;
+    return false;
+}
+
 static void watch_fetch(struct gossip_retention *retention, struct leased_file *file, uint64_t now_ms,
                         struct gossip_update *update)
 {
@@ -228,7 +242,8 @@ static void watch_fetch(struct gossip_retention *retention, struct leased_file *
     if (present != file->present)
         file->progress_ms = now_ms;
     file->present = present;
-    file->is_lacking = state < REPLICA_CONTENTS_FILLED && now_ms >= file->progress_ms + STALLED_MS;
+    file->is_lacking = state < REPLICA_CONTENTS_FILLED && now_ms >= file->progress_ms + STALLED_MS &&
+                       !may_be_on_a_voter(retention, file);
     if (file->is_lacking)
         gossip_update_note(update, GOSSIP_NOTE_UNWANT, &file->volume, NULL, &file->content);
     if (file->is_lacking || state >= REPLICA_CONTENTS_FILLED)

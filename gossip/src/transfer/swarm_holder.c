@@ -1,4 +1,6 @@
 /* Who may have a content, and what they have of it. */
+#include "transfer/swarm_holder.h"
+
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
@@ -22,6 +24,31 @@ struct swarm_holder *swarm_holder_find(const struct swarm_fetch *fetch, const st
         if (replica_id_equal(&holder->peer->store, store))
             return holder;
     return NULL;
+}
+
+static bool may_have_all(const struct swarm_holder *holder)
+{
+    return holder->state != SWARM_LACKS && holder->state != SWARM_BAD && holder->state != SWARM_PARTIAL;
+}
+
+bool swarm_holder_may_have(const struct gossip_swarm *swarm, const struct replica_content_id *content,
+                           const struct replica_id *store)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    const struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, store);
+    return holder != NULL && may_have_all(holder);
+}
+
+bool swarm_holder_do_live_ones_lack(const struct gossip_swarm *swarm,
+                                    const struct replica_content_id *content)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    if (fetch == NULL)
+        return false;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (may_have_all(holder) && swarm_holder_is_alive(swarm, &holder->peer->store))
+            return false;
+    return true;
 }
 
 bool swarm_holder_usable(const struct gossip_swarm *swarm, const struct swarm_holder *holder)

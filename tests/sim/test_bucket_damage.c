@@ -180,6 +180,111 @@ static void data_that_was_lost_before_its_upload_stops_no_points(void **state)
     test_bucket_end(&test);
 }
 
+static int drop_transfers(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    const size_t node = *(const size_t *)context;
+    (void)type;
+    return (from == node || to == node) && module == GOSSIP_MODULE_SWARM;
+}
+
+/* Publishes "a" while the bucket is down, and damages it on all voters but the keeper, which exchanges no data with other nodes. */
+static void damage_backlog(struct test_bucket *test, size_t *keeper)
+{
+    struct world *world = test->three.world;
+    world_bucket_faults(test->bucket)->is_down = true;
+    const struct replica_content_id content = test_bucket_publish(test, 0, "a", LARGE, 1 /* seed */);
+    world_run_for(world, 5 * TEST_BUCKET_ARCHIVE_MS);
+    world_network_set_filter(world, keeper == NULL ? NULL : drop_transfers, keeper);
+    for (size_t node = 0; node < 3; node++) {
+        if (keeper != NULL && node == *keeper)
+            continue;
+        (void)world_disk_damage(world, node, WORLD_DAMAGE_FLIP, 0);
+        world_disk_damage_content(world, node, &content);
+    }
+}
+
+static int hold_writer(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    return node == WRITER && order->operation == GOSSIP_BUCKET_PUT ? WORLD_BUCKET_HOLD_RESULT
+                                                                   : WORLD_BUCKET_PASS;
+}
+
+/* The loss enters the commit's dependencies after the writer has examined "a". */
+static void a_file_is_written_again_while_its_loss_is_recorded(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    struct world *world = begin(&test);
+    damage_backlog(&test, NULL);
+    world_node_crash(world, 2, true);
+    world_run_for(world, 30000 /* ms, until it counts as dead */);
+    world_bucket_faults(test.bucket)->is_down = false;
+    world_run_for(world, REPAIR_MS);
+    assert_int_equal(world_view_reload(world, WRITER, &test.three.views[WRITER]), 0);
+    test_bucket_put(&test, WRITER, "a", LARGE, 1 /* seed */);
+    test_bucket_put(&test, WRITER, "large", LARGE, 2 /* seed */);
+    world_bucket_set_filter(world, hold_writer, NULL);
+    world_network_set_filter(world, drop_transfers,
+                             &(size_t){WRITER}); /* Otherwise the check fetches the data from it. */
+    struct world_call *commit = world_call_request(
+        world, WRITER,
+        &(struct gossip_peer_request){
+            .kind = GOSSIP_PEER_COMMIT, .view = test.three.views[WRITER], .timeout_ms = UINT32_MAX});
+    world_run_for(world, 1000);
+    assert_true(world_bucket_held(world) > 0);
+    world_link_isolate(world, WRITER);
+    world_run_for(world, 30000);
+    world_node_boot(world, 2);
+    for (size_t seconds = 0; status_of(&test).lost_files == 0; seconds++) {
+        assert_true(seconds < 2 * REPAIR_MS / 1000);
+        world_run_for(world, 1000);
+    }
+    world_link_rejoin(world, WRITER);
+    world_network_set_filter(world, NULL, NULL);
+    world_bucket_set_filter(world, NULL, NULL);
+    world_bucket_release(world);
+    assert_int_equal(world_call_wait(world, commit), 0);
+    world_node_crash(world, WRITER, true);
+    test_bucket_see(&test, READER, "a", LARGE, 1 /* seed */);
+    test_bucket_end(&test);
+}
+
+/* The voters have the data, so the commit needs no bucket. */
+static void a_file_in_the_backlog_is_written_again_during_an_outage(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin(&test);
+    world_bucket_faults(test.bucket)->is_down = true;
+    test_bucket_publish(&test, WRITER, "a", MEDIUM, 1 /* seed */);
+    test_bucket_put(&test, WRITER, "large", LARGE, 2 /* seed */);
+    test_bucket_publish(&test, WRITER, "b", MEDIUM, 1 /* seed */);
+    test_bucket_see(&test, READER, "b", MEDIUM, 1 /* seed */);
+    world_bucket_faults(test.bucket)->is_down = false;
+    test_bucket_end(&test);
+}
+
+static void data_on_a_live_but_silent_voter_is_not_lost(void **state)
+{
+    (void)state;
+    for (size_t keeper = 0; keeper < 3; keeper++) { /* One of them is the archiver. */
+        struct test_bucket test;
+        struct world *world = begin(&test);
+        damage_backlog(&test, &keeper);
+        world_bucket_set_reachable(world, keeper, false);
+        world_bucket_faults(test.bucket)->is_down = false;
+        for (size_t seconds = 0; seconds < 3 * REPAIR_MS / 1000; seconds += 5) {
+            world_run_for(world, 5000);
+            assert_int_equal(status_of(&test).lost_files, 0);
+        }
+        world_network_set_filter(world, NULL, NULL);
+        world_bucket_set_reachable(world, keeper, true);
+        test_bucket_see(&test, READER, "a", LARGE, 1 /* seed */);
+        test_bucket_end(&test);
+    }
+}
+
 /* A voter on a second server with a copy of the prefix: its trial objects and those of the others are invisible to each other. */
 struct second_server {
     size_t node, writes_n;
@@ -236,6 +341,9 @@ int main(void)
         cmocka_unit_test(a_lost_file_is_renamed_and_written_again),
         cmocka_unit_test(data_that_was_lost_before_its_upload_stops_no_points),
         cmocka_unit_test(a_voter_that_the_others_contradict_writes_nothing),
+        cmocka_unit_test(a_file_is_written_again_while_its_loss_is_recorded),
+        cmocka_unit_test(a_file_in_the_backlog_is_written_again_during_an_outage),
+        cmocka_unit_test(data_on_a_live_but_silent_voter_is_not_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,6 +9,8 @@
 #include "bucket/backlog/bucket_gaps.h"
 #include "replica/backlog.h"
 #include "replica/merkle.h"
+#include "retention/retention.h"
+#include "transfer/swarm_holder.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +26,8 @@ struct item {
     uint32_t slot;            /* the first one that has to be uploaded */
     struct replica_id object; /* a bad or retired one; zero: the content has a gap in any case */
     bool is_retired;
-    bool is_absent; /* The repair has failed for lack of the data. */
+    bool were_voters_alive; /* all of them, when its probe began */
+    bool is_absent;         /* The repair has failed for lack of the data. */
     enum gossip_bucket_finding_kind outcome;
     char failure[TEXT_MAX];
 };
@@ -141,15 +144,52 @@ static void give_up_item(struct item *item, int code, const char *reason)
     snprintf(item->failure, sizeof item->failure, "%s", reason);
 }
 
-/* A lack of space says nothing about the data. */
+static bool are_all_voters_alive(const struct gossip_bucket *bucket, const struct check *check)
+{
+    const struct gossip_configuration *configuration = &bucket_entry(bucket, check->volume)->configuration;
+    for (size_t i = 0; i < configuration->voters_n; i++)
+        if (!gossip_member_is_alive(bucket->member, &configuration->voters[i]))
+            return false;
+    return true;
+}
+
+/* A fetch that has run for long may still list a cache that is dead now, and then never fails with ABSENT. */
+static bool is_on_no_live_node(const struct gossip_bucket *bucket, const struct item *item, int code)
+{
+    return code == REPLICA_E_ABSENT ||
+           (code == REPLICA_E_UNAVAILABLE &&
+            swarm_holder_do_live_ones_lack(bucket->retention->swarm, &item->content));
+}
+
+/* Data that has never been in the bucket is given up only if all voters have said that they lack it. An offline or silent voter
+ * may have the only copy, and could then be replaced without it. A lack of space says nothing about the data. */
 static int on_probed_item(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct item *item = context;
+    const bool is_absent = !replica_id_is_zero(&item->object) ||
+                           (is_on_no_live_node(bucket, item, answer->code) && item->were_voters_alive &&
+                            are_all_voters_alive(bucket, item->check));
     if (answer->code != 0 && answer->code != REPLICA_E_BUSY && answer->code != REPLICA_E_NOSPACE)
-        give_up_item(item, REPLICA_E_ABSENT, "no node that can be reached has the data");
+        give_up_item(item, is_absent ? REPLICA_E_ABSENT : REPLICA_E_UNAVAILABLE,
+                     "no node that can be reached has the data");
     item->check->calls_n--;
     bucket->update->again = true;
     return 0;
+}
+
+static int probe_item(struct gossip_bucket *bucket, struct item *item, bool is_whole)
+{
+    const struct replica_piece piece = replica_extent_piece(item->content.length, item->slot);
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_FETCH, .volume = item->check->volume->id, .content = item->content};
+    if (!is_whole) {
+        request.first = piece.kind == REPLICA_PIECE_CHUNK ? piece.index : piece.index * REPLICA_PAGE_CHUNKS;
+        request.count = 1;
+        request.is_exact = true;
+    }
+    item->were_voters_alive = are_all_voters_alive(bucket, item->check);
+    item->check->calls_n++;
+    return bucket_call_peer(bucket, &request, on_probed_item, item);
 }
 
 /* The calls start in one step, because the stage does not go on while any is pending. */
@@ -157,22 +197,19 @@ static int probe_items(struct gossip_bucket *bucket, struct check *check)
 {
     struct check_repair *batch = check->repair;
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < batch->n; i++) {
-        struct item *item = &batch->items[i];
-        const struct replica_piece piece = replica_extent_piece(item->content.length, item->slot);
-        const struct gossip_peer_request request = {
-            .kind = GOSSIP_PEER_FETCH,
-            .volume = check->volume->id,
-            .content = item->content,
-            .first = piece.kind == REPLICA_PIECE_CHUNK ? piece.index : piece.index * REPLICA_PAGE_CHUNKS,
-            .count = 1,
-            .is_exact = true};
-        check->calls_n++;
-        rv = bucket_call_peer(bucket, &request, on_probed_item, item);
-    }
+    for (size_t i = 0; rv == 0 && i < batch->n; i++)
+        rv = probe_item(bucket, &batch->items[i], false);
     bucket->update->reads += batch->n;
     batch->phase = PHASE_UPLOADING;
     return rv;
+}
+
+/* An upload reports every failed fetch as ABSENT, so another probe decides about data that has never been in the bucket. */
+static int fail_item(struct gossip_bucket *bucket, struct item *item, const struct bucket_answer *answer)
+{
+    const bool is_doubtful = answer->code == REPLICA_E_ABSENT && replica_id_is_zero(&item->object);
+    give_up_item(item, is_doubtful ? REPLICA_E_UNAVAILABLE : answer->code, answer->reason);
+    return is_doubtful ? probe_item(bucket, item, true) : 0;
 }
 
 static bool concerns_bucket(int code)
@@ -185,17 +222,18 @@ static int on_repaired(struct gossip_bucket *bucket, void *context, const struct
 {
     struct check *check = context;
     struct check_repair *batch = check->repair;
+    int rv = 0;
     if (concerns_bucket(answer->code))
         return bucket_check_on_done(bucket, check, answer);
     if (batch->phase == PHASE_RETRYING && answer->code != 0)
-        give_up_item(&batch->items[batch->at - 1], answer->code, answer->reason);
+        rv = fail_item(bucket, &batch->items[batch->at - 1], answer);
     if (batch->phase == PHASE_UPLOADING) {
         batch->phase = answer->code == 0 ? PHASE_REPORTING : PHASE_RETRYING;
         batch->at = 0;
     }
     check->calls_n--;
     bucket->update->again = true;
-    return 0;
+    return rv;
 }
 
 /* The gaps are searched again, because an upload that has failed may have closed some. */
@@ -273,23 +311,11 @@ static bool was_only_moved(const struct check *check, const struct item *item, b
            bucket_id_set_has(&check->damaged, &item->object);
 }
 
-static bool are_all_voters_alive(const struct gossip_bucket *bucket, const struct check *check)
-{
-    const struct gossip_configuration *configuration = &bucket_entry(bucket, check->volume)->configuration;
-    for (size_t i = 0; i < configuration->voters_n; i++)
-        if (!gossip_member_is_alive(bucket->member, &configuration->voters[i]))
-            return false;
-    return true;
-}
-
-/* Data that has never been in the bucket is not given up while a voter is offline. That voter may have the only copy, and
- * could then be replaced without it. */
 static int note_loss(struct gossip_bucket *bucket, struct check *check, const struct item *item)
 {
     const struct replica_volume *replica = bucket_replica(bucket, check->volume);
     bool is_known;
-    if (!item->is_absent || (replica_id_is_zero(&item->object) && !are_all_voters_alive(bucket, check)) ||
-        check->lost.size == BUCKET_ID_SET_MAX * sizeof item->content)
+    if (!item->is_absent || check->lost.size == BUCKET_ID_SET_MAX * sizeof item->content)
         return 0;
     const int rv = replica_catalog_is_lost(
         replica_volume_map(replica), replica_volume_state(replica)->applied_seq, &item->content, &is_known);

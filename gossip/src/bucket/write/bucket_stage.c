@@ -11,7 +11,8 @@
  *
  * Invariant: voters count the claims within a commit's deps. So when a stage is done, no content that this node has
  * written is covered within its deps only with the help of another node's claims. Voters also count the losses within the
- * deps, so a lost content that this node has is treated as if another node had claimed it. */
+ * deps, so a lost content that this node has is treated as if another node had claimed it. An upload extends the deps beyond
+ * what the scan has seen, so it includes every written content that is not covered, even if the volume references it. */
 #include "bucket/write/bucket_stage.h"
 
 #include "bucket/format/bucket_wire.h"
@@ -58,6 +59,8 @@ struct item {
     struct stage *owner;
     struct replica_content_id content, previous;
     bool is_claimed_by_others;
+    bool
+        is_rewritten; /* The volume has it outside the bucket, so it needs an upload only if the stage is ahead. */
     bool is_planned; /* It is no longer this stage's concern once the upload has succeeded. */
 };
 
@@ -72,7 +75,8 @@ struct stage {
     size_t at, kept;    /* the next item; SCANNING: how many stay */
     uint64_t new_bytes; /* of the items that stay, or of the offers so far */
     bool has_claimed;   /* An item that stays is claimed by others. */
-    /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
+    bool has_rewritten; /* Such items do not count in new_bytes. */
+    /* Its deps may have claims and losses that this node has not applied, so it leaves nothing to the voters. */
     bool is_ahead;
     bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */
@@ -183,7 +187,7 @@ static void begin_scan(struct gossip_bucket *bucket, struct stage *stage)
     stage->phase = SCANNING;
     stage->at = stage->kept = 0;
     stage->new_bytes = 0;
-    stage->has_claimed = stage->has_deferred = false;
+    stage->has_claimed = stage->has_rewritten = stage->has_deferred = false;
     stage->releases = stage->volume->stages->releases;
     bucket->update->again = true;
 }
@@ -438,8 +442,8 @@ static int plan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
         return rv == REPLICA_E_ABSENT ? fetch_ids(bucket, stage, chunk) : rv;
     item->is_planned = true;
     /* The base of this derived content is not in the bucket yet. The voters have it, and need only the changed chunks. */
-    if (stage->planner.lacks_unchanged && !item->is_claimed_by_others && !stage->status.has_insisted &&
-        replica_contents_is_derived(bucket->contents, &item->content)) {
+    if (stage->planner.lacks_unchanged && !item->is_claimed_by_others && !item->is_rewritten &&
+        !stage->status.has_insisted && replica_contents_is_derived(bucket->contents, &item->content)) {
         stage->plan.spans_n = stage->spans_before;
         stage->plan.reused_n = stage->reused_before;
     }
@@ -490,7 +494,7 @@ static int can_repair(struct gossip_bucket *bucket, const struct stage *stage,
 }
 
 /* A content that the volume has already is in the bucket or on the voters. It needs an upload only if this node has written
- * it again, and would otherwise rely on another node's claim or on a retired object. */
+ * it again, and would otherwise rely on another node's claim, on a retired object, or on voters that may have lost it. */
 static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage, struct item *item,
                         bool *ret_needs)
 {
@@ -500,7 +504,7 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
     struct verdict verdict = {.is_here = false};
     int rv = replica_map_refers(bucket->map, &stage->volume->id, &item->content, &verdict.is_in_volume);
     bucket->update->reads += 2;
-    *ret_needs = false;
+    *ret_needs = item->is_rewritten = false;
     if (rv == 0)
         rv = can_repair(bucket, stage, &item->content, is_own, ret_needs);
     item->is_claimed_by_others = *ret_needs;
@@ -515,6 +519,8 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
     *ret_needs = item->is_claimed_by_others ||
                  (!verdict.is_covered && (insists || !verdict.is_in_volume || verdict.has_retired) &&
                   (insists || !is_copy || find_origin(bucket, stage) != NULL));
+    item->is_rewritten = !*ret_needs && !verdict.is_covered && verdict.is_in_volume;
+    *ret_needs = *ret_needs || item->is_rewritten;
     return rv;
 }
 
@@ -538,6 +544,8 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
         return rv;
     if (stage->status.code == 0 && find_uploader(stage->volume->stages, &item->content) != NULL) {
         stage->has_deferred = true;
+    } else if (item->is_rewritten) {
+        stage->has_rewritten = true;
     } else {
         stage->new_bytes += item->content.length;
         stage->has_claimed = stage->has_claimed || item->is_claimed_by_others;
@@ -548,7 +556,7 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
 
 static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct stage *stage)
 {
-    if (stage->status.code != 0 || stage->new_bytes == 0)
+    if (stage->status.code != 0 || (stage->new_bytes == 0 && !(stage->has_rewritten && stage->is_ahead)))
         return false;
     return ((stage->has_claimed || stage->is_ahead) && !is_offer(stage)) || stage->status.has_insisted ||
            (stage->new_bytes >= bucket->options.direct_bytes &&

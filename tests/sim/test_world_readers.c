@@ -1,6 +1,7 @@
 /* The voters' records of readers, and the surveys that rest on them. */
 #include "change_support.h"
 
+#include "cluster/member/member.h"
 #include "gossip/purge.h"
 #include "peer/peer.h"
 #include "replica/scan.h"
@@ -302,6 +303,51 @@ static void ephemeral_nodes_are_forgotten_when_they_are_gone(void **state)
         assert_int_equal(readers_of(node)->nodes_n, VOTERS);
 }
 
+/* The voters hear only from another cache that the node is ephemeral and has left. That cache could have invented both. */
+static void a_relayed_description_makes_no_node_ephemeral(void **state)
+{
+    struct gossip_member_record record;
+    (void)state;
+    begin(7);
+    const struct replica_id cache = world_store(three.world, CACHE);
+    for (size_t node = 0; node < VOTERS; node++)
+        world_link_cut(three.world, CACHE, node);
+    ephemeral = 1 << CACHE;
+    restart(CACHE);
+    world_run_for(three.world, 20000);
+    world_node_leave(three.world, CACHE);
+    world_run_for(three.world, 2 * GOSSIP_READERS_EPHEMERAL_MS);
+    assert_true(gossip_member_find(world_peer(three.world, 0)->member, &cache, &record));
+    assert_true((record.features & GOSSIP_MEMBER_EPHEMERAL) != 0);
+    purge(0);
+    assert_false(is_confirmed(0));
+    assert_int_equal(state_of(CACHE), GOSSIP_SURVEY_OFFLINE);
+}
+
+/* It drops the pings of a node, and whatever else it sends on its own in the membership protocol. */
+static int pass_only_acks(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    return from == STRANGER && to < VOTERS && module == GOSSIP_MODULE_MEMBER && type != MEMBER_ACK;
+}
+
+/* In a large cluster, a voter's turn to probe a new reader may not come within that reader's life. */
+static void the_voters_ask_a_new_reader_whether_it_is_ephemeral(void **state)
+{
+    (void)state;
+    begin(7);
+    world_network_set_filter(three.world, pass_only_acks, NULL);
+    ephemeral = 1 << STRANGER;
+    restart(STRANGER);
+    world_run_for(three.world, 1000);
+    open_view(STRANGER);
+    world_run_for(three.world, 100);
+    world_node_crash(three.world, STRANGER, false);
+    world_run_for(three.world, 2 * GOSSIP_READERS_EPHEMERAL_MS);
+    purge(0);
+    assert_true(is_confirmed(0));
+}
+
 /* The voters lose all of their records, as if an older release had written their stores. */
 static void a_volume_from_before_the_upgrade_has_a_gap(void **state)
 {
@@ -419,6 +465,8 @@ int main(void)
         cmocka_unit_test_teardown(the_gap_stays_open_while_a_voter_is_older, end),
         cmocka_unit_test_teardown(a_survey_survives_loss_and_waits_only_for_silent_readers, end),
         cmocka_unit_test_teardown(many_readers_are_handed_over_listed_and_forgotten, end),
+        cmocka_unit_test_teardown(a_relayed_description_makes_no_node_ephemeral, end),
+        cmocka_unit_test_teardown(the_voters_ask_a_new_reader_whether_it_is_ephemeral, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,9 +117,10 @@ struct member_entry {
         uint32_t gone_s;    /* of one that is gone: since when */
     };
     uint8_t state;
-    uint8_t left;  /* messages that its news is still to ride on */
-    uint8_t topic; /* of that news */
-    bool vouched;  /* a voter said so, too: then its roles count */
+    uint8_t left;          /* messages that its news is still to ride on */
+    uint8_t topic;         /* of that news */
+    bool vouched : 1;      /* a voter said so, too: then its roles count */
+    bool is_confirmed : 1; /* The member itself has sent this description. */
 };
 /* An entry and its place in the order, both grown ahead by a fifth. */
 _Static_assert((sizeof(struct member_entry) + sizeof(uint32_t)) * (MEMBER_GROWTH + 1) / MEMBER_GROWTH <= 48,
@@ -331,6 +332,9 @@ struct member_wire_send {
 };
 void member_wire_send(struct gossip_member *member, const struct member_wire_send *send,
                       struct gossip_update *update);
+/* A ping without news that belongs to no probe. The answer confirms the member's description. */
+void member_wire_send_bare_ping(const struct gossip_member *member, const struct replica_id *to,
+                                struct gossip_update *update);
 
 /* Probes */
 void member_probe_start(struct gossip_member *member, uint64_t now_ms);

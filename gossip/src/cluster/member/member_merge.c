@@ -66,6 +66,7 @@ static enum member_topic change(struct gossip_member *member, uint32_t slot, con
     }
     if (!is_new && entry->state == GOSSIP_MEMBER_SUSPECT)
         member_suspicion_end(member, slot);
+    entry->is_confirmed = !is_new && entry->is_confirmed && entry->about == news->about;
     if (entry->about != news->about)
         directory_release(member->directory, entry->about);
     entry->about = news->about;
@@ -313,10 +314,13 @@ static bool is_absurd(const struct member_entry *entry, const struct description
 
 void member_merge_note_heard(struct gossip_member *member, const struct member_claim *own, uint64_t now_ms)
 {
-    const struct member_entry *entry = member_table_find(member, &own->store);
+    struct member_entry *entry = member_table_find(member, &own->store);
     assert(entry != NULL);
-    if (!REPLICA_MUTANT(BELIEVE_ADDRESSES) && entry->about->size == own->description_size &&
-        memcmp(entry->about->bytes, own->description, own->description_size) == 0)
+    if (entry->about->size != own->description_size ||
+        memcmp(entry->about->bytes, own->description, own->description_size) != 0)
+        return;
+    entry->is_confirmed = true;
+    if (!REPLICA_MUTANT(BELIEVE_ADDRESSES))
         note_heard(member, entry, now_ms);
 }
 

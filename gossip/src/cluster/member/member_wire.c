@@ -182,3 +182,15 @@ void member_wire_send(struct gossip_member *member, const struct member_wire_sen
     replica_buffer_close(&payload);
     replica_buffer_close(&records);
 }
+
+void member_wire_send_bare_ping(const struct gossip_member *member, const struct replica_id *to,
+                                struct gossip_update *update)
+{
+    struct replica_buffer payload = {0}, records = {0};
+    const struct member_payload message = {.self = claim_of(member, &member->entries[member->self]),
+                                           .subject = *to,
+                                           .records = record_items_of(&records, 0)};
+    REPLICA_ENCODE(&payload, code_message, &message);
+    gossip_update_send(update, to, GOSSIP_MODULE_MEMBER, MEMBER_PING, &payload, false);
+    replica_buffer_close(&payload);
+}

@@ -1,8 +1,9 @@
 /* Each voter forgets on its own, and leaves no tombstone. A voter that has missed the request keeps its record, which can only make
  * a purge wait. A node that returns is recorded again at its first contact. */
-#include "cluster/readers/readers.h"
+#include "cluster/readers/readers_forget.h"
 
 #include "cluster/control/control.h"
+#include "cluster/member/member.h"
 #include "replica/array.h"
 #include "replica/mutant.h"
 
@@ -66,6 +67,21 @@ static bool has_older_voter(struct gossip_readers *readers)
     return has_older;
 }
 
+/* Any member can invent a description of another. So only the node's own message makes it ephemeral. */
+bool readers_forget_is_ephemeral(struct gossip_readers *readers, const struct gossip_reader *reader)
+{
+    const struct member_entry *entry = member_table_find(readers->rpc->member, &reader->store);
+    if (entry == NULL)
+        return reader->is_ephemeral;
+    if ((entry->about->features & GOSSIP_MEMBER_EPHEMERAL) == 0)
+        return false;
+    if (reader->is_ephemeral || entry->is_confirmed || replica_id_equal(&reader->store, &readers->self))
+        return true;
+    if (member_is_up(entry))
+        member_wire_send_bare_ping(readers->rpc->member, &reader->store, readers->running->update);
+    return false;
+}
+
 static void review_node(struct gossip_readers *readers, struct readers_node *node, bool is_gap_open)
 {
     struct gossip_reader reader = node->reader;
@@ -73,8 +89,7 @@ static void review_node(struct gossip_readers *readers, struct readers_node *nod
     const bool is_known = gossip_member_find(readers->rpc->member, &reader.store, &member);
     if (is_known && member.name[0] != '\0')
         snprintf(reader.name, sizeof reader.name, "%s", member.name);
-    if (is_known)
-        reader.is_ephemeral = (member.features & GOSSIP_MEMBER_EPHEMERAL) != 0;
+    reader.is_ephemeral = readers_forget_is_ephemeral(readers, &reader);
     if (replica_id_is_zero(&reader.store) ? is_gap_open
                                           : gossip_member_is_alive(readers->rpc->member, &reader.store)) {
         reader.offline_ms = 0;

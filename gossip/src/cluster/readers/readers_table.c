@@ -1,5 +1,6 @@
 #include "cluster/readers/readers.h"
 
+#include "cluster/readers/readers_forget.h"
 #include "replica/array.h"
 #include "replica/scan.h"
 
@@ -140,8 +141,10 @@ struct readers_record *readers_table_add(struct gossip_readers *readers, const s
         readers->running->update->failed = true;
         return NULL;
     }
-    if (node->records_n == 1)
+    if (node->records_n == 1) {
+        node->reader.is_ephemeral = readers_forget_is_ephemeral(readers, &node->reader);
         write_node(readers, node);
+    }
     write_record(readers, id, record);
     return record;
 }

@@ -267,6 +267,28 @@ static void a_forgotten_commit_is_not_published_again(void **state)
     end(&three);
 }
 
+static bool is_collection_hurried(void *world)
+{
+    return world_peer(world, 0)->retention.collect.hurried > 0;
+}
+
+static void the_offer_of_committed_data_lapses_without_a_collection(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, NULL);
+    const struct replica_content_id content = put(&three, WRITER, "shard", 1);
+    const struct gossip_peer_request offer = {
+        .kind = GOSSIP_PEER_OFFER, .volume = three.volume, .offered = &content, .offered_n = 1};
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &offer)), 0);
+    assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
+    world_run_for(three.world, 5 * MINUTE_MS);
+    assert_true(quorum_offer_refers(&world_peer(three.world, 0)->quorum, &three.volume, &content));
+    assert_false(world_run_until(three.world, is_collection_hurried, three.world, 6 * MINUTE_MS));
+    assert_false(quorum_offer_refers(&world_peer(three.world, 0)->quorum, &three.volume, &content));
+    end(&three);
+}
+
 /* Tags */
 
 static struct world_call *vanish_while_tagging(struct test_three *three)
@@ -301,14 +323,29 @@ static void a_dead_rival_loses_its_tag_for_good(void **state)
     end(&three);
 }
 
-static void a_rival_returns_after_its_verdict_is_forgotten(void **state)
+/* Voter 2 goes down, and the others no longer know its version. Verdicts then need a volume with features. */
+static void forget_last_voter(struct test_three *three)
+{
+    const struct replica_id store = world_store(three->world, 2);
+    struct gossip_member_record record;
+    world_node_crash(three->world, 2, true);
+    world_run_for(three->world, 30000);
+    for (size_t node = 0; node < 2; node++)
+        world_node_crash(three->world, node, true);
+    for (size_t node = 0; node < 2; node++)
+        world_node_boot(three->world, node);
+    world_run_for(three->world, 5000);
+    assert_false(gossip_member_find(world_peer(three->world, 0)->member, &store, &record));
+}
+
+static void return_after_forgotten_verdict(bool is_voter_unknown)
 {
     struct gossip_control_request filler = {.kind = GOSSIP_CONTROL_DECIDE, .attempt = {{0xf1}}};
     const struct gossip_control *control;
     struct test_three three;
     struct world_call *lost;
-    (void)state;
     begin(&three, NULL);
+    assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
     lost = vanish_while_tagging(&three);
     world_run_for(three.world, MINUTE_MS);
     assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), 0);
@@ -318,9 +355,25 @@ static void a_rival_returns_after_its_verdict_is_forgotten(void **state)
         filler.base = gossip_control_index(control);
         assert_int_equal(world_call_wait(three.world, world_cluster_control(three.world, 0, &filler)), 0);
     }
+    if (is_voter_unknown)
+        forget_last_voter(&three);
     world_link_rejoin(three.world, WRITER);
     assert_int_equal(world_call_wait(three.world, lost), REPLICA_E_EXPIRED);
+    if (is_voter_unknown)
+        world_node_boot(three.world, 2);
     end(&three);
+}
+
+static void a_rival_returns_after_its_verdict_is_forgotten(void **state)
+{
+    (void)state;
+    return_after_forgotten_verdict(false);
+}
+
+static void a_rival_returns_while_a_voter_is_unknown(void **state)
+{
+    (void)state;
+    return_after_forgotten_verdict(true);
 }
 
 /* The verdict to commit is recorded, and the writer is lost before any voter mints. */
@@ -364,6 +417,22 @@ static void a_tag_is_not_aborted_while_a_voter_is_older(void **state)
     lost = vanish_while_tagging(&three);
     world_run_for(three.world, 2 * SHORT_LEASE_MS);
     expect_proposals(&three, 1);
+    world_link_rejoin(three.world, WRITER);
+    assert_int_equal(world_call_wait(three.world, lost), 0);
+    end(&three);
+}
+
+static void a_tag_is_not_aborted_while_a_voter_is_unknown(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, make_one_voter_older);
+    assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
+    struct world_call *lost = vanish_while_tagging(&three);
+    forget_last_voter(&three);
+    world_run_for(three.world, 2 * SHORT_LEASE_MS);
+    assert_int_equal(count_proposals(&three, 0), 1);
+    world_node_boot(three.world, 2);
     world_link_rejoin(three.world, WRITER);
     assert_int_equal(world_call_wait(three.world, lost), 0);
     end(&three);
@@ -415,6 +484,9 @@ int main(void)
         cmocka_unit_test(voters_finish_a_decided_tag),
         cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_older),
         cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),
+        cmocka_unit_test(a_rival_returns_while_a_voter_is_unknown),
+        cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_unknown),
+        cmocka_unit_test(the_offer_of_committed_data_lapses_without_a_collection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,7 +117,12 @@ void retention_reclaim_note_expired(struct gossip_retention *retention, struct g
 void retention_reclaim_note_lapsed(struct gossip_retention *retention, const struct replica_id *volume,
                                    const struct replica_content_id *content, struct gossip_update *update)
 {
+    bool is_referenced = false;
     if (replica_contents_state(retention->contents, content) == REPLICA_CONTENTS_ABSENT)
+        return;
+    /* Offers outlast their commits, so most of them lapse with data that a version references. */
+    update->reads++;
+    if (replica_map_refers(retention->map, NULL, content, &is_referenced) == 0 && is_referenced)
         return;
     add_leftover(&retention->reclaim, &(struct reclaim_leftover){*content, *volume, false});
     retention->reclaim.refusal.until_ms = 0;

@@ -3,6 +3,7 @@
 #include "volume/quorum/quorum_cut.h"
 #include "volume/quorum/quorum_group.h"
 
+#include "cluster/control/control.h"
 #include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
@@ -90,11 +91,10 @@ bool quorum_decides(const struct gossip_quorum *quorum, const struct gossip_conf
 bool quorum_has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
                             uint32_t feature)
 {
-    struct gossip_member_record record;
     struct gossip_seats seats;
     gossip_configuration_seats(&volume->configuration, &seats);
     for (size_t i = 0; i < seats.n; i++)
-        if (gossip_member_find(quorum->member, &seats.stores[i], &record) && (record.features & feature) == 0)
+        if (control_feature_is_lacking(quorum->control, &seats.stores[i], feature))
             return true;
     return false;
 }

@@ -147,16 +147,15 @@ static int is_covered(const struct gossip_quorum *quorum, const struct attached_
     return rv != 0 ? rv : judge.error;
 }
 
-/* An older writer leaves rewritten data to the voters, and an older voter would wait for lost data forever. */
+/* An older writer leaves rewritten data to the voters, and an older voter would wait for lost data forever. A writer of
+ * unknown version counts as older until its commit has a stamp; afterwards it may be gone for good. */
 static bool involves_older_node(const struct gossip_quorum *quorum, const struct attached_volume *attached,
                                 const struct replica_delta *delta)
 {
-    struct gossip_seats seats;
-    gossip_configuration_seats(&entry_of(quorum, attached)->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (control_feature_is_lacking(quorum->control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES))
-            return true;
-    return control_feature_is_lacking(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES);
+    return quorum_has_older_voter(quorum, entry_of(quorum, attached), GOSSIP_FEATURE_LIFETIMES) ||
+           (delta->stamp_hlc == 0
+                ? !control_feature_is_supported(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES)
+                : control_feature_is_lacking(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES));
 }
 
 /* A lost content holds up neither a new voter, a tag, nor a commit that preceded the loss. Any other commit may be writing it

@@ -11,6 +11,7 @@
  *   (quorum_group_attempt.c). */
 #include "volume/quorum/quorum_proposals.h"
 
+#include "cluster/control/control.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
@@ -121,6 +122,17 @@ static uint64_t lease_of(const struct gossip_quorum *quorum, const struct kept *
     return quorum->options.lease_ms;
 }
 
+/* A voter of unknown version may be older. */
+static bool do_all_heed_verdicts(const struct gossip_quorum *quorum, const struct gossip_volume *volume)
+{
+    struct gossip_seats seats;
+    gossip_configuration_seats(&volume->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (!control_feature_is_supported(quorum->control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES))
+            return false;
+    return true;
+}
+
 /* A voter that lags may not know that the commit has happened, and an older voter mints a tag without a verdict. */
 static void propose_abort(struct scan *scan, const struct kept *kept)
 {
@@ -128,8 +140,7 @@ static void propose_abort(struct scan *scan, const struct kept *kept)
     const struct group_attempt attempt = {.id = kept->commit, .base = kept->base};
     if (scan->verdicts_n == VERDICTS_PER_SCAN_MAX ||
         !replica_vector_covers(&state->held, &state->committed) ||
-        (kept->tag.action == REPLICA_TAG_CREATE &&
-         quorum_has_older_voter(scan->quorum, scan->volume, GOSSIP_FEATURE_LIFETIMES)))
+        (kept->tag.action == REPLICA_TAG_CREATE && !do_all_heed_verdicts(scan->quorum, scan->volume)))
         return;
     scan->verdicts_n++;
     (void)quorum_group_attempt_recover(scan->quorum, &scan->attached->id, &attempt, scan->update);

@@ -123,7 +123,8 @@ int quorum_tag_check(const struct gossip_quorum *quorum, const struct attached_v
         return quorum_proposals_has_rival(attached->voting, &proposal->tag)
                    ? REPLICA_E_EXISTS
                    : check_volume(attached, proposal, update);
-    /* An older voter may have minted it without a verdict. */
+    /* An older voter may have minted it without a verdict. A voter of unknown version is no reason to skip the check: it may
+     * have been known when the proposal was aborted, and if it is older, there was no abort and the check finds no rival. */
     return rv == REPLICA_E_EXPIRED && !quorum_has_older_voter(quorum, volume, GOSSIP_FEATURE_LIFETIMES) &&
                    !REPLICA_MUTANT(TAG_TRUST_OLD_STAMP)
                ? check_again(quorum, attached, proposal, update)

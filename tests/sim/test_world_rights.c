@@ -8,6 +8,7 @@
 #include "replica/delta.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "retention/holdings.h"
 #include "transfer/swarm.h"
 #include "volume/quorum/quorum_group.h"
 #include "volume/replication/image.h"
@@ -18,6 +19,7 @@
 #define CACHE   3
 #define VOLUME  "models"
 #define ANOTHER "secret"
+#define SURVEY  ((enum gossip_module)GOSSIP_MODULE_SURVEY)
 
 enum { SYNC_DIGEST = 1, SYNC_PULL = 2, SYNC_DELTAS = 3, SYNC_PUSH = 4 };
 
@@ -338,6 +340,87 @@ static void make_handover_ask(const struct rights *rights, const struct gossip_p
     REPLICA_ENCODE(out, leased_wire_handover_question, &question);
 }
 
+static void make_leased(const struct rights *rights, const struct gossip_principal *from,
+                        struct replica_buffer *out)
+{
+    (void)rights, (void)from;
+    REPLICA_ENCODE(out, leased_wire_answer, &(struct lease_answer){.id = 1});
+}
+
+static void make_handover(const struct rights *rights, const struct gossip_principal *from,
+                          struct replica_buffer *out)
+{
+    (void)rights, (void)from;
+    REPLICA_ENCODE(out, leased_wire_handover_answer, &(struct handover_answer){.round = 1});
+}
+
+/* VIEWERS_ASK, and the question of a survey */
+static void make_volume_question(const struct rights *rights, const struct gossip_principal *from,
+                                 struct replica_buffer *out)
+{
+    replica_pack_array(out, 2);
+    replica_pack_id(out, &from->store /* any id */);
+    replica_pack_id(out, &rights->three.volume);
+}
+
+/* VIEWERS and FORGOTTEN */
+static void make_empty_answer(const struct rights *rights, const struct gossip_principal *from,
+                              struct replica_buffer *out)
+{
+    (void)rights;
+    replica_pack_array(out, 2);
+    replica_pack_id(out, &from->store /* any id */);
+    replica_pack_array(out, 0);
+}
+
+static void make_report(const struct rights *rights, const struct gossip_principal *from,
+                        struct replica_buffer *out)
+{
+    (void)rights;
+    REPLICA_ENCODE(out, gossip_survey_code_answer, &(struct gossip_survey_answer){.id = from->store});
+}
+
+static void make_readers_record(const struct rights *rights, const struct gossip_principal *from,
+                                struct replica_buffer *out)
+{
+    (void)from;
+    pack_volume_head(out, rights, 4);
+    replica_pack_array(out, 0);
+}
+
+static void make_readers_list(const struct rights *rights, const struct gossip_principal *from,
+                              struct replica_buffer *out)
+{
+    const struct gossip_volume *entry = entry_of(rights);
+    replica_pack_array(out, 5);
+    replica_pack_id(out, &from->store /* any id */);
+    replica_pack_id(out, &entry->id);
+    replica_pack_uint(out, entry->configuration.epoch);
+    replica_pack_uint(out, entry->configuration.phase);
+    replica_pack_id(out, &(struct replica_id){{0}});
+}
+
+static void make_readers_page(const struct rights *rights, const struct gossip_principal *from,
+                              struct replica_buffer *out)
+{
+    (void)rights;
+    replica_pack_array(out, 4);
+    for (int i = 0; i < 3; i++)
+        replica_pack_id(out, &from->store /* any id */);
+    replica_pack_array(out, 0);
+}
+
+static void make_forget(const struct rights *rights, const struct gossip_principal *from,
+                        struct replica_buffer *out)
+{
+    (void)rights;
+    replica_pack_array(out, 4);
+    replica_pack_id(out, &from->store /* any id */);
+    replica_pack_bool(out, false);
+    replica_pack_uint(out, 0);
+    replica_pack_array(out, 0);
+}
+
 static void make_break_ask(const struct rights *rights, const struct gossip_principal *from,
                            struct replica_buffer *out)
 {
@@ -570,6 +653,18 @@ static const struct row ROWS[] = {
     {"break ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_break_ask, "xaaxxa"},
     {"lease", GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE, make_lease, "xaaata"},
     {"handover ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER_ASK, make_handover_ask, "xxxxxt"},
+    {"leased", GOSSIP_MODULE_REPLICATION, MESSAGE_LEASED, make_leased, "xxxxxt"},
+    {"handover", GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER, make_handover, "xxxxxt"},
+    {"viewers ask", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWERS_ASK, make_volume_question, "xxxxxa"},
+    {"viewers", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWERS, make_empty_answer, "xttttt"},
+    {"survey ask", SURVEY, GOSSIP_SURVEY_ASK, make_volume_question, "xaaata"},
+    {"survey report", SURVEY, GOSSIP_SURVEY_REPORT, make_report, "xttttt"},
+    {"record", SURVEY, GOSSIP_READERS_RECORD, make_readers_record, "xxxxxt"},
+    {"recorded", SURVEY, GOSSIP_READERS_RECORDED, make_readers_record, "xxxxxt"},
+    {"list readers", SURVEY, GOSSIP_READERS_LIST, make_readers_list, "xaaata"},
+    {"page of readers", SURVEY, GOSSIP_READERS_PAGE, make_readers_page, "xxxxxt"},
+    {"forget", SURVEY, GOSSIP_READERS_FORGET, make_forget, "xxxxxa"},
+    {"forgotten", SURVEY, GOSSIP_READERS_FORGOTTEN, make_empty_answer, "xxxxxt"},
     {"prepare", GOSSIP_MODULE_QUORUM, QUORUM_PREPARE, make_prepare, "xaadda"},
     {"mint", GOSSIP_MODULE_QUORUM, QUORUM_MINT, make_mint, "xaaxxa"},
     {"replicate", GOSSIP_MODULE_QUORUM, QUORUM_REPLICATE, make_replicate, "xxxxxx"},

@@ -11,6 +11,17 @@
     256 /* in tags; a content with more counts for a tag, even if a later name is a current file's */
 #define CONTENT_READS 12
 
+/* This file attributes these reasons on its own, because a verdict does not say who holds the data. */
+#define ATTRIBUTED                                                                                           \
+    (RETENTION_VERSION | RETENTION_OVERLAY | RETENTION_COMMIT | RETENTION_IN_FLIGHT |                        \
+     RETENTION_UNCOMMITTED | RETENTION_NEED | RETENTION_SEAT | RETENTION_UNCOVERED | RETENTION_RESCUE |      \
+     RETENTION_PIN | RETENTION_OPEN)
+/* These only delay the deletion of cached or unreferenced data. */
+#define TRANSIENT (RETENTION_FETCH | RETENTION_UNVERSIONED | RETENTION_ALONE | RETENTION_WANTED)
+/* WANTED stays the last reason (reasons.c), so a new one fails this check. */
+_Static_assert((ATTRIBUTED | TRANSIENT) == 2 * RETENTION_WANTED - 1,
+               "judge() must know every reason to keep data");
+
 struct names {
     size_t n;
     bool has_file;

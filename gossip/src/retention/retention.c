@@ -2,9 +2,19 @@
 
 #include "retention/holdings.h"
 #include "retention/purge.h"
+#include "volume/replication/image.h"
+#include "volume/replication/replication.h"
+#include "volume/replication/subscription.h"
 
 #include <assert.h>
 #include <stdlib.h>
+
+/* Each of these headers numbers a range of the messages of REPLICATION. gossip_rpc_serve also refuses a second handler. */
+_Static_assert((int)MESSAGE_PUSH < MESSAGE_IMAGE_OFFER, "replication.h precedes image.h");
+_Static_assert((int)MESSAGE_IMAGE_PART < MESSAGE_SUBSCRIBE, "image.h precedes subscription.h");
+_Static_assert((int)MESSAGE_SUBSCRIBE < MESSAGE_VIEWS_ASK, "subscription.h precedes reclaim.h");
+_Static_assert((int)MESSAGE_HISTORY < MESSAGE_LEASE, "reclaim.h precedes leased.h");
+_Static_assert((int)MESSAGE_HANDOVER < MESSAGE_VIEWERS_ASK, "leased.h precedes holdings.h");
 
 static const struct gossip_rpc_handler LEASE_HANDLERS[] = {
     {GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE, .receive = retention_leased_receive},

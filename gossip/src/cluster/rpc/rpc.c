@@ -301,9 +301,20 @@ int gossip_rpc_accept_copy(struct gossip_rpc_call *call, const struct replica_id
 
 /* Handlers */
 
+static bool has_handler(const struct gossip_rpc *rpc, unsigned module, uint8_t type)
+{
+    for (size_t i = 0; i < rpc->routes_n; i++)
+        for (const struct gossip_rpc_handler *row = rpc->routes[i].handlers; row->receive != NULL; row++)
+            if (row->module == module && row->type == type)
+                return true;
+    return false;
+}
+
 void gossip_rpc_serve(struct gossip_rpc *rpc, const struct gossip_rpc_handler *handlers, void *context)
 {
     assert(rpc->routes_n < GOSSIP_RPC_ROUTES_MAX);
+    for (const struct gossip_rpc_handler *row = handlers; row->receive != NULL; row++)
+        assert(!has_handler(rpc, row->module, row->type));
     rpc->routes[rpc->routes_n].handlers = handlers;
     rpc->routes[rpc->routes_n++].context = context;
 }

@@ -3,7 +3,8 @@
  *
  * A volume becomes active by a message or a note about it, and a module keeps it active while it has work there.
  *
- * Invariant: a step that skips a volume asks for the next sweep. Work that has failed to mark its volume is late, but never lost. */
+ * Invariant: a step that skips a volume asks for the next sweep. So work that a timer finds in the volume's state is late at
+ * worst. A sweep does not repeat the skipped event: a VERDICT that a volume has missed is recovered only by the writer's retry. */
 #ifndef GOSSIP_SRC_ACTIVITY_H
 #define GOSSIP_SRC_ACTIVITY_H
 

@@ -2,6 +2,7 @@
 
 #include "replica/disk.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 
 #define RESERVES_TO_RECOVER 2 /* With this many times its size free, the reserve can be made. */
 /* The headroom is this part of the space that contents may take on the disk … */
@@ -13,28 +14,13 @@
 /* Releasing bytes may wait for the next sync up to this part of the capacity. */
 #define RELEASING_PART 16
 
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
-static uint64_t min_u64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t max_u64(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* At the critical level, eviction aims at the free space that ends that level. */
 static uint64_t data_floor(const struct replica_space *space)
 {
     if (REPLICA_MUTANT(GRANT_THE_FLOOR))
         return 0;
     return space->level == REPLICA_SPACE_CRITICAL
-               ? max_u64(space->floor, RESERVES_TO_RECOVER * space->reserve)
+               ? replica_max(space->floor, RESERVES_TO_RECOVER * space->reserve)
                : space->floor;
 }
 
@@ -50,15 +36,16 @@ uint64_t replica_space_held(const struct replica_space *space)
 
 uint64_t replica_space_spare(const struct replica_space *space)
 {
-    return excess(space->available, data_floor(space));
+    return replica_excess(space->available, data_floor(space));
 }
 
 /* Inodes */
 
 static uint64_t lacking_inodes(const struct replica_space *space)
 {
-    const uint64_t kept = min_u64(INODES_KEPT, REPLICA_DISK_INODES_MIN + space->inodes / INODES_KEPT_PART);
-    return space->inodes == 0 ? 0 : excess(kept, space->free_inodes);
+    const uint64_t kept =
+        replica_min(INODES_KEPT, REPLICA_DISK_INODES_MIN + space->inodes / INODES_KEPT_PART);
+    return space->inodes == 0 ? 0 : replica_excess(kept, space->free_inodes);
 }
 
 bool replica_space_is_low_on_inodes(const struct replica_space *space)
@@ -76,8 +63,8 @@ bool replica_space_is_out_of_inodes(const struct replica_space *space)
 static uint64_t bytes_for_inodes(const struct replica_space *space)
 {
     const uint64_t on_disk = space->stored - space->writing,
-                   average = max_u64(REPLICA_SPACE_UNIT, on_disk / (space->contents + 1));
-    return min_u64(on_disk, excess(lacking_inodes(space) * average, space->releasing));
+                   average = replica_max(REPLICA_SPACE_UNIT, on_disk / (space->contents + 1));
+    return replica_min(on_disk, replica_excess(lacking_inodes(space) * average, space->releasing));
 }
 
 /* Claims */
@@ -86,22 +73,23 @@ static uint64_t bytes_for_inodes(const struct replica_space *space)
 uint64_t replica_space_lacking_disk(const struct replica_space *space, enum replica_space_class class,
                                     uint64_t bytes)
 {
-    return excess(floor_of(space, class) + bytes,
-                  space->available + (class == REPLICA_SPACE_LOG ? 0 : space->releasing));
+    return replica_excess(floor_of(space, class) + bytes,
+                          space->available + (class == REPLICA_SPACE_LOG ? 0 : space->releasing));
 }
 
 uint64_t replica_space_lacking_capacity(const struct replica_space *space, enum replica_space_class class,
                                         uint64_t bytes)
 {
     const bool counts = class == REPLICA_SPACE_CACHE || (class == REPLICA_SPACE_COMMIT && !space->is_cache);
-    return counts && space->capacity > 0 ? excess(replica_space_held(space) + bytes, space->capacity) : 0;
+    return counts && space->capacity > 0 ? replica_excess(replica_space_held(space) + bytes, space->capacity)
+                                         : 0;
 }
 
 uint64_t replica_space_lacking_to_reserve(const struct replica_space *space, uint64_t bytes)
 {
     const uint64_t promised = REPLICA_MUTANT(RESERVE_TWICE) ? 0 : space->reserved + space->copying;
-    return max_u64(replica_space_lacking_disk(space, REPLICA_SPACE_CACHE, promised + bytes),
-                   replica_space_lacking_capacity(space, REPLICA_SPACE_CACHE, bytes));
+    return replica_max(replica_space_lacking_disk(space, REPLICA_SPACE_CACHE, promised + bytes),
+                       replica_space_lacking_capacity(space, REPLICA_SPACE_CACHE, bytes));
 }
 
 uint64_t replica_space_lacking(const struct replica_space *space, const struct replica_space_claim *claim,
@@ -113,7 +101,7 @@ uint64_t replica_space_lacking(const struct replica_space *space, const struct r
                            ? replica_space_lacking_capacity(space, claim->class, claim->capacity_bytes)
                            : 0,
                    of_inodes = replica_space_is_out_of_inodes(space) ? bytes_for_inodes(space) : 0;
-    return max_u64(of_disk > 0 ? of_disk + headroom : 0, max_u64(of_capacity, of_inodes));
+    return replica_max(of_disk > 0 ? of_disk + headroom : 0, replica_max(of_capacity, of_inodes));
 }
 
 bool replica_space_should_reclaim(const struct replica_space *space, enum replica_space_class class,
@@ -151,12 +139,13 @@ enum replica_space_level replica_space_next_level(const struct replica_space *sp
 
 uint64_t replica_space_disk_limit(const struct replica_space *space)
 {
-    return excess(space->stored - space->writing + space->available + space->releasing, data_floor(space));
+    return replica_excess(space->stored - space->writing + space->available + space->releasing,
+                          data_floor(space));
 }
 
 static uint64_t within_capacity(const struct replica_space *space, uint64_t bytes)
 {
-    return space->capacity > 0 ? min_u64(space->capacity, bytes) : bytes;
+    return space->capacity > 0 ? replica_min(space->capacity, bytes) : bytes;
 }
 
 uint64_t replica_space_limit(const struct replica_space *space)
@@ -167,15 +156,15 @@ uint64_t replica_space_limit(const struct replica_space *space)
 /* With a low floor, cached data alone would lead to the critical level without the second term. */
 uint64_t replica_space_headroom(const struct replica_space *space)
 {
-    return min_u64(replica_space_disk_limit(space) / HEADROOM_PART, HEADROOM_MAX) +
-           excess(space->reserve, data_floor(space));
+    return replica_min(replica_space_disk_limit(space) / HEADROOM_PART, HEADROOM_MAX) +
+           replica_excess(space->reserve, data_floor(space));
 }
 
 uint64_t replica_space_target(const struct replica_space *space)
 {
-    const uint64_t target =
-        within_capacity(space, excess(replica_space_disk_limit(space), replica_space_headroom(space)));
+    const uint64_t target = within_capacity(
+        space, replica_excess(replica_space_disk_limit(space), replica_space_headroom(space)));
     return replica_space_is_low_on_inodes(space)
-               ? min_u64(target, replica_space_held(space) - bytes_for_inodes(space))
+               ? replica_min(target, replica_space_held(space) - bytes_for_inodes(space))
                : target;
 }

@@ -68,6 +68,8 @@ struct replica_evicted {
 
 struct replica_contents;
 
+struct replica_sharing;
+
 struct replica_contents_ops {
     enum replica_contents_state (*state)(struct replica_contents *contents,
                                          const struct replica_content_id *id);
@@ -108,6 +110,8 @@ struct replica_contents_ops {
                         struct replica_buffer *ret_ids);
     void (*states)(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
                    enum replica_contents_state *ret_states); /* may be NULL */
+    int (*sharing)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
+                   struct replica_sharing *ret_sharing); /* replica/sharing.h */
     const struct replica_unproven_ops *unproven; /* replica/contents_unproven.h; only a voter needs them */
     void (*destroy)(struct replica_contents *contents);
 };

@@ -18,9 +18,12 @@ struct replica_sharing {
     struct replica_shared_chunk chunks[REPLICA_PAGE_CHUNKS];
 };
 
-/* Describes one page of a content in a store (replica/contents_store.h). A page that is absent has no bytes. Errors: CORRUPT,
+/* Describes one page of a content. A page that is absent has no bytes. Errors: CORRUPT,
  * IO, NOMEM. */
-int replica_sharing_read(struct replica_contents *contents, const struct replica_content_id *id,
-                         uint32_t page, struct replica_sharing *ret_sharing);
+static inline int replica_sharing_read(struct replica_contents *contents, const struct replica_content_id *id,
+                                       uint32_t page, struct replica_sharing *ret_sharing)
+{
+    return contents->ops->sharing(contents, id, page, ret_sharing);
+}
 
 #endif

@@ -268,6 +268,7 @@ const struct replica_contents_ops store_ops = {
     .evict = store_evict,
     .next = get_next,
     .totals = get_totals,
+    .sharing = store_sharing_read,
     .unproven = &store_unproven_ops,
     .destroy = destroy,
 };

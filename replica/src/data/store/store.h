@@ -512,6 +512,10 @@ int store_sync(struct replica_contents *contents);
 /* Makes a file durable, with its name. */
 int store_sync_file(struct store *store, uint64_t file);
 
+/* store_sharing.c */
+int store_sharing_read(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
+                       struct replica_sharing *ret_sharing);
+
 /* store_recover.c */
 int store_recover(struct store *store); /* No lock is held. */
 /* Whether each directory that should have data files exists. creates: missing ones are made. */

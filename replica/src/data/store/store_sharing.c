@@ -1,6 +1,7 @@
-#include "replica/sharing.h"
-
+/* The store's side of replica/sharing.h. */
 #include "data/store/store.h"
+
+#include "replica/sharing.h"
 
 static int read_page(struct store *store, struct store_item *item, struct store_page *page, void *context)
 {
@@ -26,8 +27,8 @@ static int read_page(struct store *store, struct store_item *item, struct store_
     return 0;
 }
 
-int replica_sharing_read(struct replica_contents *contents, const struct replica_content_id *id,
-                         uint32_t page, struct replica_sharing *ret_sharing)
+int store_sharing_read(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
+                       struct replica_sharing *ret_sharing)
 {
     struct store *store = store_of(contents);
     struct store_item *item;

@@ -10,7 +10,7 @@ CALLS = {
     "keygen": ("{at}/key{n}",), "key list": ("",), "wait": ("",), "doctor": ("",), "bench": ("--seconds 0.1",),
     "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
-    "volume set": ("v --history 7d",),
+    "volume set": ("v --history 7d",), "volume break-lease": ("v {name}",),
     "volume clone": ("v k{n}",), "diff": ("v w",), "audit": ("",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),

@@ -129,6 +129,8 @@ static void nor_does_what_was_stamped(void **state)
     world_network_set_filter(three.world, NULL, NULL);
     world_link_rejoin(three.world, MOVER);
     world_run_for(three.world, PASS_MS);
+    /* The voters would have forgotten the commit's id by now, so its fate is reported as unknown first. */
+    assert_int_equal(world_view_commit(three.world, MOVER, &three.views[MOVER]), REPLICA_E_INDETERMINATE);
     assert_int_equal(world_view_commit(three.world, MOVER, &three.views[MOVER]), REPLICA_E_STALE);
     test_publish(&three, MOVER, "other", "text");
     test_converge(three.world, 60000);

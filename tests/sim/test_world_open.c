@@ -247,6 +247,8 @@ static void a_lease_survives_the_restart_of_all_nodes(void **state)
         if (i != SERVER)
             world_node_boot(three.world, i);
     world_run_for(three.world, COLLECTED_MS);
+    for (size_t i = 0; i < VOTERS; i++)
+        assert_int_equal(world_peer(three.world, i)->retention.leased.n, 1);
     world_node_boot(three.world, SERVER);
     world_run_for(three.world, PATIENCE_MS + LEASE_MARGIN_MS + COLLECTED_MS);
     assert_int_equal(world_peer(three.world, 0)->retention.leased.n, 1);

@@ -76,7 +76,7 @@ class Mounts(Following):
         self.begin("--cache-size", "16M")
         deploy = "tag", self.v, "production", "--force", "--wait"
         self.publish("w", b"1")
-        self.assertIn(b"no mount follows", self.voter.cli(*deploy).stderr)
+        self.assertIn(b"no mount on a live node", self.voter.cli(*deploy).stderr)
         top = self.mount("--follow=warm", volume=f"{self.v}@production")
         self.mount(volume=f"{self.v}@production", name="fixed")
         self.publish("w", b"2" * MIB)
@@ -89,7 +89,7 @@ class Mounts(Following):
         self.publish("w", os.urandom(24 * MIB))
         self.assertIn(f"cache:{top} is stalled: ".encode(), self.voter.cli(*deploy, check=1).stderr)
         self.cache.stop()
-        self.assertIn(b"no mount follows", self.voter.cli(*deploy).stderr)
+        self.assertIn(b"1 offline node was not asked", self.voter.cli(*deploy).stderr)
         self.cache.start().wait_cluster()
         self.voter.cli("tag", self.v, "production", "--delete", "--wait", check=2)
 

@@ -65,19 +65,21 @@ static void pack_node(struct api_call *call, const struct gossip_rpc_target *tar
 
 static void reply(struct api_call *call, const struct followers_poll *poll)
 {
-    uint64_t switched = 0, pending = 0, named = 0;
+    uint64_t switched = 0, pending = 0, offline = 0, named = 0;
     api_pack_list(&call->result, "nodes");
     for (size_t i = 0; i < poll->call.n; i++) {
         const struct gossip_rpc_target *target = &poll->call.targets[i];
         const struct followers_report *report = target->answer;
         switched += report == NULL ? 0 : report->switched;
         pending += report == NULL ? 0 : report->pending;
+        offline += target->state == GOSSIP_RPC_OFFLINE;
         if (state_of(target) != NULL && named++ < NODES_MAX)
             pack_node(call, target);
     }
     api_pack_end(&call->result);
     api_pack_uint(&call->result, "switched", switched);
     api_pack_uint(&call->result, "pending", pending);
+    api_pack_uint(&call->result, "offline", offline);
     api_pack_hex(&call->result, "tree", poll->question.tree.bytes, REPLICA_ID_SIZE);
     api_call_reply(call);
 }

@@ -79,17 +79,21 @@ static int tag_and_wait(struct cli *cli, const struct field *params)
         return code;
     tell_tagged(cli, tag);
     code = cli_deploy_wait(cli, cli->args.words[0], cli->args.words[1], &poll);
-    const unsigned long long switched = cli_value_number(poll, "switched");
+    const unsigned long long switched = cli_value_number(poll, "switched"),
+                             offline = cli_value_number(poll, "offline");
     if (cli->json && poll != NULL)
         cli_print_json(cli, FIELDS(cli_value_pick(tag, "tag"), cli_value_pick(tag, "source"),
                                    cli_value_pick(tag, "files"), cli_value_pick(tag, "size"),
                                    cli_value_pick(poll, "switched"), cli_value_pick(poll, "pending"),
-                                   cli_value_pick(poll, "nodes")));
+                                   cli_value_pick(poll, "offline"), cli_value_pick(poll, "nodes")));
     if (code == 0 && switched == 0)
-        cli_say(cli, "no mount follows the tag");
+        cli_say(cli, "no mount on a live node follows the tag");
     else if (code == 0)
         cli_say(cli, "%llu following %s switched", switched,
                 replica_plural(switched, "mount has", "mounts have"));
+    if (code == 0 && offline > 0)
+        cli_say(cli, "%llu offline %s not asked; `remora cluster members` lists all nodes", offline,
+                replica_plural(offline, "node was", "nodes were"));
     cli_value_destroy(&tag);
     cli_value_destroy(&poll);
     return code;

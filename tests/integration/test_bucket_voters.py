@@ -103,10 +103,12 @@ class SmallVoters(unittest.TestCase):
         body = bytearray(server.s3.get_object(Bucket="bucket", Key=keys["wrong"])["Body"].read())
         body[-1] ^= 1
         server.s3.put_object(Bucket="bucket", Key=keys["wrong"], Body=bytes(body))
-        for path in ("lost", "missing"):
-            server.s3.delete_object(Bucket="bucket", Key=keys[path])
+        server.s3.delete_object(Bucket="bucket", Key=keys["lost"])
         lost = [("hurt@v1:/lost", False), ("lost", False)]
-        self.assertEqual(findings(check(self.cluster[3], "fsck", "hurt", code=1)), [*lost, ("missing", False)])
+        self.assertEqual(findings(check(self.cluster[3], "fsck", "hurt", code=1)), lost)
+        remora.wait_for("doctor reports the loss", lambda: b"volume hurt is missing the data" in self.cluster[3].cli("doctor", check=None).stdout,
+                        120 * remora.SLOW)
+        server.s3.delete_object(Bucket="bucket", Key=keys["missing"])
         self.assertEqual(findings(check(self.writer, "verify", "hurt", code=1)), [*lost, ("missing", True), ("wrong", True)])
         self.assertRegex(self.writer.cli("volume", "fsck", "hurt", check=1).stdout.decode(), f"(?m)^lost: the object {keys['lost'][5:]} ")
         put(self.writer, "hurt", "lost", files["lost"])

@@ -26,6 +26,7 @@ COMMANDS = {
     "cluster status": ("--wait", None, 0),
     "cluster transfers": ("v", 0, 0),
     "cluster leave": ("", None, None),  # It would stop the node under the other commands.
+    "cluster forget": ("--dead-for 30d", None, 0),  # It gives up on a voter after 3 s, which may be before or after the timeout.
     "cluster recover": ("--dry-run", 7, None),
     "dashboard": ("--print", 2, 2),
     "top": ("--once", 0, 0),

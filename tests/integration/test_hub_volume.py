@@ -75,6 +75,17 @@ class Volume(unittest.TestCase):
         self.fetch(self.push(small), *small)
         self.assertEqual(self.refreshed_ref(), ref, "a commit without any weights")
 
+    def test_a_ref_waits_only_for_the_safetensors_version_of_changed_weights(self):
+        names = "config.json", "model.safetensors", "pytorch_model.bin", "head/pytorch_model.bin"
+        old = self.push({name: os.urandom(999) for name in names})
+        self.fetch(old, *names)
+        self.await_ref(old)
+        new = self.push({name: os.urandom(999) for name in names})
+        for path in "config.json", "model.safetensors", "head/pytorch_model.bin":
+            self.assertEqual(self.refreshed_ref(), old, path)
+            self.fetch(new, path)
+        self.await_ref(new)
+
     def test_the_endpoint_reuses_imported_files_under_any_name(self):
         self.push({"same.bin": OLD, "before.bin": NEW})
         self.imports("--hub-cache")

@@ -123,6 +123,24 @@ class Previous(unittest.TestCase):
             voter.start().wait_cluster()
             remora.wait_for("the record is removed", lambda: lost_files() == 0)
 
+    def test_a_purge_notices_a_rollback(self):
+        def restart(program):
+            self.assertEqual(voter.stop(), 0)
+            voter.program = program
+            voter.start().wait_cluster()
+
+        with remora.Cluster(1) as cluster:
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            for path in "/first", "/second":
+                put(voter, path, 1000)
+            for _ in range(2):
+                restart(remora.REMORA)
+            voter.cli("purge", "v", "/first")
+            restart(PREVIOUS)
+            restart(remora.REMORA)
+            self.assertIn(b"unrecorded-readers: offline", voter.cli("purge", "v", "/second", check=4).stdout)
+
     def test_one_voter_is_upgraded(self):
         self.check(PREVIOUS, remora.REMORA)
 

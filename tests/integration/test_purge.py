@@ -127,9 +127,9 @@ class InCluster(unittest.TestCase):
             voter.wait_cluster()
             remora.wait_for("the restarted voters confirm", awaits_only_the_cache, 120 * remora.SLOW)
 
-            for words in [], ["--dead-for", "soon"]:
+            for words in [], ["--dead-for", "soon"], ["--dead-for", "30"]:
                 voter.cli("cluster", "forget", *words, check=2)
-            self.assertEqual(answer(voter, "cluster", "forget", "nobody", "--dead-for", "30d"),
+            self.assertEqual(answer(voter, "cluster", "forget", "nobody", "--dead-for", "30d", check=1),
                              {"forgotten": [], "online": [], "unknown": ["nobody"], "unreached": []})
             self.assertEqual(voter.cli("cluster", "forget", "cache").stdout, b"forgot cache\n")
             wait_complete(voter)
@@ -138,6 +138,36 @@ class InCluster(unittest.TestCase):
             remora.wait_for("the cache erases the file", lambda: states(answer(voter, "purge", "v", "--status", check=None)).get("cache") == "confirmed",
                             120 * remora.SLOW)
             self.assertEqual(found(cache, secret), [])
+
+    def test_without_a_majority(self):
+        cluster = remora.Cluster(3)
+        known, fresh = cluster.add("known"), cluster.add("fresh")
+        with cluster:
+            voter = cluster[1]
+            for volume in "v", "unread", "empty", "solo":
+                voter.cli("volume", "create", volume)
+            voter.cli("volume", "voters", "solo", "--set", "n1")
+            for volume in "v", "unread", "solo":
+                data = put(voter, "/a", 100, volume)
+            voter.cli("tag", "solo", "first")
+            remora.wait_for("one voter is left", lambda: b"voters        n1\n" in voter.cli("volume", "info", "solo").stdout)
+            self.assertEqual(known.cli("cat", "solo", "/a", "--local").stdout, data)  # A first read asks the voters.
+            known.cli("ls", "empty")
+            self.assertIn(b"node nosuch is unknown", voter.cli("volume", "break-lease", "v", "nosuch", check=1).stderr)
+            self.assertEqual(cluster[3].stop(), 0)
+            remora.wait_for("the voter is forgotten", lambda: voter.cli("cluster", "forget", "n3", check=None).returncode == 0)
+            self.assertIn(b"still a voter; replace it", voter.cli("purge", "v", "/a", check=4).stdout)
+            self.assertEqual(cluster[2].stop(), 0)
+
+            def is_refused(*words):
+                result = fresh.cli(*words, "--local", "--timeout", "1", check=3)
+                return b"its first read needs a majority" in result.stderr
+
+            for words in ("ls", "unread"), ("cat", "unread", "/a"), ("log", "unread"):
+                remora.wait_for("the reason is named", lambda words=words: is_refused(*words))
+            for node in known, voter:
+                self.assertEqual(node.cli("ls", "empty", "--local").stdout, b"")
+            self.assertIn(b"needs a majority of the control log", voter.cli("tag", "solo", "second", "--timeout", "2", check=4).stderr)
 
     def test_the_guide(self):
         session = guides.session("guides/purge.md", "Erasing a file")

@@ -159,8 +159,14 @@ static void a_missing_object_is_uploaded_again(void **state)
     expect_findings(&test, true, ""); /* From now on, no location names the writer. */
     find_object(&test, &content, path);
     assert_true(world_bucket_remove(test.bucket, path));
-    assert_int_equal(expect_findings(&test, false, "Dd/a ").totals.bad_objects, 1);
-    expect_findings(&test, true, "Rd/a ");
+    assert_int_equal(expect_findings(&test, true, "Rd/a ").totals.bad_objects, 1);
+    content = test_bucket_publish(&test, WRITER, "d/b", LARGE, 2 /* seed */);
+    find_object(&test, &content, path);
+    assert_true(world_bucket_remove(test.bucket, path));
+    assert_int_equal(expect_findings(&test, false, "Dd/b ").totals.bad_objects, 1);
+    world_run_for(test.three.world,
+                  10 * TEST_BUCKET_ARCHIVE_MS); /* The archiver repairs what that check has found. */
+    assert_int_equal(expect_findings(&test, false, "").totals.bad_objects, 0);
     assert_int_equal(expect_findings(&test, true, "").totals.bad_objects, 0);
     release_caches(&test);
     test_bucket_see(&test, ASKER, "d/a", LARGE, 1 /* seed */);

@@ -256,7 +256,7 @@ static void failures_name_their_cause_and_claim_nothing(void **state)
     assert_true(world_bucket_flip(test.bucket, path, body.size / 2));
     expect_refusal(&test, 0, 0, REPLICA_E_MISMATCH, "was changed");
     world_bucket_write(test.bucket, path, body.data, body.size - 1);
-    expect_refusal(&test, 0, 0, REPLICA_E_MISMATCH, "is truncated");
+    expect_refusal(&test, 0, 0, REPLICA_E_MISMATCH, "is truncated; run `remora volume verify`");
     assert_true(world_bucket_remove(test.bucket, path));
     expect_refusal(&test, 0, 0, REPLICA_E_MISMATCH, "is missing");
     while (world_bucket_count(test.bucket, TEST_BUCKET "/points/") > 0) {

@@ -227,6 +227,21 @@ static void a_voter_can_be_forgotten_before_it_is_replaced(void **state)
     assert_int_equal(readers_of(SPARE)->records_n, VOTERS + 1 /* CACHE */);
 }
 
+static void the_time_offline_survives_restarts_and_ignores_the_wall_clock(void **state)
+{
+    (void)state;
+    begin(6);
+    world_clock_set(three.world, 1, -3600000);
+    stop(CACHE);
+    world_clock_set(three.world, 1, 0);
+    world_run_for(three.world, 60000);
+    for (size_t node = 0; node < VOTERS; node++)
+        restart(node);
+    world_run_for(three.world, 10000);
+    assert_int_equal(world_purge_forget(three.world, 1, NULL, 1800000), 0);
+    assert_int_equal(world_purge_forget(three.world, 1, NULL, 50000), 1);
+}
+
 static void forgetting_takes_only_offline_nodes_and_leaves_nothing(void **state)
 {
     (void)state;
@@ -458,6 +473,7 @@ int main(void)
         cmocka_unit_test_teardown(recording_costs_one_round, end),
         cmocka_unit_test_teardown(the_next_voters_remember_readers_and_former_voters, end),
         cmocka_unit_test_teardown(a_voter_can_be_forgotten_before_it_is_replaced, end),
+        cmocka_unit_test_teardown(the_time_offline_survives_restarts_and_ignores_the_wall_clock, end),
         cmocka_unit_test_teardown(forgetting_takes_only_offline_nodes_and_leaves_nothing, end),
         cmocka_unit_test_teardown(a_forgotten_node_purges_before_it_serves, end),
         cmocka_unit_test_teardown(ephemeral_nodes_are_forgotten_when_they_are_gone, end),

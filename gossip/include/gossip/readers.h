@@ -12,6 +12,9 @@
 #define GOSSIP_READERS_GAP       "unrecorded-readers"
 #define GOSSIP_READERS_NAMES_MAX 256  /* in one request to forget */
 #define GOSSIP_READERS_PAGE_MAX  2048 /* readers in one message, of at most 100 bytes each */
+/* This key of the log holds the last generation in which the store kept records, as a u64. Whoever raises the generation
+ * renews the key, or deletes it if it names an earlier one, because an older release has then run in between. */
+#define GOSSIP_READERS_RECORDING_KEY "Wm"
 
 /* Messages of GOSSIP_MODULE_SURVEY. Each question is followed by its answer. */
 enum gossip_readers_message {
@@ -26,7 +29,8 @@ enum gossip_readers_message {
 struct gossip_reader {
     struct replica_id store;
     char name[GOSSIP_NAME_MAX + 1];
-    uint64_t offline_ms; /* the wall time since which the node is offline; 0: it is online */
+    uint64_t
+        offline_ms; /* for how long a running voter has seen the node offline, at least 1; 0: it is online */
     bool is_ephemeral, is_forgotten;
 };
 

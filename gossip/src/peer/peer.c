@@ -10,6 +10,7 @@
 #include "gossip/access.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/lease.h"
+#include "gossip/metadata.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
@@ -421,6 +422,14 @@ uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica
             behind += attached->loaded_seq - applied_seq;
     }
     return behind;
+}
+
+bool gossip_metadata_is_known(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    return readers_seated(&peer->readers, volume) != NULL ||
+           (attached != NULL && (attached->has_reloaded || attached->loaded_seq > 0 ||
+                                 replica_volume_state(attached->volume)->applied_seq > 0));
 }
 
 uint64_t gossip_peer_malformed(const struct gossip_peer *peer)

@@ -186,7 +186,10 @@ static int add_node(struct gossip_survey *survey, const struct gossip_reader *re
 
 static int take_reader(struct readers_list *list, const struct readers_entry *entry)
 {
-    return entry->reader.is_forgotten || REPLICA_MUTANT(SURVEY_OF_MEMBERS_ONLY)
+    const struct gossip_survey *survey = list->call.context;
+    const struct gossip_rpc_target *member = gossip_rpc_find(&survey->call, &entry->reader.store);
+    const bool has_seat = member != NULL && member->has_seat; /* A seat is awaited even if it is forgotten. */
+    return (entry->reader.is_forgotten && !has_seat) || REPLICA_MUTANT(SURVEY_OF_MEMBERS_ONLY)
                ? 0
                : add_node(list->call.context, &entry->reader);
 }

@@ -313,6 +313,14 @@ static void enter_next_stage(struct gossip_bucket *bucket, struct check *check)
     }
 }
 
+/* A check without repairs leaves the objects that it has missed to an automatic one, which repairs them or records the loss. */
+static void hand_over_damage(struct gossip_bucket *bucket, const struct check *check)
+{
+    if (check->code == 0 && !check->totals.repairs && check->bad_objects.set.n > 0 &&
+        !bucket_entry(bucket, check->volume)->deleted && !bucket_owner_is_fenced(bucket, check->volume))
+        check->volume->needs_repair = true;
+}
+
 static int continue_check(struct gossip_bucket *bucket, struct check *check)
 {
     int rv = 0;
@@ -332,8 +340,10 @@ static int continue_check(struct gossip_bucket *bucket, struct check *check)
             enter_next_stage(bucket, check);
         rv = rv == REPLICA_E_AGAIN ? 0 : rv;
     }
-    if (check->code != 0 || check->stage == CHECK_ENDED)
+    if (check->code != 0 || check->stage == CHECK_ENDED) {
+        hand_over_damage(bucket, check);
         end_check(bucket, check);
+    }
     return rv;
 }
 

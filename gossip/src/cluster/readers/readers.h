@@ -29,6 +29,7 @@
 struct readers_node {
     struct gossip_reader reader;
     size_t records_n;
+    uint64_t counted_ms; /* the time up to which reader.offline_ms counts; 0: this life has not counted yet */
     uint64_t forgotten_ms; /* when this life forgot it */
 };
 

@@ -13,6 +13,9 @@
 
 #define REPEAT_MS  500
 #define SILENCE_MS 3000
+/* The time offline is stored whenever it has grown by this fraction, and by this much. A restart loses the rest. */
+#define OFFLINE_STEP_DIVISOR 32
+#define OFFLINE_STEP_MS      10000
 
 struct forget_question {
     struct replica_id id;
@@ -46,10 +49,26 @@ static void code_forget_answer(struct replica_codec *c, struct forget_answer *an
 
 /* Following the membership */
 
-static bool is_offline_for(const struct gossip_readers *readers, const struct gossip_reader *reader,
-                           uint64_t ms)
+/* Only the monotonic clock of a running voter counts, so a wrong wall clock cannot make it forget a node early. */
+static uint64_t uncounted_ms(const struct gossip_readers *readers, const struct readers_node *node)
 {
-    return reader->offline_ms != 0 && readers->running->time.wall_ms >= reader->offline_ms + ms;
+    return node->counted_ms == 0 ? 0 : readers->running->time.now_ms - node->counted_ms;
+}
+
+static bool is_offline_for(const struct gossip_readers *readers, const struct readers_node *node, uint64_t ms)
+{
+    return node->reader.offline_ms != 0 && node->reader.offline_ms + uncounted_ms(readers, node) > ms;
+}
+
+/* Returns the new value of offline_ms for a node that is offline. */
+static uint64_t count_offline(const struct gossip_readers *readers, struct readers_node *node)
+{
+    const uint64_t counted = node->reader.offline_ms, more = uncounted_ms(readers, node);
+    if (counted != 0 && node->counted_ms != 0 &&
+        (more < OFFLINE_STEP_MS || more < counted / OFFLINE_STEP_DIVISOR))
+        return counted;
+    node->counted_ms = readers->running->time.now_ms;
+    return counted == 0 ? 1 : counted + more < INT64_MAX ? counted + more : INT64_MAX;
 }
 
 /* The gap counts as online for as long as an older voter serves readers without recording them. */
@@ -94,12 +113,12 @@ static void review_node(struct gossip_readers *readers, struct readers_node *nod
                                           : gossip_member_is_alive(readers->rpc->member, &reader.store)) {
         reader.offline_ms = 0;
         reader.is_forgotten = false;
-    } else if (reader.offline_ms == 0) {
-        reader.offline_ms = readers->running->time.wall_ms;
+    } else {
+        reader.offline_ms = count_offline(readers, node);
     }
     if ((reader.is_ephemeral || REPLICA_MUTANT(READERS_ARE_LEASES)) &&
         ((is_known && member.state == GOSSIP_MEMBER_LEFT) ||
-         is_offline_for(readers, &reader, GOSSIP_READERS_EPHEMERAL_MS)))
+         (reader.offline_ms != 0 && is_offline_for(readers, node, GOSSIP_READERS_EPHEMERAL_MS))))
         reader.is_forgotten = true;
     readers_table_update(readers, node, &reader);
 }
@@ -121,12 +140,12 @@ bool gossip_readers_forget_is_named(const struct gossip_reader *reader, const ch
 }
 
 static bool matches_node(const struct gossip_readers *readers, const struct gossip_readers_forget *forget,
-                         const struct gossip_reader *reader)
+                         const struct readers_node *node)
 {
     for (size_t i = 0; i < forget->names_n; i++)
-        if (gossip_readers_forget_is_named(reader, forget->names[i]))
+        if (gossip_readers_forget_is_named(&node->reader, forget->names[i]))
             return true;
-    return forget->has_dead_for && is_offline_for(readers, reader, forget->dead_for_ms);
+    return forget->has_dead_for && is_offline_for(readers, node, forget->dead_for_ms);
 }
 
 static int receive_forget_question(void *context, const struct gossip_message *message,
@@ -142,7 +161,7 @@ static int receive_forget_question(void *context, const struct gossip_message *m
     readers_forget_review(readers);
     for (size_t i = 0; i < readers->nodes_n; i++) {
         struct readers_entry entry = {.reader = readers->nodes[i].reader};
-        if (!matches_node(readers, &forget, &entry.reader))
+        if (!matches_node(readers, &forget, &readers->nodes[i]))
             continue;
         entry.reader.is_forgotten = entry.reader.offline_ms != 0;
         readers_table_update(readers, &readers->nodes[i], &entry.reader);

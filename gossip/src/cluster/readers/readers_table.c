@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define KEY_PREFIX    "W"
-#define KEY_RECORDING "Wm"
+#define KEY_RECORDING GOSSIP_READERS_RECORDING_KEY
 #define KEY_NODE      "Wn"
 #define KEY_RECORD    "Wv"
 #define KEY_TAG_SIZE  2
@@ -265,8 +265,13 @@ int readers_table_load(struct gossip_readers *readers, struct replica_kv *log)
 
 void readers_table_mark_recording(struct gossip_readers *readers)
 {
+    struct gossip_member_record self;
+    uint8_t generation[sizeof self.generation];
+    gossip_member_self(readers->rpc->member, &self);
+    replica_u64_encode(self.generation, generation);
     if (!readers->was_recording)
-        replica_kv_batch_put(&readers->running->update->log, KEY_RECORDING, KEY_TAG_SIZE, "", 0);
+        replica_kv_batch_put(&readers->running->update->log, KEY_RECORDING, KEY_TAG_SIZE, generation,
+                             sizeof generation);
     readers->was_recording = true;
 }
 

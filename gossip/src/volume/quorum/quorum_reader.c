@@ -175,6 +175,7 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
     if ((!replica_vector_covers(&state->applied, &reload->join) && !REPLICA_MUTANT(RELOAD_BEFORE_APPLIED)) ||
         awaits_audit(quorum, reload) || has_said_enough(update))
         return 0;
+    attached->has_reloaded |= reload->mode != GOSSIP_RELOAD_LOCAL;
     return reload->open ? quorum_reader_end_open(quorum, reload, attached, update)
                         : quorum_reader_end_reload(quorum, reload, attached, update);
 }

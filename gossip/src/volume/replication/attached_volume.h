@@ -110,6 +110,7 @@ struct attached_volume {
     struct attached_trim trim;
     struct attached_audit audit;
     /* quorum */
+    bool has_reloaded;           /* from a majority, in this life */
     struct attached_peer *peers; /* at most GOSSIP_SEATS_MAX */
     size_t peers_n, peers_capacity;
     struct attached_voting *voting;

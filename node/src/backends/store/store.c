@@ -1,6 +1,7 @@
 /* Opening a store: its directory and small records, then the databases and the contents. */
 #include "backends/store/store_internal.h"
 
+#include "gossip/readers.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -61,6 +62,22 @@ static int open_log(struct node_store *store, char **ret_message)
     return open_database(store, "log", LOG, &store->log, ret_message);
 }
 
+/* This happens in the batch that raises the generation, so that a start that fails later is not mistaken for an older release. */
+static int renew_recording_key(struct node_store *store, struct replica_kv_batch *batch)
+{
+    static const char KEY[] = GOSSIP_READERS_RECORDING_KEY;
+    struct replica_buffer value = {0};
+    uint8_t next[sizeof store->generation];
+    const int rv = replica_kv_get(store->log, KEY, strlen(KEY), &value);
+    replica_u64_encode(store->generation + 1, next);
+    if (rv == 0 && value.size == sizeof next && replica_u64_decode(value.data) == store->generation)
+        replica_kv_batch_put(batch, KEY, strlen(KEY), next, sizeof next);
+    else if (rv == 0)
+        replica_kv_batch_delete(batch, KEY, strlen(KEY));
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Each start writes its generation into the log and then raises it. So a log with an older one is not the log
  * that this store had last, or has lost its end. */
 static int check_log(struct node_store *store, char **ret_message)
@@ -86,7 +103,9 @@ static int check_log(struct node_store *store, char **ret_message)
     replica_kv_batch_init(&batch);
     replica_u64_encode(store->generation + 1, next);
     replica_kv_batch_put(&batch, GENERATION_KEY, 1, next, sizeof next);
-    rv = replica_kv_write(store->log, &batch);
+    rv = renew_recording_key(store, &batch);
+    if (rv == 0)
+        rv = replica_kv_write(store->log, &batch);
     replica_kv_batch_close(&batch);
     if (rv == 0)
         rv = replica_kv_sync(store->log);

@@ -238,7 +238,7 @@ static const struct setting SETTINGS[] = {
      "the directory of the audit log (default: audit in the data directory)"},
     {"audit-file-size", BYTES, AT(audit_file_size), 0, 0, "SIZE",
      "the size at which the audit log starts a new file; it also does so daily (default 64M)"},
-    {"audit-max-size", BYTES, AT(audit_max_size), 0, 0, "SIZE",
+    {"audit-max-size", BYTES, AT(audit_max_size), 64 << 10, 0, "SIZE",
      "the size limit of the audit log, at least 64K; at the limit nothing is deleted, and access to audited "
      "volumes fails (default 0: unlimited)"},
     {"audit-keep", DAYS, AT(audit_keep_days), 0, HISTORY_DAYS_MAX, "DAYS",

@@ -184,13 +184,16 @@ static int add_mounts(struct node_config *config, const char *name, const char *
     return code;
 }
 
-static int set_bytes(uint64_t *field, const char *name, const char *value, char **ret_message)
+static int set_bytes(uint64_t *field, const struct setting *setting, const char *value, char **ret_message)
 {
     if (node_quantity_parse_size(value, field) != 0)
         return node_complain(REPLICA_E_INVALID, ret_message,
                              "%s: \"%s\" is not a size; write a number%s, with K, M, G or T for powers of "
                              "1024 (10G, 1.5T, 512MiB)",
-                             name, value, strchr(value, ',') != NULL ? " without a comma" : "");
+                             setting->name, value, strchr(value, ',') != NULL ? " without a comma" : "");
+    if (*field != 0 && *field < setting->min)
+        return node_complain(REPLICA_E_INVALID, ret_message, "%s: %s is too small; use 0 or at least %uK",
+                             setting->name, value, setting->min >> 10);
     return 0;
 }
 
@@ -382,7 +385,7 @@ static int set_value(struct node_config *config, const struct setting *setting, 
     case MOUNT:
         return add_mounts(config, setting->name, value, ret_message);
     case BYTES:
-        return set_bytes(field, setting->name, value, ret_message);
+        return set_bytes(field, setting, value, ret_message);
     case NUMBER:
     case PERCENT:
         return set_number(field, setting, value, ret_message);

@@ -1,4 +1,5 @@
 /* cluster.forget: records that the disks of offline nodes are gone for good (gossip/readers.h). */
+#include "services/api/members.h"
 #include "services/api/methods.h"
 
 #include "gossip/readers.h"
@@ -55,6 +56,20 @@ static void pack_unmatched(struct api_pack *out, const char *key, const struct g
     api_pack_end(out);
 }
 
+static void pack_not_members(struct api_call *call, const struct gossip_readers_forget *forget)
+{
+    api_pack_list(&call->result, "not_members");
+    for (size_t i = 0; i < forget->names_n; i++) {
+        const char *name = forget->names[i];
+        bool is_known = strcmp(name, GOSSIP_READERS_GAP) == 0 || api_members_has(call, name);
+        for (size_t k = 0; !is_known && k < forget->matches_n; k++)
+            is_known = gossip_readers_forget_is_named(&forget->matches[k], name);
+        if (!is_known)
+            api_pack_cstr(&call->result, NULL, name);
+    }
+    api_pack_end(&call->result);
+}
+
 static void reply_forgotten(struct api_call *call, const struct gossip_readers_forget *forget)
 {
     struct api_pack *out = &call->result;
@@ -72,6 +87,7 @@ static void reply_forgotten(struct api_call *call, const struct gossip_readers_f
     api_pack_end(out);
     pack_unmatched(out, "online", forget, true);
     pack_unmatched(out, "unknown", forget, false);
+    pack_not_members(call, forget);
     api_pack_list(out, "unreached");
     for (size_t i = 0; i < forget->call.n; i++)
         if (gossip_readers_forget_has_missed(forget, &forget->call.targets[i]))

@@ -15,6 +15,7 @@
 #include "replica/view_reader.h"
 #include "services/api/api_internal.h"
 #include "services/api/feature.h"
+#include "services/api/members.h"
 #include "services/api/methods.h"
 #include "services/api/tree.h"
 
@@ -240,6 +241,13 @@ static void commit_list(struct api_call *call)
         else if (call->code == REPLICA_E_INDETERMINATE &&
                  !has_pointer) /* Without the pointer, the part has no effect. */
             fail_tagging(call, REPLICA_E_UNAVAILABLE, "%s", replica_error_text(REPLICA_E_UNAVAILABLE));
+        else if (call->code == REPLICA_E_INDETERMINATE && tagging->action == REPLICA_TAG_CREATE &&
+                 !api_members_has_live_majority(call,
+                                                gossip_control_members(gossip_peer_control(api_peer(call)))))
+            fail_tagging(
+                call, call->code,
+                "creating a tag needs a majority of the control log's members, which is offline; the node "
+                "keeps trying, so the outcome is not known yet; `remora cluster status` lists the members");
         else
             fail_with_answer(call);
     }

@@ -2,6 +2,7 @@
 #include "gossip/scope.h"
 #include "replica/view_sub.h"
 #include "services/api/api_internal.h"
+#include "services/api/members.h"
 #include "services/api/methods.h"
 #include "services/api/rescue.h"
 
@@ -139,6 +140,11 @@ static void request_view(struct api_call *call)
         return;
     if (opening->local && api_need_map(call, &volume->id) != 0)
         return;
+    request.mode = opening->local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
+    /* An existing view has its snapshot, and a writer may work without the voters. */
+    if (opening->local && view == NULL && request.view_options.flags & REPLICA_VIEW_READ_ONLY &&
+        api_members_choose_local_mode(call, volume, &request.mode) != 0)
+        return;
     if (view == NULL && has_too_many(call)) {
         api_call_fail(call, REPLICA_E_NOSPACE, "this user has %d views open, which is the limit; close some",
                       REPLICA_VIEWS_MAX / 2);
@@ -149,7 +155,6 @@ static void request_view(struct api_call *call)
         api_view_owner_set(
             call, &call->view_id); /* before it exists, so that it is never taken for one without owner */
     request.volume = volume->id;
-    request.mode = opening->local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
     request.view_options.id = call->view_id;
     request.view_options.volume = volume->id;
     request.view_options.sub = opening->sub.path;

@@ -1,5 +1,6 @@
 /* volume.free_history: all voters of a volume free its history now. volume.break_lease: they stop keeping the part of it that
  * one node has open. */
+#include "services/api/members.h"
 #include "services/api/methods.h"
 
 #include "gossip/space.h"
@@ -125,6 +126,12 @@ static void reply_broken(struct api_call *call, const char *holder)
         most = voters[i].bytes > most ? voters[i].bytes : most;
     if (!is_success(call, voters, n))
         return;
+    if (most == 0 && !api_members_has(call, holder)) {
+        api_call_fail(call, REPLICA_E_NOTFOUND,
+                      "node %s is unknown, and holds no lease; `remora cluster members` lists the nodes",
+                      holder);
+        return;
+    }
     if (most == 0) {
         api_call_fail(call, REPLICA_E_NOTFOUND, "node %s holds no lease on open files in the volume %s",
                       holder, call->volume_name);

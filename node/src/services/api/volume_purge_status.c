@@ -46,6 +46,8 @@ static const char *explain_offline(const struct gossip_survey_node *node)
         return "nodes may have read the volume while the voters kept no records (an older version, or a "
                "recovery); when all nodes have been online since or are wiped, run `remora cluster "
                "forget " GOSSIP_READERS_GAP "`";
+    if (node->has_seat && node->reader.is_forgotten)
+        return "it is forgotten, but still a voter; replace it with `remora volume voters NAME --set`";
     if (is_expiring(node))
         return "its disk is ephemeral, so it is forgotten a minute after it went offline";
     return node->has_seat ? "it erases the data when it returns; if its disk is gone, replace this voter and "

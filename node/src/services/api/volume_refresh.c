@@ -2,6 +2,7 @@
  * is opened at the newest state; if the call ends first, the next sweep (background.c) closes it. */
 #include "gossip/scope.h"
 #include "replica/pin_path.h"
+#include "services/api/members.h"
 #include "services/api/methods.h"
 
 #include <stdlib.h>
@@ -80,12 +81,13 @@ void api_volume_refresh_fail(struct api_call *call)
 
 static void refresh_newest(struct api_call *call)
 {
+    enum gossip_reload_mode mode = GOSSIP_RELOAD_QUORUM;
     bool is_local = false;
     API_TASK (call) {
-        if (API_PARAMS(call, API_BOOL("local", &is_local)) != 0)
+        if (API_PARAMS(call, API_BOOL("local", &is_local)) != 0 ||
+            (is_local && api_members_choose_local_mode(call, api_call_volume(call), &mode) != 0))
             return;
-        API_AWAIT(call,
-                  open_version(call, &call->version, is_local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM));
+        API_AWAIT(call, open_version(call, &call->version, mode));
         if (call->version.kind == REPLICA_VIEW_LATEST)
             API_AWAIT(call, api_task_call(call, close_latest));
         else if (call->code ==

@@ -181,6 +181,25 @@ static bool has_successor(struct comparison *comparison, const char *path, uint6
     return is_cached;
 }
 
+/* Loaders prefer NAME.safetensors to NAME.bin, so nobody might download the latter, its shards or their index again. */
+static bool has_safetensors_instead(const struct mirror_snapshot *next, const char *path)
+{
+    const struct mirror_path name = group_name(path);
+    const size_t n = directory_length(name.text);
+    const char *stem = name.text + n, *extension = strstr(stem, ".bin");
+    if (next->repo->type != HUB_MODEL || next->listing == NULL || extension == NULL ||
+        (strcmp(extension, ".bin") != 0 && strcmp(extension, ".bin.index.json") != 0))
+        return false;
+    if (strncmp(stem, "pytorch_model", strlen("pytorch_model")) == 0)
+        stem += strlen("pytorch_");
+    const struct mirror_path preferred =
+        mirror_layout_path("%.*s%.*s.safetensors", (int)n, name.text, (int)(extension - stem), stem);
+    for (struct group group = {0}; next_group(&next->listing->tree, &group);)
+        if (strcmp(group.name.text, preferred.text) == 0)
+            return link_group(next, &group);
+    return false;
+}
+
 static bool is_replaced(struct comparison *comparison, const char *path)
 {
     const struct mirror_snapshot *next = comparison->next;
@@ -188,7 +207,7 @@ static bool is_replaced(struct comparison *comparison, const char *path)
     if (is_documentation(next->repo, path))
         return true;
     if (after != NULL)
-        return link_file(next, after);
+        return link_file(next, after) || has_safetensors_instead(next, path);
     if (next->listing == NULL)
         return stat_file(next, path) == 0;
     return (before != NULL && !before->is_lfs) || has_successor(comparison, path, before ? before->size : 0);

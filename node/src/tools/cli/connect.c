@@ -91,7 +91,7 @@ int cli_connect_view(struct cli *cli, const char *volume, unsigned flags)
     error = cli_view_open(cli, volume, NULL, NULL, flags, &cli->view);
     if (error == REPLICA_E_NOTFOUND)
         return cli_fail(CLI_FAILED, "%s", remora_error(cli->remora));
-    if (error == REPLICA_E_UNAVAILABLE && (flags & REMORA_READ_ONLY))
+    if (error == REPLICA_E_UNAVAILABLE && (flags & REMORA_READ_ONLY) && !(flags & REMORA_LOCAL))
         return cli_fail(CLI_UNAVAILABLE, "%s: %s; --local reads this node's state, which may be stale",
                         volume, remora_error(cli->remora));
     if (error != 0)

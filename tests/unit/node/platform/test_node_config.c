@@ -50,6 +50,10 @@ static void test_sizes(void **state)
     expect_size(&config, "16383Pi", 16383 * MIB * GIB);
     refuse_size(&config, "16384Pi"); /* 2⁶⁴ */
     refuse_size(&config, "");
+    char *message = NULL;
+    assert_int_equal(node_config_set(&config, "audit-max-size", "1K", &message), REPLICA_E_INVALID);
+    assert_non_null(strstr(message, "at least 64K"));
+    free(message);
     refuse_size(&config, "-1");
     refuse_size(&config, "i");
     refuse_size(&config, "10i");

@@ -1,7 +1,10 @@
 /* `remora cluster forget`: records that the disks of offline nodes are gone, so that purges no longer wait for them. */
 #include "tools/cli/cli.h"
 
+#include "gossip/readers.h"
 #include "platform/process/quantity.h"
+
+#include <string.h>
 
 static void print_forgotten(const struct cli *cli, const struct cli_value *answer)
 {
@@ -17,20 +20,31 @@ static void print_forgotten(const struct cli *cli, const struct cli_value *answe
         cli_say(cli, "no node was forgotten");
 }
 
-/* A name that no voter knows is not an error, so that the command can be repeated. */
+static int fail_online(const char *name)
+{
+    if (strcmp(name, GOSSIP_READERS_GAP) == 0)
+        return cli_fail(
+            CLI_REFUSED,
+            "%s cannot be forgotten while a voter runs an older version; upgrade all voters first", name);
+    return cli_fail(CLI_REFUSED, "%s is online; stop it, and wait until it is listed as dead or left", name);
+}
+
+/* A member without a record is not an error, so that the command can be repeated. */
 static int check_forgotten(const struct cli_value *answer)
 {
     int code = 0;
     CLI_EACH (name, answer, "unknown")
         cli_warn("no purge waits for a node named %s: it has read no volume, or is already forgotten",
                  cli_value_text(name, NULL));
+    CLI_EACH (name, answer, "not_members")
+        code = cli_fail(CLI_FAILED, "node %s is unknown; `remora cluster members` lists the nodes",
+                        cli_value_text(name, NULL));
     CLI_EACH (name, answer, "unreached")
         code = cli_fail(CLI_INDETERMINATE,
                         "voter %s did not answer and keeps its records; repeat this command when it is back",
                         cli_value_text(name, NULL));
     CLI_EACH (name, answer, "online")
-        code = cli_fail(CLI_REFUSED, "%s is online; stop it, and wait until it is listed as dead or left",
-                        cli_value_text(name, NULL));
+        code = fail_online(cli_value_text(name, NULL));
     return code;
 }
 
@@ -42,8 +56,9 @@ int cli_verb_cluster_forget(struct cli *cli)
     struct cli_value *answer = NULL;
     if (cli->args.words_n == 0 && !has_dead_for)
         return cli_fail(CLI_REFUSED, "name the nodes to forget, or use --dead-for DURATION");
-    if (has_dead_for && node_quantity_parse_duration(dead_for, NODE_SECOND_MS, &dead_for_ms) != 0)
-        return cli_fail(CLI_REFUSED, "--dead-for takes a duration such as 12h or 30d, not \"%s\"", dead_for);
+    if (has_dead_for && node_quantity_parse_duration(dead_for, 0, &dead_for_ms) != 0)
+        return cli_fail(CLI_REFUSED,
+                        "--dead-for takes a duration with a unit, such as 12h or 30d, not \"%s\"", dead_for);
     int code = cli_connect(cli);
     if (code == 0)
         code = cli_call_method(cli, "cluster.forget",

@@ -10,7 +10,7 @@
 
 #define PURGE_POLL_MS     250 /* at first. Each poll asks all nodes, so the pauses grow. */
 #define PURGE_POLL_MS_MAX 5000
-#define PURGE_NOTICE_MS   15000  /* After this time, the command says what it is waiting for. */
+#define PURGE_NOTICE_MS   15000  /* After this time, the command says that it is waiting. */
 #define PURGE_WAIT_MS     600000 /* without --timeout: a large store takes minutes to rewrite */
 
 /* Status */
@@ -42,18 +42,19 @@ static void print_purge_status(FILE *out, const char *volume, const struct cli_v
 }
 
 /* Returns 0 also if the time is over. */
-static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms)
+static int await_volume(struct cli *cli, const char *volume, uint64_t until_ms, uint64_t *notice_ms)
 {
-    uint64_t notice_ms = node_now_ms() + PURGE_NOTICE_MS;
     int pause_ms = PURGE_POLL_MS;
     for (bool is_running = true; is_running && node_now_ms() < until_ms;) {
         struct cli_value *status = NULL;
         const int code = ask_status(cli, volume, &status);
         is_running = code == 0 && cli_value_bool(status, "running");
-        if (is_running && node_now_ms() >= notice_ms && !cli->quiet && !cli->json) {
-            cli_say(cli, "waiting for the nodes; the purge continues if you interrupt this command");
-            print_purge_status(stderr, volume, status);
-            notice_ms = UINT64_MAX;
+        if (is_running && node_now_ms() >= *notice_ms && !cli->quiet && !cli->json) {
+            cli_say(cli,
+                    "waiting for the nodes, which `remora purge %s --status` lists; the purge continues if "
+                    "you interrupt this command",
+                    volume);
+            *notice_ms = UINT64_MAX;
         }
         cli_value_destroy(&status);
         if (is_running)
@@ -108,11 +109,12 @@ static void print_report(const struct cli *cli, const struct cli_value *purge, s
 static int await_volumes(struct cli *cli, const struct cli_value *purge)
 {
     const uint64_t until_ms = node_now_ms() + cli_number(cli, "timeout", PURGE_WAIT_MS);
+    uint64_t notice_ms = node_now_ms() + PURGE_NOTICE_MS;
     int code = 0;
     for (int round = 0; round < 2; round++)
         CLI_EACH (name, purge, "volumes")
             if (code == 0)
-                code = await_volume(cli, cli_value_text(name, NULL), until_ms);
+                code = await_volume(cli, cli_value_text(name, NULL), until_ms, &notice_ms);
     return code;
 }
 

@@ -3,16 +3,23 @@
 
 #include "cluster/control/control.h"
 #include "replica/error.h"
+#include "retention/leased.h"
 #include "volume/quorum/quorum.h"
 
 #define SIZE 3000000 /* takes a while to be copied */
+
+/* The filters hide deltas. They pass the handover of leases, without which no change of voters proceeds. */
+static bool replicates(enum gossip_module module, uint8_t type)
+{
+    return module == GOSSIP_MODULE_REPLICATION && type != MESSAGE_HANDOVER_ASK && type != MESSAGE_HANDOVER;
+}
 
 /* Deltas that this node has minted stay with it, and nobody else is asked to mint. */
 static int keep_what_it_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     const size_t *minter = context;
-    return (from == *minter && (module == GOSSIP_MODULE_REPLICATION ||
-                                (module == GOSSIP_MODULE_QUORUM && type == QUORUM_REPLICATE))) ||
+    return (from == *minter &&
+            (replicates(module, type) || (module == GOSSIP_MODULE_QUORUM && type == QUORUM_REPLICATE))) ||
            (to != *minter && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT);
 }
 
@@ -159,7 +166,7 @@ static int keep_it_from_them(void *context, size_t from, size_t to, enum gossip_
     if (module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT)
         return lacks;
     return lacks && is_one_of(from, roles->voters, 2) &&
-           (module == GOSSIP_MODULE_REPLICATION ||
+           (replicates(module, type) ||
             (module == GOSSIP_MODULE_QUORUM && (type == QUORUM_REPLICATE || type == QUORUM_HELD)));
 }
 
@@ -219,7 +226,7 @@ static int bring_it_late(void *context, size_t from, size_t to, enum gossip_modu
     if (module == GOSSIP_MODULE_CONTROL)
         return to == minter || to == late->writer || (late->decided && to == second);
     if (from == minter &&
-        (module == GOSSIP_MODULE_REPLICATION || (module == GOSSIP_MODULE_QUORUM && type == QUORUM_REPLICATE)))
+        (replicates(module, type) || (module == GOSSIP_MODULE_QUORUM && type == QUORUM_REPLICATE)))
         return !(late->decided && to == second);
     return to != minter && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT;
 }
@@ -302,7 +309,7 @@ static int bring_it_to_the_sealed(void *context, size_t from, size_t to, enum go
     if (module == GOSSIP_MODULE_CONTROL)
         return (from == late->writer && type == CONTROL_REPORT) || (late->decided && to >= FOUNDERS);
     return !late->decided && from == late->writer &&
-           (module == GOSSIP_MODULE_REPLICATION ||
+           (replicates(module, type) ||
             (module == GOSSIP_MODULE_QUORUM && (type == QUORUM_REPLICATE || type == QUORUM_MINT)));
 }
 
@@ -338,10 +345,9 @@ static int leave_them_behind(void *context, size_t from, size_t to, enum gossip_
 {
     const struct late *late = context;
     const struct test_roles *roles = &late->roles;
-    (void)type;
     if (module == GOSSIP_MODULE_CONTROL)
         return to == late->writer || to == roles->voters[2] || (late->decided && to == roles->voters[1]);
-    if (module == GOSSIP_MODULE_REPLICATION)
+    if (replicates(module, type))
         return to == late->writer || to == roles->voters[1] || to == roles->voters[2];
     return from == roles->voters[0] && to == late->writer;
 }

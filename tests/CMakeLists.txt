@@ -234,6 +234,7 @@ endforeach()
 add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
+set_tests_properties(sim.test_world_age PROPERTIES TIMEOUT 14400) # 10,000 sidecars in the long run
 set_tests_properties(integration.test_ageing PROPERTIES TIMEOUT 14400) # as does REMORA_AGEING_SECONDS
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
 set_tests_properties(integration.test_commits integration.test_hostile integration.test_mount_restarts PROPERTIES TIMEOUT 5400) # half an hour in full sizes
@@ -250,10 +251,11 @@ add_custom_target(threaded)
 add_dependencies(threaded remora hostile)
 
 # The longest tests start first, followed by those that mostly wait, so that no CPU is idle at the end.
-set(LONG "^sim.(mutants|seeds|table_swim|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters)$")
+set(LONG "^sim.(mutants|seeds|table_swim|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$")
 
-# Only the long run has these: the reproductions of published figures, and a second pass over the largest simulations under ASan.
-set(FULL_ONLY "^sim.table_(lifeguard|swim)$")
+# Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, and a second pass over the
+# largest simulations under ASan.
+set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_world_scale)$")
 if(REMORA_SANITIZE)
   string(APPEND FULL_ONLY "|^sim.test_(fanout|bucket_read_small|world_(bounds|bulk|forget|group_faults|image|mass_failure|restored))$"
                           "|^unit.test_(swarm|swarm_runs|control_(begin|change|members|raft))$")

@@ -22,11 +22,11 @@ build() {
     cmake --build --preset "$1"
 }
 
-# Builds for the part `asan` in the CPU time that waiting tests leave unused, until the current part ends.
+# build_ahead PRESET TARGET: builds for a later part in the CPU time that waiting tests leave unused, until the current part ends.
 build_ahead() {
-    case " $parts " in *" asan "*) ;; *) return ;; esac
-    configure asan >/dev/null
-    nice -n 19 ninja -C build/asan >/dev/null 2>&1 &
+    case " $parts " in *" $1 "*) ;; *) return ;; esac
+    configure "$1" >/dev/null
+    nice -n 19 ninja -C "build/$1" "$2" >/dev/null 2>&1 &
     builder=$!
     trap 'kill "$builder" 2>/dev/null || true; wait' EXIT
 }
@@ -53,13 +53,15 @@ run_part() {
         ;;
     release)
         build release
-        build_ahead
+        build_ahead asan all
         if [ $full = yes ]; then check release -LE integration; else check release -LE full; fi
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
     commits | hostile) check release -R "^integration.test_$1\$" ;;
     asan)
+        build asan
+        build_ahead tsan threaded
         if [ $full = yes ]; then set --; else set -- -LE full; fi
         check asan -L 'unit|sim|fuzz|slice' "$@"
         sh tests/coverage.sh build/asan

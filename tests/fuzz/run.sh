@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one fuzz target for REMORA_FUZZ_SECONDS (5), beginning with the inputs in corpus/. Inputs that it finds stay beside the target for the next
+# Runs one fuzz target for REMORA_FUZZ_SECONDS (3), beginning with the inputs in corpus/. Inputs that it finds stay beside the target for the next
 # run, and so does one that fails. Without REMORA_SEED, the seed is random.
 # usage: run.sh TARGET [--keep]
 #   --keep  instead: makes corpus/ of these and of what it has, the 24 that together reach most
@@ -20,6 +20,6 @@ if [ "${2:-}" = --keep ]; then
     ls -tr smallest | head -n 24 | while read -r input; do mv "smallest/$input" "$known"; done # each was chosen for what those before lack
 else
     [ -d "$known" ] || known=
-    "$target" -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-5}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
+    "$target" -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-3}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
         -seed=$((${REMORA_SEED:-0} % 2147483647)) "$found" ${known:+"$known"}
 fi

@@ -51,7 +51,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_KEEP_WITHOUT_NEEDS] = "test_world_collect/the_pinned_are_kept",
     [REPLICA_MUTANT_RELOAD_FROM_ONE] = "test_world_quorum/without_a_majority_nothing_happens",
     [REPLICA_MUTANT_RELOAD_WITHOUT_DRIVING] = "test_world_quorum/reload_drives_what_it_shows",
-    [REPLICA_MUTANT_BELIEVE_CACHES] = "test_world_rights/a_cache_makes_nothing_committed",
+    [REPLICA_MUTANT_BELIEVE_CACHES] = "test_world_rights_data/a_cache_makes_nothing_committed",
     [REPLICA_MUTANT_COLLECT_AT_ONCE] = "test_world_collect/the_unnamed_go_after_two_passes",
     [REPLICA_MUTANT_DELETE_WITHOUT_CHECK] =
         "test_world_collect/a_reference_later_in_the_step_cancels_a_deletion",

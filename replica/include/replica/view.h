@@ -32,6 +32,7 @@ enum replica_view_flags {
     REPLICA_VIEW_FIXED = 1u << 6,     /* it is never reloaded */
     REPLICA_VIEW_RESCUE = 1u << 7,    /* it keeps a state that the cluster has lost: replica/rewind.h */
     REPLICA_VIEW_LAYERED = 1u << 8,   /* It reads a layer over its snapshot: replica/layer.h. */
+    REPLICA_VIEW_SHARED = 1u << 10,   /* Its mount keeps it consistent with other shared views. */
     REPLICA_VIEW_FOLLOWS = 1u << 12,  /* Its mount reloads it after each commit … */
     REPLICA_VIEW_WARMS = 1u << 13,    /* … once the new files are local. */
     REPLICA_VIEW_VERIFIES = 1u << 14, /* Its mount checks every read against the file's hash. */
@@ -108,7 +109,7 @@ void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_b
 /* Sets or clears REPLICA_VIEW_IN_DOUBT. */
 void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv_batch *log);
 
-/* Replaces REPLICA_VIEW_FOLLOWS, REPLICA_VIEW_WARMS and REPLICA_VIEW_VERIFIES by those in `flags`. */
+/* Replaces the flags that describe the view's mount (FOLLOWS, WARMS, VERIFIES, SHARED and TIMEOUT) by those in `flags`. */
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log);
 
 /* NULL: there is none, or it is being closed … */

@@ -325,7 +325,8 @@ void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log)
 {
     replace_flags(view,
-                  REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT,
+                  REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_SHARED |
+                      REPLICA_VIEW_TIMEOUT,
                   flags, log);
 }
 

@@ -560,11 +560,18 @@ class Volume:
 
     @contextlib.contextmanager
     def mount(
-        self, path: Path, *, follow: bool | str = False, verify: bool = False, timeout: float | None = None
+        self,
+        path: Path,
+        *,
+        shared: bool = False,
+        follow: bool | str = False,
+        verify: bool = False,
+        timeout: float | None = None,
     ) -> Iterator[str]:
         """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
         node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
-        permissions. With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
+        permissions. With `shared=True` each closed file is committed, and is visible at once in all shared mounts.
+        With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
         are local. With `verify=True` every read is checked against the file's hash. A read whose data is unreachable
         waits for `timeout` seconds (default 30).
 
@@ -574,10 +581,13 @@ class Volume:
         mode = changes.follow_mode(functools.partial(call, self._socket), follow)
         if verify and not call(self._socket, "mount.list").get("can_verify"):
             raise Conflict("the node is too old for mounts that verify; upgrade it")
+        if shared and not call(self._socket, "mount.list").get("can_share"):
+            raise Conflict("the node is too old for shared mounts; upgrade it")
         waiting = {} if timeout is None else {"read_timeout_ms": _read_timeout_ms(self._socket, timeout)}
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
-        call(self._socket, "mount.create", volume=self.name, path=place, verify=verify, **self._mount_options, **mode, **waiting)
+        options: dict[str, object] = {"verify": verify, "shared": shared, **self._mount_options, **mode, **waiting}
+        call(self._socket, "mount.create", volume=self.name, path=place, **options)
         try:
             yield place
         finally:

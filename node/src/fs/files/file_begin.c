@@ -126,18 +126,24 @@ static bool names(const struct replica_blob *blob, struct file_version *version)
 static int write_entry(const struct file_begin *begin, struct replica_view *view, struct replica_path path,
                        struct replica_kv_batch *log)
 {
+    struct node_file_tracker *tracker = begin->beginning->tracker;
     struct replica_version version;
+    struct replica_buffer xattrs;
     int rv;
     replica_version_init(&version);
+    replica_buffer_init(&xattrs);
     rv = replica_view_lookup(view, path, &version);
     if (rv == 0 && (version.entry.kind != REPLICA_KIND_FILE || !names(&version.entry.blob, begin->base)))
         rv = REPLICA_E_STALE;
+    if (rv == 0 && tracker != NULL && tracker->amend != NULL)
+        tracker->amend(tracker, path, &version, &xattrs);
     if (rv == 0) {
         version.entry.blob =
             (struct replica_blob){.kind = REPLICA_BLOB_DRAFT, .draft = replica_draft_number(begin->draft)};
         replica_draft_look(begin->draft, &version.entry.size, &version.entry.mtime_ns);
         rv = replica_view_write(view, path, &version.entry, log);
     }
+    replica_buffer_close(&xattrs);
     replica_version_close(&version);
     return rv;
 }
@@ -164,6 +170,36 @@ static int name_draft(void *context, struct replica_view *view, struct replica_k
     return rv;
 }
 
+/* version: taken. */
+static void exchange_version(struct node_file *file, struct file_version *version)
+{
+    struct file_version *before;
+    file_unjoin(file);
+    pthread_mutex_lock(&file->lock);
+    before = file->version;
+    file->version = version;
+    pthread_mutex_unlock(&file->lock);
+    files_version_release(before);
+}
+
+/* A beginning that is under way has the old version as its base, and ends with STALE. */
+int node_file_switch(struct node_file *file, const struct replica_entry *entry)
+{
+    struct node_file *other;
+    int rv = names(&entry->blob, file->version) ? REPLICA_E_EXISTS
+                                                : node_files_open(file->files, &file->origin, entry, &other);
+    assert(node_loop_is_here(file->files->loop));
+    if (rv != 0)
+        return rv;
+    atomic_store(&file->writing, false);
+    exchange_version(file, files_version(other));
+    pthread_mutex_lock(&file->lock);
+    file->unreported = (struct file_chunks){0, 0};
+    pthread_mutex_unlock(&file->lock);
+    node_files_release(&other);
+    return 0;
+}
+
 /* The draft is the file's from now on. Its view may have been frozen since it was named: then it is asked for
  * again. */
 static int take_draft(struct file_begin *begin)
@@ -171,7 +207,7 @@ static int take_draft(struct file_begin *begin)
     struct node_file *file = begin->file;
     const struct replica_view *view = view_of(file);
     const bool unnamed = begin->is_unlinked;
-    struct file_version *before, *version;
+    struct file_version *version;
     assert(begin->draft != NULL && file->begins.first == &begin->link);
     version = files_version_of_draft(file->files, begin->draft, unnamed);
     if (version == NULL && !unnamed)
@@ -179,12 +215,7 @@ static int take_draft(struct file_begin *begin)
     if (version == NULL)
         return REPLICA_E_NOMEM;
     begin->draft = NULL;
-    file_unjoin(file);
-    pthread_mutex_lock(&file->lock);
-    before = file->version;
-    file->version = version;
-    pthread_mutex_unlock(&file->lock);
-    files_version_release(before);
+    exchange_version(file, version);
     if (unnamed) {
         atomic_store(&file->writing, true);
         return 0;

@@ -162,12 +162,15 @@ int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool
 /* utimens(2) of a file whose entry names a draft: what the entry itself says does not count then. */
 int node_file_set_mtime(struct node_file *file, int64_t mtime_ns);
 
-/* Tracks the name of a file that may be renamed at any time. Both functions are called in the step that
+/* Tracks the name of a file that may be renamed at any time. The functions are called in the step that
  * writes the new draft into the view, so no rename can come between them. */
 struct node_file_tracker {
     /* Returns the file's path. ret_text: REPLICA_PATH_MAX + 1 bytes. Errors: NOTFOUND (the file was unlinked,
      * so its draft gets no name and ends with the file); any other error ends the beginning. */
     int (*locate)(struct node_file_tracker *tracker, char *ret_text, struct replica_path *ret_path);
+    /* May be NULL. Changes the attributes of the version whose entry is about to reference the draft. `xattrs` lives as long. */
+    void (*amend)(struct node_file_tracker *tracker, struct replica_path path,
+                  struct replica_version *version, struct replica_buffer *xattrs);
     void (*named)(struct node_file_tracker *tracker,
                   uint64_t draft); /* The path references this draft now. */
 };
@@ -198,6 +201,10 @@ struct node_file_beginning {
 void node_file_begin(struct node_file_beginning *beginning);
 void node_file_begin_cancel(
     struct node_file_beginning *beginning); /* loop only; done is not called any more */
+
+/* Loop only. Makes the file read `entry` (copied), unless it has those bytes already. Errors: EXISTS (it has), those of
+ * node_files_open. */
+int node_file_switch(struct node_file *file, const struct replica_entry *entry);
 
 /* A new, empty file that takes writes at once. entry: mode, owner, times, as they are to be; its blob and
  * size are set here. The caller names it by an edit of the view (GOSSIP_PEER_VIEW_EDIT): replica_view_put

@@ -124,6 +124,14 @@ static uint64_t number_of(const struct node_mount *mount, struct replica_path pa
     return number;
 }
 
+uint64_t mount_attributes_new_identity(const struct node_mount *mount, uint64_t request)
+{
+    const uint64_t words[] = {request, (uint64_t)mount_inodes_now_ns()};
+    uint64_t hash;
+    crypto_shorthash((uint8_t *)&hash, (const uint8_t *)words, sizeof words, mount->origin.view.bytes);
+    return hash | 2; /* neither 0 nor MOUNT_ROOT */
+}
+
 uint64_t mount_attributes_hash_object(const struct replica_id *volume, const struct replica_id *object)
 {
     uint64_t hash;
@@ -136,7 +144,7 @@ uint64_t mount_attributes_hash_object(const struct replica_id *volume, const str
 static uint64_t hash_xattrs(const struct replica_id *volume, const struct replica_entry *entry)
 {
     uint64_t hash;
-    if (entry->xattrs == NULL)
+    if (!mount_xattr_has_any(entry))
         return 0;
     crypto_shorthash((uint8_t *)&hash, entry->xattrs, entry->xattrs_size, volume->bytes);
     return hash | 1;
@@ -148,6 +156,7 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
     struct replica_entry entry = version->entry;
     uint64_t bytes = hash_bytes(&mount->origin.volume, &entry);
     bool is_draft = entry.kind == REPLICA_KIND_FILE && entry.blob.kind == REPLICA_BLOB_DRAFT;
+    const uint64_t identity = mount->options.shared ? mount_xattr_identity(&entry) : 0;
     if (is_draft)
         node_files_refresh(node_get_files(mount->node), &entry);
     *ret_found = (struct mount_found){
@@ -164,7 +173,8 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
                           ? node_files_entry_data_bytes(node_get_files(mount->node), &entry)
                           : 0,
         .bytes = bytes,
-        .number = number_of(mount, path, version, bytes),
+        .number = identity != 0 ? identity : number_of(mount, path, version, bytes),
+        .identity = identity,
         .xattrs = hash_xattrs(&mount->origin.volume, &entry),
         .object_id = version->object,
         .apply_seq = version->apply_seq,

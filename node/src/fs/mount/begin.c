@@ -9,6 +9,7 @@
 #include "fs/mount/hidden.h"
 #include "fs/mount/life.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 
@@ -245,7 +246,7 @@ static uint32_t flags_of(const struct node_mount_options *options)
     const uint32_t timeout_s = (options->read_timeout_ms + 999) / 1000;
     return timeout_s << REPLICA_VIEW_TIMEOUT_SHIFT | (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
            (!options->read_only && !options->manual ? REPLICA_VIEW_AUTO : 0u) |
-           (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) |
+           (options->shared ? REPLICA_VIEW_SHARED : 0u) | (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) |
            (options->verifies ? REPLICA_VIEW_VERIFIES : 0u) | mount_follow_flags(options->follow);
 }
 
@@ -386,7 +387,22 @@ static int check(struct node_mount *mount, bool exists)
                  mount->path);
         return REPLICA_E_INVALID;
     }
+    return mount->options.shared ? mount_shared_check(mount) : 0;
+}
+
+static int record_shared(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_follow(view, replica_view_info(view)->options.flags | REPLICA_VIEW_SHARED, log);
     return 0;
+}
+
+/* A lent view stays shared after its mount has ended. */
+static void share_view(struct node_mount *mount)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = mount->origin.view, .edit = record_shared};
+    mount->request = node_request(mount->node, &request, on_view, mount);
 }
 
 static void refuse(const struct node_mount_options *options, node_mount_done_fn done, void *context)
@@ -453,6 +469,8 @@ void node_mounts_add(struct node_mounts *mounts, const struct node_mount_options
     rv = check(mount, exists);
     if (rv != 0)
         fail(mount, rv);
+    else if (is_lent && options->shared)
+        share_view(mount);
     else if (is_lent)
         begin_session(mount);
     else
@@ -500,6 +518,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .manual = !(info->options.flags & REPLICA_VIEW_AUTO),
                                          .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,
                                          .verifies = info->options.flags & REPLICA_VIEW_VERIFIES,
+                                         .shared = info->options.flags & REPLICA_VIEW_SHARED,
                                          .user = info->options.uid,
                                          .read_timeout_ms =
                                              1000 * (info->options.flags >> REPLICA_VIEW_TIMEOUT_SHIFT),

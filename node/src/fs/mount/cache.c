@@ -20,7 +20,7 @@ uint64_t mount_cache_term(const struct node_mount *mount)
 
 static bool is_current(const struct node_mount *mount, uint64_t term)
 {
-    return term != 0 && term == mount_cache_term(mount);
+    return !mount->options.shared && term != 0 && term == mount_cache_term(mount);
 }
 
 double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode,

@@ -14,13 +14,14 @@
  * not cacheable. Since Linux 6.13, even those briefly revive the previous validity. If the entry has changed, the inode's
  * names are therefore expired too: each thread then makes its own lookup, which takes the lock.
  *
- * Two things are never cached. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
+ * A shared mount lets the kernel cache only pages (shared.h). Two things are never cached in any mount. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
  * (replica/map.h): they come and go with changes at other paths. So does the link count of a file with hard links. Its
  * attributes are therefore cached only while the file is uncommitted, and every change invalidates them. */
 #ifndef NODE_MOUNT_CACHE_H
 #define NODE_MOUNT_CACHE_H
 
 #include "fs/mount/inside.h"
+#include "replica/delta.h"
 
 /* Any thread. 0: the view is changing, and nothing may be cached. */
 uint64_t mount_cache_term(const struct node_mount *mount);
@@ -51,5 +52,13 @@ void mount_anchor_update(struct node_mount *mount, struct replica_buffer *number
 /* reload.c. Loop only. If a reload is being prepared, makes a new picture show the view after it. */
 bool mount_reload_is_prepared(const struct node_mount *mount);
 void mount_reload_advance(struct node_mount *mount, struct replica_view_picture *picture);
+/* Visits the ops of the commits from the mount's snapshot up to `after`. False: they are too many, or cannot be read. */
+struct mount_reload_visitor {
+    int (*visit)(void *context, const struct replica_op *op);
+    void *context;
+    uint64_t commit_ms; /* during `visit`: the time of the op's commit */
+};
+bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
+                          struct mount_reload_visitor *visitor);
 
 #endif

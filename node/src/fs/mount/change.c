@@ -6,6 +6,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -41,6 +42,8 @@ int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struc
     rv = mount_edit_locate(edit, &version, &path);
     if (rv == REPLICA_E_NOTFOUND)
         rv = REPLICA_E_STALE;
+    if (rv == 0 && edit->mount->options.shared) /* The picture lacks the other changes of this commit. */
+        rv = replica_view_lookup(view, path, &version);
     if (rv == 0)
         rv = change(edit, &version.entry);
     if (rv == 0)
@@ -53,6 +56,7 @@ int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struc
 
 /* Of setattr, beside FUSE_SET_ATTR_* */
 #define TAKE_PRIVILEGES (1 << 20)
+#define BY_PATH         (1 << 21) /* a truncation without a descriptor, so that no close follows */
 
 static uint32_t without_privileges(uint32_t mode)
 {
@@ -138,6 +142,16 @@ static void reply_attributes(struct node_mount *mount, fuse_req_t req, struct mo
     fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, inode));
 }
 
+static void finish_setattr(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, unsigned what,
+                           const struct stat *status)
+{
+    mount_change_remember(mount, inode, what, status);
+    if (mount->options.shared && mount_shared_files_is_due(mount, inode, what & BY_PATH))
+        mount_shared_calls_publish(req, inode, reply_attributes);
+    else
+        reply_attributes(mount, req, inode);
+}
+
 static void begin_dating(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, unsigned what,
                          const struct stat *status);
 
@@ -151,8 +165,7 @@ static void attributes_set(struct mount_edit *edit, int code)
         fuse_reply_err(edit->req, mount_edit_errno(code));
         return;
     }
-    mount_change_remember(edit->mount, edit->inode, edit->flags, &edit->status);
-    reply_attributes(edit->mount, edit->req, edit->inode);
+    finish_setattr(edit->mount, edit->req, edit->inode, edit->flags, &edit->status);
 }
 
 static void privileges_taken(struct mount_edit *edit, int code)
@@ -176,6 +189,7 @@ void mount_change_drop_privileges(fuse_req_t req, const struct mount_inode *inod
         return;
     }
     edit->flags = TAKE_PRIVILEGES;
+    edit->is_data = true;
     edit->then = then;
     edit->context = context;
     edit->run = run_setattr;
@@ -192,8 +206,7 @@ static void set_rest(struct node_mount *mount, fuse_req_t req, struct mount_inod
     struct mount_edit *edit;
     assert(!(what & FUSE_SET_ATTR_SIZE)); /* the file has been truncated by now */
     if (!(what & IN_ENTRY)) {
-        mount_change_remember(mount, inode, what, status);
-        reply_attributes(mount, req, inode);
+        finish_setattr(mount, req, inode, what, status);
         return;
     }
     edit = mount_edit_new(req, inode->number, NULL);
@@ -316,7 +329,7 @@ void mount_change_on_setattr(fuse_req_t req, fuse_ino_t number, struct stat *sta
     if (rv != 0)
         fuse_reply_err(req, mount_attributes_errno(rv));
     else if (what & FUSE_SET_ATTR_SIZE)
-        begin_truncating(mount, req, inode, what, status);
+        begin_truncating(mount, req, inode, info == NULL ? what | BY_PATH : what, status);
     else if (!leaves_entry_of_draft(mount, inode, what, status))
         set_rest(mount, req, inode, (unsigned)what, status);
     else if (what & FUSE_SET_ATTR_MTIME)

@@ -255,6 +255,7 @@ static int put_item(struct node_mount *mount, struct listing *listing, size_t i,
     assert(i < listing->n);
     memcpy(name, listing->names.data + item->name, item->name_n);
     name[item->name_n] = '\0';
+    mount_lookup_follow_rename(mount, listing->inode, name, &item->found);
     rv = mount_inodes_bind(&mount->inodes, listing->inode, name, item->name_n, &item->found, &inode);
     if (rv == REPLICA_E_AGAIN) {
         int error = mount_lookup_in(mount, listing->inode, name, &inode);

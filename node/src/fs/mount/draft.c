@@ -12,6 +12,7 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/life.h"
 #include "fs/mount/opened.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -27,6 +28,8 @@
 /* Before the kernel gets its reply. */
 static void reply_to(struct mount_change *change, int code)
 {
+    if (change->mount->options.shared)
+        mount_shared_files_end_write(change->mount, change->inode);
     if (code == 0) {
         mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
         mount_handles_update_source(change->mount, change->inode);
@@ -131,7 +134,11 @@ static void resume(struct mount_change *change, int code)
 
 static void on_begun(struct node_file_beginning *beginning, int code)
 {
-    resume(beginning->context, code);
+    struct mount_change *change = beginning->context;
+    if (code == REPLICA_E_STALE && change->mount->options.shared && !is_carried(change) &&
+        mount_shared_files_catch_up(change->mount, change->inode) == 0)
+        code = 0; /* The change finds no draft, and asks again. */
+    resume(change, code);
 }
 
 static bool is_interrupted(struct node_file_beginning *beginning)
@@ -190,6 +197,12 @@ void mount_draft_change(const struct mount_change *change)
     assert(now.act != NULL && now.done != NULL);
     if (now.req != NULL && !now.is_writeback)
         mount_writers_note(&now.mount->writers, fuse_req_ctx(now.req)->uid);
+    if (now.mount->options.shared &&
+        mount_shared_files_begin_write(now.mount, now.inode,
+                                       now.appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA) != 0) {
+        now.done(&now, REPLICA_E_NOMEM);
+        return;
+    }
     now.file = now.inode->file;
     if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
         code = REPLICA_E_STALE;
@@ -201,7 +214,7 @@ void mount_draft_change(const struct mount_change *change)
     }
     later = malloc(sizeof *later);
     if (later == NULL) {
-        now.done(&now, REPLICA_E_NOMEM);
+        reply_to(&now, REPLICA_E_NOMEM);
         return;
     }
     *later = now;

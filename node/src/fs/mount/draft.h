@@ -26,6 +26,10 @@ struct mount_change {
      * error may rely on what the file was. */
     bool takes_privileges;
     bool is_writeback; /* of a mapping: no program waits for the result */
+    bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
+    bool is_moved;     /* … and the kernel had expected another offset */
+    bool is_direct;    /* mount_shared_bypasses_cache */
+    bool is_resent;    /* mount_is_resent */
     /* The inode's, for act; set here. */
     struct node_file *file;
 

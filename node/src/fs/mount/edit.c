@@ -5,6 +5,7 @@
 #include "fs/mount/audited.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "platform/process/loop_borrow.h"
@@ -23,6 +24,8 @@ int mount_edit_errno(int code)
 void mount_edit_free(struct mount_edit *edit)
 {
     struct mount_inode *held[] = {edit->parent, edit->inode, edit->target};
+    if (edit->is_write)
+        mount_shared_files_end_write(edit->mount, edit->inode);
     for (size_t i = 0; i < sizeof held / sizeof held[0]; i++)
         if (held[i] != NULL)
             mount_inodes_leave(&edit->mount->inodes, held[i]);
@@ -91,7 +94,7 @@ static uint64_t number_or_zero(const struct mount_inode *inode)
     return inode == NULL ? 0 : inode->number;
 }
 
-static void declare_intent(const struct mount_edit *edit)
+void mount_edit_declare_intent(const struct mount_edit *edit)
 {
     const struct record_intent intent = {.kind = edit->intent,
                                          .argument = edit->argument,
@@ -99,15 +102,16 @@ static void declare_intent(const struct mount_edit *edit)
                                          .inode = number_or_zero(edit->inode),
                                          .parent = number_or_zero(edit->parent),
                                          .target = number_or_zero(edit->target)};
-    mount_intent_declare(edit->mount, &intent, edit->name, edit->new_name);
+    if (edit->intent != MOUNT_INTENT_NONE)
+        mount_intent_declare(edit->mount, &intent, edit->name, edit->new_name);
 }
 
 static int run(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct mount_edit *edit = context;
     const int rv = edit->run(edit, view, log);
-    if (rv == 0 && edit->intent != MOUNT_INTENT_NONE)
-        declare_intent(edit);
+    if (rv == 0)
+        mount_edit_declare_intent(edit);
     return rv;
 }
 
@@ -144,6 +148,8 @@ static void begin(void *context)
     const int unrecorded = code == 0 && !edit->is_repeated ? mount_audited_edit(edit) : 0;
     if (edit->is_repeated || unrecorded != 0)
         answered(edit, unrecorded, NULL, 0, true);
+    else if (code == 0 && edit->mount->options.shared && !edit->is_data)
+        mount_shared_change_begin(edit);
     else if (code == 0)
         node_request_now(edit->mount->node, &request, answered, edit);
     else if (code != REPLICA_E_NOSPACE || !node_make_space(edit->mount->node, &edit->space_waiter))
@@ -172,6 +178,11 @@ void mount_edit_begin(struct mount_edit *edit)
         mount_writers_note(&edit->mount->writers, fuse_req_ctx(edit->req)->uid);
     edit->is_repeated =
         edit->intent != MOUNT_INTENT_NONE && mount_requests_is_applied(edit->mount, edit->request);
+    if (edit->mount->options.shared && edit->inode != NULL && edit->target == NULL) {
+        edit->is_write =
+            mount_shared_files_begin_write(edit->mount, edit->inode, MOUNT_WRITE_ATTRIBUTES) == 0;
+        edit->is_data |= edit->is_write || edit->inode->standing == MOUNT_UNLINKED;
+    }
     edit->space_waiter = (struct replica_space_waiter){.done = on_space, .context = edit};
     edit->post = (struct node_post){.call = begin, .context = edit};
     if (!begin_here(edit, loop))

@@ -20,6 +20,7 @@ struct mount_edit {
     bool is_repeated;  /* The last node has run the edit, so only `done` is called. */
     /* On the loop, once what was written is seen by every reader. Answers the kernel; the edit is freed after it. */
     void (*done)(struct mount_edit *edit, int code);
+    bool is_data; /* In a shared mount, it is committed when its file is closed, and not before the reply. */
     bool durable; /* only then */
     bool grows;   /* it makes something: refused while less is free on the disk than is to stay free */
 
@@ -29,6 +30,7 @@ struct mount_edit {
     struct replica_entry entry;
     struct replica_buffer bytes, xattrs; /* that the entry points to */
     struct node_file *file;              /* of a new one; released with the edit unless it was taken */
+    uint64_t identity;                   /* … in a shared mount */
     struct fuse_file_info info;
     unsigned flags; /* of rename, setattr, setxattr */
     struct stat status;
@@ -40,6 +42,7 @@ struct mount_edit {
     /* private */
     struct node_post post;
     struct replica_space_waiter space_waiter;
+    bool is_write; /* mount_shared_files_begin_write has been called. */
 };
 
 /* For a request that is about `name` in the directory `parent`, which is held; or about an inode (name NULL).
@@ -54,6 +57,9 @@ bool mount_edit_target(struct mount_edit *edit, fuse_ino_t number, const char *n
 void mount_edit_begin(struct mount_edit *edit);
 /* For whoever gives up before that. */
 void mount_edit_free(struct mount_edit *edit);
+
+/* For shared_change.c: declares the edit's intent, if it has one. */
+void mount_edit_declare_intent(const struct mount_edit *edit);
 
 /* In run: the current path of edit->inode, and what is there (version may be NULL). Errors: those of
  * mount_lookup_locate. */

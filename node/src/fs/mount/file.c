@@ -8,6 +8,7 @@
 #include "fs/mount/operations.h"
 #include "fs/mount/passthrough.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "platform/process/lock.h"
@@ -58,13 +59,17 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     atomic_store(&inode->written_ms, 0);
 }
 
-/* file: taken. */
-static void open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
-                       bool writer)
+/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up). */
+static int open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
+                      const struct replica_blob *blob, bool writer)
 {
     int32_t copy = passthrough_open(mount, file);
+    bool is_outdated;
     pthread_mutex_lock(&mount->inodes.lock);
-    if (inode->file == NULL) {
+    is_outdated =
+        mount->options.shared && inode->file == NULL &&
+        !mount_inodes_bind_has_bytes(inode, mount_attributes_hash_blob(&mount->origin.volume, blob));
+    if (inode->file == NULL && !is_outdated) {
         inode->file = file;
         file = NULL;
         if (inode->opens == 0) { /* all others open it as the first one does */
@@ -72,11 +77,13 @@ static void open_first(struct node_mount *mount, struct mount_inode *inode, stru
             copy = 0;
         }
     }
-    mount_file_count_open(&mount->inodes, inode, writer);
+    if (!is_outdated)
+        mount_file_count_open(&mount->inodes, inode, writer);
     pthread_mutex_unlock(&mount->inodes.lock);
     passthrough_close(mount, copy);
     if (file != NULL) /* somebody else was faster */
         node_files_release(&file);
+    return is_outdated ? REPLICA_E_AGAIN : 0;
 }
 
 int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
@@ -93,11 +100,13 @@ int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool wr
     }
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_version_init(&version);
-    rv = open_version(mount, inode, &version, &file);
-    if (rv == 0) {
-        open_first(mount, inode, file, writer);
+    do {
+        rv = open_version(mount, inode, &version, &file);
+        if (rv == 0)
+            rv = open_first(mount, inode, file, &version.entry.blob, writer);
+    } while (rv == REPLICA_E_AGAIN);
+    if (rv == 0)
         mount_grow_track(mount, inode, &version.entry, snapshot);
-    }
     replica_version_close(&version);
     return rv;
 }
@@ -137,6 +146,8 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
     if (--inode->opens == 0) {
         if (inode->pages == PAGES_DROPPED)
             inode->pages = PAGES_CURRENT;
+        if (atomic_exchange(&inode->is_behind, false))
+            inode->pages = PAGES_OLD;
         mount_inodes_lineage_leave(&mount->inodes, inode);
         keep_size(inode);
         mount_inodes_saved_update(&mount->inodes, inode);
@@ -222,6 +233,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         info->fh = mount_request;
         info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
         info->noflush = mount->options.read_only;
+        info->direct_io = mount_shared_bypasses_cache(mount, info);
         if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
             mount_handles_close(mount, info->fh);
             if (!info->keep_cache)

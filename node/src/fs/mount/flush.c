@@ -152,11 +152,12 @@ static void begin_commit(struct mount_wait *wait)
 
 void mount_flush_directory(fuse_req_t req, bool is_root)
 {
+    const struct node_mount *mount = fuse_req_userdata(req);
     struct commit *commit = malloc(sizeof *commit);
     if (commit == NULL) {
         fuse_reply_err(req, ENOMEM);
         return;
     }
-    commit->is_root = is_root;
+    commit->is_root = is_root && !mount->options.shared; /* That would publish other programs' open files. */
     mount_wait_begin(&commit->wait, req, begin_commit);
 }

@@ -1,6 +1,7 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/grow.h"
 #include "fs/mount/opened.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 
@@ -287,6 +288,8 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
         mount_inodes_ctime_touch(&mount->inodes, inode);
         atomic_store(&inode->written_ms, node_now_ms());
     }
+    if (mount->options.shared && inode->writers > 0)
+        mount_shared_files_restore(mount, inode);
     rv = open_source(mount, inode->source);
     if (rv != 0)
         node_log(NODE_LOG_ERROR, "mount",

@@ -3,7 +3,8 @@
  * An inode stands for one version of a file's bytes, or for a directory. Its number is a hash of the volume, the
  * file and those bytes, so that it is the same after a restart and after a commit, and its cached pages never go
  * stale. What is written through the mount changes the bytes of its inode; what a reload brings is another
- * inode, while who has the old one open keeps it. The exception is a file that grows in a following mount (grow.h).
+ * inode, while who has the old one open keeps it. The exceptions are a file that grows in a following mount (grow.h),
+ * and the files of a shared mount (shared.h).
  *
  * The kernel counts its lookups and forgets them again; an inode lives while it has any, or users here. Names are
  * kept for what was looked up, because the kernel asks by inode and a view is asked by path.
@@ -41,6 +42,7 @@ struct mount_found {
     uint64_t number;           /* that it would have as an inode */
     uint64_t object; /* a hash of what all names of a linked file have in common; 0: it never had several */
     struct replica_id object_id;
+    uint64_t identity;  /* NODE_MOUNT_INODE_XATTR of a file in a shared mount, or 0 */
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
     uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
     uint64_t commit_ms; /* the writer's wall clock at that commit */
@@ -88,6 +90,9 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
+    _Atomic bool is_behind; /* Another node has changed the file, and `file` is the old version (shared.h). */
+    _Atomic pid_t
+        looked_up_by;         /* in a shared mount: the thread whose next GETATTR needs no refresh; 0: none */
     bool saved_parity;        /* equal to mount_inodes.saved_parity once a rewrite has saved it */
     uint16_t restored_flags;  /* of its record, until mount_inodes_saved_release */
     bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */
@@ -106,10 +111,11 @@ struct mount_inode {
     uint64_t mtime_move; /* mount_inodes.move when found.mtime_ns last changed */
     uint64_t lock_key;   /* Locks with the same key conflict (inodes_lineage.c). */
     struct mount_lineage *elder_of, *newest_of;
-    struct node_file *file;      /* while anybody has it open */
-    struct mount_tail *tail;     /* the same, in a following mount */
-    struct mount_source *source; /* while it has handles (handles.h) */
-    uint64_t saved_hash;         /* of its last record in the journal */
+    struct node_file *file;                /* while anybody has it open */
+    struct mount_tail *tail;               /* the same, in a following mount */
+    struct mount_unpublished *unpublished; /* in a shared mount, until its writes are committed */
+    struct mount_source *source;           /* while it has handles (handles.h) */
+    uint64_t saved_hash;                   /* of its last record in the journal */
     struct mount_inode_growth growth;
     /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
      * drop its pages: nobody tells when it has done so. */
@@ -202,6 +208,8 @@ int64_t mount_inodes_names_mtime(const struct mount_inode *inode);
 void mount_inodes_names_reloading(struct mount_inodes *inodes, bool is_moving);
 /* A picture is there for all to read, before anybody is told of the change that it shows. */
 void mount_inodes_published(struct mount_inodes *inodes, uint64_t picture);
+/* Lock held. Whether the inode stands for the bytes with that hash. */
+bool mount_inodes_bind_has_bytes(const struct mount_inode *inode, uint64_t bytes);
 /* From the newest picture on, the inode's bytes are those of a new draft, whose hash is `bytes`. */
 void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t bytes);
 
@@ -225,6 +233,8 @@ void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *
                                bool was_last);
 /* An application has removed or replaced the last name of the inode. */
 void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode);
+/* The inode is not at its names any more, but may be found under another one. */
+void mount_inodes_names_drop(struct mount_inodes *inodes, struct mount_inode *inode);
 /* The inode is not in the newest picture. unless_written: leaves it alone if it is open for writing. A file keeps its names,
  * which pass its locks on to the next version. */
 void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,

@@ -5,12 +5,37 @@
 
 #include <assert.h>
 
+bool mount_inodes_bind_has_bytes(const struct mount_inode *inode, uint64_t bytes)
+{
+    return inode->found.bytes == bytes || inode->bytes_before == bytes;
+}
+
+/* Only shared mounts have identities. A file gets its first one from the number that it had without. The commit of a file may
+ * merge it with another node's file of the same name, whose identity it then takes. */
+static bool is_same_file(const struct mount_inode *inode, const struct mount_found *found)
+{
+    if (inode->unpublished != NULL)
+        return true;
+    if (found->identity != 0 && inode->found.identity != 0)
+        return found->identity == inode->found.identity;
+    return mount_inodes_bind_has_bytes(inode, found->bytes) ||
+           (found->identity != 0 &&
+            (found->identity == inode->found.number || found->identity == inode->number));
+}
+
 bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found)
 {
     return inode->standing == MOUNT_LINKED && inode->found.kind == found->kind &&
            (inode->found.object == 0 || inode->found.object == found->object) &&
-           (found->kind == REPLICA_KIND_DIRECTORY || inode->found.bytes == found->bytes ||
-            inode->bytes_before == found->bytes);
+           (found->kind == REPLICA_KIND_DIRECTORY || is_same_file(inode, found));
+}
+
+/* Another node has written to the file, and the inode stays. */
+static void outdate(struct mount_inode *inode)
+{
+    inode->bytes_before = 0;
+    inode->pages = PAGES_OLD;
+    inode->is_behind = inode->file != NULL;
 }
 
 /* A picture from before a commit names the bytes as they were called then. */
@@ -23,6 +48,8 @@ static void refresh(struct mount_inodes *inodes, struct mount_inode *inode, cons
     if (inodes->records_outdated || found->apply_seq != 0) /* Any other change came through the kernel. */
         inodes_cached_compare(inode, found);
     inodes_ctime_refresh(inodes, inode, found);
+    if (found->kind == REPLICA_KIND_FILE && !mount_inodes_bind_has_bytes(inode, found->bytes))
+        outdate(inode);
     inode->found = *found;
     if (before.bytes != 0 && inode->bytes_before == found->bytes) {
         inode->found.bytes = before.bytes;

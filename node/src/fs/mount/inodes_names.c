@@ -78,6 +78,15 @@ void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *
     pthread_mutex_unlock(&inodes->lock);
 }
 
+void mount_inodes_names_drop(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&inodes->lock);
+    assert(inodes_is_held(inode));
+    while (inode->names != NULL)
+        inodes_drop_name(inodes, inode->names);
+    pthread_mutex_unlock(&inodes->lock);
+}
+
 void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,
                                    bool unless_written)
 {

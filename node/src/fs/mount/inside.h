@@ -6,6 +6,7 @@
  *   opened.h      open files and directories; passthrough.h: those that the kernel reads itself
  *   edit.h        changes to the view; draft.h: to a file's bytes
  *   follow.h      mounts that reload by themselves; grow.h: their open files
+ *   shared.h      mounts with close-to-open consistency
  *   state.h       what outlives the node; handles.h, requests.h and intent.h: parts of that
  *   operations.h  what the kernel asks */
 #ifndef NODE_MOUNT_INSIDE_H
@@ -75,6 +76,17 @@ struct mount_follow {
         failed_tree;   /* that the mount's tag named in this round, and in the last that failed */
     bool is_held;      /* It waits for the view to be released. */
     char problem[512]; /* why the last round failed, or "" */
+};
+
+/* The state of a shared mount (shared.h). All but `unpublished` and `refreshed_ms` is for the loop only. */
+struct mount_shared {
+    struct replica_list unpublished; /* under the lock of inodes */
+    _Atomic uint64_t refreshed_ms;   /* when the last refresh was requested */
+    struct replica_list tentative;   /* edits that the view shows, but that are not committed yet */
+    uint64_t kept;                   /* replica_view_shared_kept, as of the last step */
+    uint64_t swept_ms;               /* when changes that belong to no open file were last published */
+    uint64_t failed_ms;              /* when a failed refresh was last logged */
+    bool is_sweeping;
 };
 
 /* A rename by an app, during its step (edited.c). The directories are held. */
@@ -160,6 +172,7 @@ struct node_mount {
     bool is_edited;            /* by an app, in the step in hand; loop only */
     struct mount_renaming renaming;
     struct mount_follow follow;
+    struct mount_shared shared;
     struct replica_list tails;     /* grow.c; under the lock of inodes */
     struct mount_growth *growth;   /* grow.c; loop only */
     struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */

@@ -30,6 +30,14 @@ struct mount_wait {
 
 /* Any thread. Keeps the mount and calls `start` on the loop. `wait` is borrowed until mount_wait_end. */
 void mount_wait_begin(struct mount_wait *wait, fuse_req_t req, void (*start)(struct mount_wait *wait));
+/* Loop only. Returns the request for the caller to answer, or NULL if it was interrupted. mount_wait_end must still follow. */
+static inline fuse_req_t mount_wait_take(struct mount_wait *wait)
+{
+    fuse_req_t req = wait->req;
+    wait->req = NULL;
+    node_loop_timer_destroy(&wait->timer);
+    return req;
+}
 /* Loop only. Replies with `error` (0 or an errno) unless the request was interrupted, and releases the mount. */
 void mount_wait_end(struct mount_wait *wait, int error);
 

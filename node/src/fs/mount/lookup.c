@@ -1,6 +1,7 @@
 /* Names and what lies behind them: all that the kernel asks without opening anything. */
 #include "fs/mount/cache.h"
 #include "fs/mount/operations.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -32,6 +33,25 @@ static int look_up(struct node_mount *mount, const struct mount_inode *inode, co
     return rv;
 }
 
+/* The inode of a file with hard links is found by its object. */
+void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_inode *parent, const char *name,
+                                const struct mount_found *found)
+{
+    struct mount_inode *inode =
+        found->identity == 0 ? NULL : mount_inodes_use(&mount->inodes, found->identity);
+    bool may_have_moved;
+    if (inode == NULL)
+        return;
+    pthread_mutex_lock(&mount->inodes.lock);
+    may_have_moved =
+        inode->found.kind == REPLICA_KIND_FILE && (found->object == 0 || inode->found.object == 0);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (may_have_moved && !mount_inodes_names_denotes(&mount->inodes, parent, name, found) &&
+        mount_lookup_at(mount, inode, NULL) == REPLICA_E_STALE)
+        mount_inodes_names_drop(&mount->inodes, inode);
+    mount_inodes_leave(&mount->inodes, inode);
+}
+
 static int look_in(struct node_mount *mount, struct mount_inode *parent, const char *name,
                    struct mount_inode **ret_inode)
 {
@@ -39,8 +59,10 @@ static int look_in(struct node_mount *mount, struct mount_inode *parent, const c
     struct mount_found found;
     const int rv = look_up(mount, parent, name, false, NULL, &at, &found);
     struct mount_inode *anchor;
-    if (rv == 0)
+    if (rv == 0) {
+        mount_lookup_follow_rename(mount, parent, name, &found);
         return mount_inodes_bind(&mount->inodes, parent, name, strlen(name), &found, ret_inode);
+    }
     anchor = mount_inodes_cached_find_anchor(&mount->inodes, parent, name);
     if (anchor == NULL)
         return rv;
@@ -104,6 +126,7 @@ void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char
     if (error == 0) {
         mount_attributes_entry(mount, inode, name, term, &entry);
         atomic_store(&inode->told, term);
+        mount_shared_calls_note_lookup(req, inode);
     }
     if (error != 0)
         fuse_reply_err(req, error);

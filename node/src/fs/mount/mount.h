@@ -15,6 +15,7 @@
  *   flush       what a commit waits for
  *   reload      how programs come to see a new snapshot at one instant
  *   follow, follow_warm                mounts that reload by themselves
+ *   shared, shared_…                   mounts with close-to-open consistency
  *   grow        open files to which other nodes append
  *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
  *   session     the descriptor, its threads, what was agreed on with the kernel
@@ -42,6 +43,8 @@
 #include "replica/list.h"
 #include "replica/view.h"
 
+#include <string.h>
+
 struct gossip_peer_request;
 struct node;
 struct node_file;
@@ -56,6 +59,14 @@ struct node_mounts;
 /* Every file and directory of a mount says by this extended attribute which view it belongs to, as 32 hex digits:
  * so its path need not be known to the node, which may see other paths. It is not listed. */
 #define NODE_MOUNT_VIEW_XATTR "user.remora.view"
+
+/* The entry of a file that a shared mount has written holds its inode number in this attribute (shared.h). Programs neither
+ * see nor set it. */
+#define NODE_MOUNT_INODE_XATTR "user.remora.inode"
+static inline bool node_mounts_is_inode_xattr(const char *name, size_t n)
+{
+    return n == strlen(NODE_MOUNT_INODE_XATTR) && memcmp(name, NODE_MOUNT_INODE_XATTR, n) == 0;
+}
 
 #define NODE_MOUNT_OWNER_ANY UINT32_MAX /* files show the owners that they have */
 
@@ -73,6 +84,7 @@ struct node_mount_options {
     bool read_only;
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool verifies;     /* Every read is checked against the file's hash. */
+    bool shared;       /* It has close-to-open consistency with the volume's other shared mounts. */
     bool no_links;     /* of a volume of version 1 */
     uint32_t uid, gid; /* that all files show; NODE_MOUNT_OWNER_ANY */
     uint64_t client;   /* the API connection that has lent the view; 0: it is not lent */

@@ -8,6 +8,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 
@@ -58,6 +59,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_handles_free_all(mount);
     mount_requests_free_all(mount);
     mount_grow_close(mount);
+    mount_shared_files_close(mount);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
     replica_buffer_close(&mount->anchors);
@@ -338,6 +340,8 @@ static void on_tick(void *context)
         mount_follow_wake(mount);
         is_waiting |= mount->state == MOUNT_LIVE && mount->picture == NULL;
         mount_state_compact(mount);
+        if (mount->options.shared)
+            mount_shared_files_tick(mount);
         renew(mount, now_ms);
     }
     if (!mounts->leaving) {
@@ -378,7 +382,9 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
         const bool has_changed = mount->picture != NULL && log != NULL &&
                                  (mount->intent.record.kind != MOUNT_INTENT_NONE ||
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
-        if (has_changed)
+        if (has_changed && mount->options.shared)
+            mount_shared_stepped(mount);
+        else if (has_changed)
             publish_step(mount);
         if (has_changed && mount->follow.is_held)
             mount_follow_wake(mount);
@@ -397,7 +403,7 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
     const struct gossip_reloaded reloaded = GOSSIP_ANSWER(struct gossip_reloaded, answer, n);
     struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_reloaded, answer, n);
     struct replica_path path;
-    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING)
+    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING || mount->options.shared)
         return;
     struct replica_view *shown = replica_view_find(mounts_views(mounts), view);
     while (replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0) {

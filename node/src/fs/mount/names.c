@@ -4,6 +4,7 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -94,6 +95,8 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     if (rv != REPLICA_E_NOTFOUND) /* NOTDIR: a reload has put a file in the place of the directory. */
         return rv == REPLICA_E_NOTDIR ? REPLICA_E_NOTFOUND : rv;
     rv = edit->takes_acl ? take_acl(edit, view) : 0;
+    if (rv == 0 && edit->identity != 0)
+        mount_xattr_set_identity(&edit->entry, edit->identity, &edit->xattrs);
     if (rv == 0)
         rv = replica_view_put(view, path, &edit->entry, log);
     if (rv == 0 && edit->file != NULL)
@@ -161,11 +164,17 @@ void mount_names_on_symlink(fuse_req_t req, const char *target, fuse_ino_t paren
     begin_making(edit);
 }
 
-/* 0, or the kernel was told why not and the edit is freed. */
+/* 0, or the kernel was told why not and the edit is freed. A file that is committed at once needs no draft yet. */
 static int make_file(struct mount_edit *edit)
 {
-    int rv =
-        node_files_create(node_get_files(edit->mount->node), &edit->mount->origin, &edit->entry, &edit->file);
+    struct node_mount *mount = edit->mount;
+    int rv = 0;
+    if (mount->options.shared)
+        edit->identity = mount_attributes_new_identity(mount, edit->request);
+    if (mount->options.shared && !edit->is_data)
+        edit->entry.blob = (struct replica_blob){.kind = REPLICA_BLOB_INLINE};
+    else
+        rv = node_files_create(node_get_files(mount->node), &mount->origin, &edit->entry, &edit->file);
     if (rv == 0)
         return 0;
     fuse_reply_err(edit->req, mount_attributes_errno(rv));
@@ -192,12 +201,17 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
 {
     const bool is_writer = mount_file_may_write(&edit->info);
     int rv = 0;
-    if (edit->is_repeated)
+    if (edit->is_repeated || edit->file == NULL)
         rv = mount_file_open(edit->mount, inode, is_writer);
     else
         mount_file_adopt(edit->mount, inode, &edit->file, is_writer);
     edit->info.fh = edit->request;
     edit->info.keep_cache = 1;
+    edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
+    if (rv == 0 && edit->mount->options.shared && edit->is_data &&
+        mount_shared_files_begin_write(
+            edit->mount, inode, edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_APPEND) == 0)
+        mount_shared_files_end_write(edit->mount, inode);
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
 }
 
@@ -215,7 +229,6 @@ static void created(struct mount_edit *edit, int code)
         fuse_reply_err(edit->req, error);
         return;
     }
-    assert(edit->file != NULL); /* make_file has made it */
     error = mount_attributes_errno(open_created(edit, inode));
     if (error != 0)
         fuse_reply_err(edit->req, error);
@@ -233,6 +246,7 @@ void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, 
         return;
     describe(edit, S_IFREG | (mode & 07777));
     edit->info = *info;
+    edit->is_data = !(info->flags & O_EXCL) && mount_file_may_write(info);
     if (make_file(edit) != 0)
         return;
     edit->grows = true;

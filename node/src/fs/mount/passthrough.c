@@ -23,6 +23,7 @@ void passthrough_offered(struct node_mount *mount, const struct fuse_init_in *re
 {
     const bool offered = request->flags & FUSE_INIT_EXT && request->flags2 & PASSTHROUGH;
     atomic_store(&mount->passes, offered && mount->options.read_only && !mount->options.verifies &&
+                                     !mount->options.shared &&
                                      mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
 }
 

@@ -37,7 +37,7 @@ struct record_mount {
     uint8_t follow, is_read_only, is_manual, has_no_links, is_lent;
     uint8_t is_foreign; /* Another process has mounted it, and unmounts it. */
     uint8_t verifies;
-    uint8_t unused;
+    uint8_t is_shared;
     uint32_t read_timeout_ms; /* Release 0.2 has left these bytes zero. */
 };
 

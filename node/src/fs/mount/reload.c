@@ -68,14 +68,15 @@ static int add_op(void *context, const struct replica_op *op)
 }
 
 /* Errors: TOOBIG (more than *ops_left), and those of a commit that is no longer in the log. */
-static int add_commit(struct mount_reload *reload, const struct replica_volume *volume, uint64_t apply_seq,
-                      uint64_t *ops_left)
+static int visit_commit(const struct node_mount *mount, uint64_t apply_seq, uint64_t *ops_left,
+                        struct mount_reload_visitor *visitor)
 {
     struct replica_buffer record, ops;
     struct replica_delta delta;
     struct replica_dot dot;
     const uint8_t *list;
     size_t n;
+    const struct replica_volume *volume = volume_of(mount);
     int rv = replica_volume_at(volume, apply_seq, &dot);
     replica_buffer_init(&record);
     replica_buffer_init(&ops);
@@ -87,13 +88,29 @@ static int add_commit(struct mount_reload *reload, const struct replica_volume *
         rv = REPLICA_E_TOOBIG;
     if (rv == 0) {
         *ops_left -= delta.op_count;
-        rv = replica_delta_ops(&delta, node_get_contents(reload->mount->node), &ops, &list, &n);
+        visitor->commit_ms = delta.time_ms;
+        rv = replica_delta_ops(&delta, node_get_contents(mount->node), &ops, &list, &n);
     }
     if (rv == 0)
-        rv = replica_ops_each(list, n, add_op, reload);
+        rv = replica_ops_each(list, n, visitor->visit, visitor->context);
     replica_buffer_close(&record);
     replica_buffer_close(&ops);
     return rv;
+}
+
+bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
+                          struct mount_reload_visitor *visitor)
+{
+    const struct replica_volume *volume = volume_of(mount);
+    const uint64_t before = mount->snapshot;
+    uint64_t ops_left = OPS_MAX;
+    if (volume == NULL || after < before || after - before > COMMITS_MAX ||
+        (after > before && before < replica_volume_state(volume)->base_seq))
+        return false;
+    for (uint64_t seq = before + 1; seq <= after; seq++)
+        if (visit_commit(mount, seq, &ops_left, visitor) != 0)
+            return false;
+    return true;
 }
 
 /* Commits do not change the tree of a tag. Once the tag has moved, any path may differ. */
@@ -109,17 +126,11 @@ static bool has_tag_moved(const struct mount_reload *reload, const struct replic
 
 static void find_changes(struct mount_reload *reload, const struct replica_volume *volume)
 {
-    const uint64_t before = reload->mount->snapshot, after = reload->target.apply_seq;
-    uint64_t ops_left = OPS_MAX;
-    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG) {
+    struct mount_reload_visitor visitor = {.visit = add_op, .context = reload};
+    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG)
         reload->is_everything = has_tag_moved(reload, volume);
-        return;
-    }
-    if (after < before || after - before > COMMITS_MAX ||
-        (after > before && before < replica_volume_state(volume)->base_seq))
-        reload->is_everything = true;
-    for (uint64_t seq = before + 1; seq <= after && !reload->is_everything; seq++)
-        reload->is_everything = add_commit(reload, volume, seq, &ops_left) != 0;
+    else
+        reload->is_everything |= !mount_reload_each_op(reload->mount, reload->target.apply_seq, &visitor);
 }
 
 static bool has_commit(const struct replica_volume *volume, const struct replica_vector *vector,
@@ -341,7 +352,8 @@ int mount_reload_local(struct node_mount *mount, const struct gossip_snapshot *t
 bool node_mounts_reload(struct node_mounts *mounts, const struct gossip_peer_request *request)
 {
     struct node_mount *mount = mounts->is_stopped ? NULL : mounts_find_view(mounts, &request->view);
-    struct mount_reload *reload = mount == NULL || mount->picture == NULL ? NULL : new_reload(mount);
+    struct mount_reload *reload =
+        mount == NULL || mount->picture == NULL || mount->options.shared ? NULL : new_reload(mount);
     struct gossip_peer_request first = *request;
     if (reload == NULL)
         return false;

@@ -8,6 +8,7 @@
 #include "fs/mount/operations.h"
 #include "fs/mount/passthrough.h"
 #include "fs/mount/requests.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/state.h"
 
 #include "fs/mountd/client.h"
@@ -99,6 +100,7 @@ static int complain(struct node_mount *mount, int code)
 
 _Thread_local bool mount_takes_privileges;
 _Thread_local uint64_t mount_request;
+_Thread_local bool mount_is_resent;
 
 static bool takes_privileges(const struct fuse_in_header *header)
 {
@@ -147,6 +149,7 @@ static void dispatch_request(struct node_mount *mount, const struct fuse_buf *re
     const struct fuse_in_header *header = request->mem;
     const bool is_tracked = !mount->can_resend && needs_reply(header) && header->opcode != FUSE_INIT;
     mount_request = mount_requests_id(header->unique);
+    mount_is_resent = mount_request != header->unique;
     mount_takes_privileges = takes_privileges(header);
     if (header->opcode == FUSE_INIT)
         note_init(mount, request);
@@ -206,10 +209,11 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     connection->max_background = BACKGROUND_MAX;
     connection->congestion_threshold = CONGESTION_THRESHOLD;
     want(connection, FUSE_CAP_AUTO_INVAL_DATA, false); /* it drops a file's pages after each write */
-    want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA, true);
+    /* Without this, the kernel drops the pages of a file whose size another node has changed. */
+    want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA, !mount->options.shared);
     want(connection, FUSE_CAP_CACHE_SYMLINKS, true);
-    want(connection, FUSE_CAP_READDIRPLUS, true);
-    want(connection, FUSE_CAP_READDIRPLUS_AUTO, true);
+    want(connection, FUSE_CAP_READDIRPLUS, !mount->options.shared);
+    want(connection, FUSE_CAP_READDIRPLUS_AUTO, !mount->options.shared);
     want(connection, FUSE_CAP_ASYNC_READ, true);
     /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old bytes. */
     want(connection, FUSE_CAP_ASYNC_DIO, false);
@@ -363,10 +367,13 @@ static int make_session(struct node_mount *mount)
     char options[GOSSIP_VOLUME_NAME_MAX + 128], program[] = "remora", flag[] = "-o";
     char *arguments[] = {program, flag, options, NULL};
     struct fuse_args args = FUSE_ARGS_INIT(3, arguments);
+    struct fuse_lowlevel_ops operations = OPERATIONS;
+    if (mount->options.shared)
+        mount_shared_calls_install(&operations);
     snprintf(options, sizeof options, "fsname=remora:%s,subtype=remora,default_permissions%s%s",
              mount->volume_name, mount->options.read_only ? ",ro" : "", geteuid() == 0 ? ",allow_other" : "");
     fuse_set_log_func(listen_to_libfuse);
-    mount->session = fuse_session_new(&args, &OPERATIONS, sizeof OPERATIONS, mount);
+    mount->session = fuse_session_new(&args, &operations, sizeof operations, mount);
     fuse_opt_free_args(&args);
     return mount->session == NULL ? REPLICA_E_NOMEM : 0;
 }

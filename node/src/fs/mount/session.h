@@ -11,6 +11,8 @@ extern _Thread_local char *mount_buffer;
 extern _Thread_local bool mount_takes_privileges;
 /* The same: the id of that request (requests.h). */
 extern _Thread_local uint64_t mount_request;
+/* The same: whether the last node may have carried that request out already. */
+extern _Thread_local bool mount_is_resent;
 /* With the kernel, on the descriptor of a mount that is made here, or was by somebody else. Not on the loop: the
  * path may lie on a file system that does not answer. Errors: DENIED, UNAVAILABLE (the helper), IO, NOMEM, with
  * mount->message. */

@@ -31,6 +31,8 @@ void mount_edited_tell(struct node_mount *mount, const struct replica_kv_batch *
 /* What every inode's found has for a name of bytes (replica/entry.h). volume: salts it. */
 uint64_t mount_attributes_hash_blob(const struct replica_id *volume, const struct replica_blob *blob);
 uint64_t mount_attributes_hash_object(const struct replica_id *volume, const struct replica_id *object);
+/* A number that no other file has, for the file that this request creates. */
+uint64_t mount_attributes_new_identity(const struct node_mount *mount, uint64_t request);
 int mount_attributes_errno(int code);
 /* What was looked up at path, below the mount's root. */
 void mount_attributes_of_version(const struct node_mount *mount, struct replica_path path,
@@ -55,6 +57,9 @@ int mount_lookup_locate(struct node_mount *mount, struct mount_inode *inode, str
  * Unless is_ahead, a name that now has a file with hard links is also bound to it, which passes its locks on. */
 bool mount_lookup_is_outdated(struct node_mount *mount, struct mount_inode *parent, const char *name,
                               bool is_ahead);
+/* Call this before binding what was found. If another node has renamed the file, its inode gives up the old name. */
+void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_inode *parent, const char *name,
+                                const struct mount_found *found);
 /* The inode at a path, with one user more, whether or not the kernel knows it. NULL: there is none, or no memory. */
 struct mount_inode *mount_lookup_path(struct node_mount *mount, struct replica_path path);
 /* mount_lookup_at for a request: if it fails, that is answered. */
@@ -64,6 +69,11 @@ int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const 
                     struct mount_inode **ret_inode);
 
 /* xattr.c */
+bool mount_xattr_has_any(const struct replica_entry *entry); /* that programs can see */
+/* NODE_MOUNT_INODE_XATTR of a file, or 0. */
+uint64_t mount_xattr_identity(const struct replica_entry *entry);
+/* The entry's attributes point into `xattrs` afterwards. An entry without room for one more stays as it is. */
+void mount_xattr_set_identity(struct replica_entry *entry, uint64_t identity, struct replica_buffer *xattrs);
 bool mount_xattr_has_acl(const struct replica_entry *entry);
 /* Whether what is made in a directory gets an access control list from it. */
 bool mount_xattr_gives_acl(const struct replica_entry *directory);

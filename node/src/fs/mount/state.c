@@ -27,6 +27,7 @@
     X(is_manual, options->manual)                                                                            \
     X(has_no_links, options->no_links)                                                                       \
     X(verifies, options->verifies)                                                                           \
+    X(is_shared, options->shared)                                                                            \
     X(is_lent, mount->is_lent)
 
 #define LOCK_FIELDS(X)                                                                                       \

@@ -18,8 +18,20 @@ static void on_named(struct node_file_tracker *base, uint64_t draft)
     mount_intent_declare(tracker->mount, &intent, "", "");
 }
 
+/* Other shared mounts know the file by this number, and must see that it is still the same file. */
+static void add_identity(struct node_file_tracker *base, struct replica_path path,
+                         struct replica_version *version, struct replica_buffer *xattrs)
+{
+    struct mount_found found;
+    mount_attributes_of_version(((struct mount_tracker *)base)->mount, path, version, &found);
+    if (found.identity == 0)
+        mount_xattr_set_identity(&version->entry, found.number, xattrs);
+}
+
 void mount_tracker_init(struct mount_tracker *tracker, struct node_mount *mount, struct mount_inode *inode)
 {
-    *tracker =
-        (struct mount_tracker){.base = {.locate = locate, .named = on_named}, .mount = mount, .inode = inode};
+    *tracker = (struct mount_tracker){
+        .base = {.locate = locate, .amend = mount->options.shared ? add_identity : NULL, .named = on_named},
+        .mount = mount,
+        .inode = inode};
 }

@@ -152,6 +152,7 @@ static void directory_found(struct node_job *job)
                                          .follow = words->follow,
                                          .read_only = words->read_only,
                                          .verifies = words->verifies,
+                                         .shared = words->shared,
                                          .read_timeout_ms = words->timeout_ms,
                                          .manual = words->says_commit && !words->automatic,
                                          .uid = NODE_MOUNT_OWNER_ANY,

@@ -4,21 +4,40 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
 
+/* The kernel does not know what other nodes have appended. A write that the last node has made ends where the file does. */
+static void move_to_end(struct mount_change *change)
+{
+    struct node_file_times times;
+    node_files_look(change->file, &times);
+    if (times.size == change->offset || (change->is_resent && times.size == change->offset + change->n))
+        return;
+    change->offset = times.size;
+    change->is_moved = true;
+}
+
 static int write_data(struct mount_change *change)
 {
+    if (change->appends)
+        move_to_end(change);
     return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
 }
 
 static void written(struct mount_change *change, int code)
 {
+    if (change->is_moved && !change->is_direct)
+        mount_pages_drop(change->mount, change->inode);
+    else if (change->is_moved)
+        mount_file_outdate(change->mount, change->inode);
     if (code == 0)
         fuse_reply_write(change->req, (size_t)change->n);
     else
@@ -29,19 +48,22 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                           struct fuse_file_info *info)
 {
     struct mount_inode *inode = mount_file_inode(req, number);
-    const struct mount_change change = {.mount = fuse_req_userdata(req),
-                                        .req = req,
-                                        .inode = inode,
-                                        .act = write_data,
-                                        .done = written,
-                                        .keep = UINT64_MAX,
-                                        .data = data,
-                                        .is_writeback = info->writepage,
-                                        .n = n,
-                                        .offset = (uint64_t)offset,
-                                        .takes_privileges =
-                                            mount_takes_privileges &&
-                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
+    struct node_mount *mount = fuse_req_userdata(req);
+    const struct mount_change change = {
+        .mount = mount,
+        .req = req,
+        .inode = inode,
+        .appends = mount->options.shared && info->flags & O_APPEND && !info->writepage,
+        .is_direct = mount_shared_bypasses_cache(mount, info),
+        .is_resent = mount_is_resent,
+        .act = write_data,
+        .done = written,
+        .keep = UINT64_MAX,
+        .data = data,
+        .is_writeback = info->writepage,
+        .n = n,
+        .offset = (uint64_t)offset,
+        .takes_privileges = mount_takes_privileges && mount_change_has_privileges(mount, inode)};
     mount_defer_on_write(change.inode, info);
     mount_draft_change(&change);
 }

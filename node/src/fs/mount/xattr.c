@@ -92,7 +92,7 @@ void mount_xattr_on_getxattr(fuse_req_t req, fuse_ino_t number, const char *name
         reply_bytes(req, view, sizeof view - 1, size);
         return;
     }
-    if (!may_have(mount, number, name)) {
+    if (strcmp(name, NODE_MOUNT_INODE_XATTR) == 0 || !may_have(mount, number, name)) {
         fuse_reply_err(req, missing(name));
         return;
     }
@@ -111,6 +111,8 @@ static int list_xattr(void *context, const char *name, size_t name_n, const uint
 {
     (void)value;
     (void)n;
+    if (node_mounts_is_inode_xattr(name, name_n))
+        return 0;
     replica_buffer_append(context, name, name_n);
     replica_buffer_append(context, "", 1);
     return 0;
@@ -154,7 +156,7 @@ static int keep(void *context, const char *name, size_t name_n, const uint8_t *v
     return 0;
 }
 
-static int set(struct mount_edit *edit, struct replica_entry *entry, const struct attribute *attribute)
+static int set(struct replica_buffer *xattrs, struct replica_entry *entry, const struct attribute *attribute)
 {
     struct rebuild rebuild = {.but = attribute->name};
     struct replica_buffer out;
@@ -176,11 +178,36 @@ static int set(struct mount_edit *edit, struct replica_entry *entry, const struc
         replica_buffer_close(&out);
         return rv;
     }
-    replica_buffer_close(&edit->xattrs);
-    edit->xattrs = out;
-    entry->xattrs = n == 0 ? NULL : edit->xattrs.data;
-    entry->xattrs_size = n == 0 ? 0 : edit->xattrs.size;
+    replica_buffer_close(xattrs);
+    *xattrs = out;
+    entry->xattrs = n == 0 ? NULL : xattrs->data;
+    entry->xattrs_size = n == 0 ? 0 : xattrs->size;
     return 0;
+}
+
+/* The identity of a file */
+
+bool mount_xattr_has_any(const struct replica_entry *entry)
+{
+    struct rebuild others = {.but = NODE_MOUNT_INODE_XATTR};
+    if (entry->xattrs != NULL)
+        (void)replica_entry_each_xattr(entry, keep, &others);
+    return others.n > 0;
+}
+
+uint64_t mount_xattr_identity(const struct replica_entry *entry)
+{
+    const struct search found = find(entry, NODE_MOUNT_INODE_XATTR);
+    return entry->kind == REPLICA_KIND_FILE && found.n == sizeof(uint64_t) ? replica_u64_decode(found.value)
+                                                                           : 0;
+}
+
+void mount_xattr_set_identity(struct replica_entry *entry, uint64_t identity, struct replica_buffer *xattrs)
+{
+    uint8_t value[sizeof identity];
+    replica_u64_encode(identity, value);
+    (void)set(xattrs, entry,
+              &(struct attribute){.name = NODE_MOUNT_INODE_XATTR, .value = value, .n = sizeof value});
 }
 
 /* Access control lists */
@@ -199,7 +226,7 @@ int mount_xattr_follow_mode(struct mount_edit *edit, struct replica_entry *entry
     mount_acl_set_mode(edit->bytes.data, edit->bytes.size, entry->mode);
     attribute.value = edit->bytes.data;
     attribute.n = edit->bytes.size;
-    return set(edit, entry, &attribute);
+    return set(&edit->xattrs, entry, &attribute);
 }
 
 bool mount_xattr_has_acl(const struct replica_entry *entry)
@@ -229,8 +256,9 @@ int mount_xattr_inherit_acl(struct mount_edit *edit, const struct replica_entry 
     own.value = edit->bytes.data;
     own.n = edit->bytes.size;
     if (!is_mode)
-        rv = set(edit, &edit->entry, &own);
-    return rv == 0 && edit->entry.kind == REPLICA_KIND_DIRECTORY ? set(edit, &edit->entry, &same) : rv;
+        rv = set(&edit->xattrs, &edit->entry, &own);
+    return rv == 0 && edit->entry.kind == REPLICA_KIND_DIRECTORY ? set(&edit->xattrs, &edit->entry, &same)
+                                                                 : rv;
 }
 
 #define GROUPS_MAX 256 /* that are looked through, of one caller */
@@ -262,7 +290,7 @@ static int set_access(struct mount_edit *edit, struct replica_entry *entry, stru
         entry->mode &= ~(uint32_t)S_ISGID;
     if (is_mode)
         attribute->value = NULL;
-    return set(edit, entry, attribute);
+    return set(&edit->xattrs, entry, attribute);
 }
 
 /* The kernel's requests: edit->name changes; its value is in edit->bytes */
@@ -276,13 +304,13 @@ static int add(struct mount_edit *edit, struct replica_entry *entry)
     if (exists ? edit->flags & XATTR_CREATE : edit->flags & XATTR_REPLACE)
         return exists ? EEXIST : ENODATA;
     return strcmp(edit->name, MOUNT_ACL_ACCESS) == 0 ? set_access(edit, entry, &attribute)
-                                                     : set(edit, entry, &attribute);
+                                                     : set(&edit->xattrs, entry, &attribute);
 }
 
 static int take_away(struct mount_edit *edit, struct replica_entry *entry)
 {
     const struct attribute attribute = {.name = edit->name};
-    return find(entry, edit->name).value == NULL ? ENODATA : set(edit, entry, &attribute);
+    return find(entry, edit->name).value == NULL ? ENODATA : set(&edit->xattrs, entry, &attribute);
 }
 
 static int run_add(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
@@ -308,11 +336,12 @@ static void changed(struct mount_edit *edit, int code)
 static struct mount_edit *new_edit(fuse_req_t req, fuse_ino_t number, const char *name)
 {
     struct mount_edit *edit = mount_edit_new(req, number, NULL);
-    const bool is_shown = strcmp(name, NODE_MOUNT_VIEW_XATTR) == 0; /* by the mount, whatever the entry has */
+    const bool is_reserved =
+        strcmp(name, NODE_MOUNT_VIEW_XATTR) == 0 || strcmp(name, NODE_MOUNT_INODE_XATTR) == 0;
     if (edit == NULL)
         return NULL;
-    if (is_shown || strlen(name) > REPLICA_XATTR_NAME_MAX) {
-        fuse_reply_err(req, is_shown ? EPERM : ERANGE);
+    if (is_reserved || strlen(name) > REPLICA_XATTR_NAME_MAX) {
+        fuse_reply_err(req, is_reserved ? EPERM : ERANGE);
         mount_edit_free(edit);
         return NULL;
     }

@@ -205,7 +205,9 @@ static const struct setting SETTINGS[] = {
     {"join", JOIN, AT(join), 0, 0, "tcp://H:P[,...]",
      "addresses of cluster nodes; host names are resolved again on each attempt"},
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
-     "mount a volume at DIR while the node runs; with commit=manual, only `remora commit` publishes changes; "
+     "mount a volume at DIR while the node runs; with shared, closed files are visible in all shared mounts "
+     "at once; "
+     "with commit=manual, only `remora commit` publishes changes; "
      "with follow or follow=warm, the mount reloads after each commit; with verify, it checks every read "
      "against the file's hash (repeatable)"},
     {"mountd", SOCKET, AT(mountd), 0, 0, "PATH",

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:commit=auto|manual][:follow[=warm]][:verify][:timeout=S]"
+#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:shared][:commit=auto|manual][:follow[=warm]][:verify][:timeout=S]"
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -46,6 +46,20 @@ int mount_words_check_follow(const struct replica_view_version *version,
     return refuse(ret_message,
                   "cannot follow @%s, because a %s is a fixed version; follow the volume or a tag",
                   version->text, version->kind == REPLICA_VIEW_COMMIT ? "commit" : "time");
+}
+
+int mount_words_check_shared(const struct replica_view_version *version, bool is_manual,
+                             enum node_mount_follow follow, char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    if (version->kind != REPLICA_VIEW_LATEST)
+        return refuse(ret_message, "a shared mount shows the latest commit, so it cannot show @%s",
+                      version->text);
+    if (is_manual)
+        return refuse(ret_message,
+                      "a shared mount commits each closed file, so its commits cannot be manual");
+    if (follow != NODE_MOUNT_FOLLOW_OFF)
+        return refuse(ret_message, "a shared mount is always up to date; omit follow");
+    return 0;
 }
 
 /* rest: what comes after "follow". */
@@ -88,6 +102,10 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         words->verifies = true;
         return 0;
     }
+    if (n == strlen("shared") && memcmp(word, "shared", n) == 0) {
+        words->shared = true;
+        return 0;
+    }
     value = value_of(word, n, "follow", &value_n);
     if (value != NULL)
         return read_follow(value, value_n, words, message);
@@ -106,10 +124,10 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         return refuse(message, "\"%.*s\": expected " FORM ", where sub= names the directory in the volume",
                       (int)n, word);
     if (value == NULL)
-        return refuse(
-            message,
-            "\"%.*s\" is none of ro, rw, sub=PATH, commit=auto|manual, follow[=warm], verify and timeout=S",
-            (int)n, word);
+        return refuse(message,
+                      "\"%.*s\" is none of ro, rw, sub=PATH, shared, commit=auto|manual, follow[=warm], "
+                      "verify and timeout=S",
+                      (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
     if (!words->automatic && (value_n != 6 || memcmp(value, "manual", value_n) != 0))
@@ -163,6 +181,10 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
             return code;
         at += n;
     }
+    if (words.shared && mount_words_check_shared(&words.version, words.says_commit && !words.automatic,
+                                                 words.follow, ret_message) != 0)
+        return REPLICA_E_INVALID;
+    words.automatic |= words.shared;
     *ret_words = words;
     return 0;
 }

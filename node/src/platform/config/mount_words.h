@@ -1,5 +1,5 @@
-/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:commit=auto|manual]
- * [:follow[=warm]][:verify][:timeout=S].
+/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:shared]
+ * [:commit=auto|manual][:follow[=warm]][:verify][:timeout=S].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
 #ifndef NODE_MOUNT_WORDS_H
@@ -23,9 +23,9 @@ struct mount_words {
     struct replica_view_version version;
     char directory[PATH_MAX];       /* as it was written, but for a "~" that the shell has left there */
     char sub[REPLICA_PATH_MAX + 1]; /* canonical; "" is the whole volume */
-    bool read_only, verifies;
+    bool read_only, verifies, shared;
     bool says_commit; /* commit= was given, and … */
-    bool automatic;   /* … is auto */
+    bool automatic;   /* … is auto, or the mount is shared */
     enum node_mount_follow follow;
     uint32_t timeout_ms; /* of reads; 0: it was not given */
 };
@@ -39,5 +39,8 @@ const char *mount_words_follow_name(enum node_mount_follow follow);
 /* Returns 0 if a mount of that version can follow, or REPLICA_E_INVALID with a message. */
 int mount_words_check_follow(const struct replica_view_version *version,
                              char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* The same for a shared mount of that version, with these other options. */
+int mount_words_check_shared(const struct replica_view_version *version, bool is_manual,
+                             enum node_mount_follow follow, char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
 
 #endif

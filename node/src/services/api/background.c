@@ -165,7 +165,8 @@ void background_commit(struct node_api *api)
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE &&
-            !(info->options.flags & REPLICA_VIEW_HELD) && node_publishes(api->node, info) &&
+            !(info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_SHARED)) &&
+            node_publishes(api->node, info) &&
             gossip_peer_behind(node_get_peer(api->node), &info->options.volume) == 0 &&
             !is_on_errand(api, &info->options.id) &&
             (node_get_mounts(api->node) == NULL ||

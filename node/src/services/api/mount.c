@@ -155,6 +155,17 @@ static int get_follow(struct api_call *call, struct node_mount_options *options)
     return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
 }
 
+/* Reads options->shared, after the options that it excludes. 0, or the call is answered. */
+static int get_shared(struct api_call *call, struct node_mount_options *options)
+{
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    const int code = API_PARAMS(call, API_BOOL("shared", &options->shared));
+    if (code != 0 || !options->shared ||
+        mount_words_check_shared(&options->version, options->manual, options->follow, message) == 0)
+        return code;
+    return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+}
+
 /* What the caller has mounted himself, if anything. 0, or the call is answered. */
 static int take_fd(struct api_call *call, bool required, int *ret_fd)
 {
@@ -199,7 +210,8 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &of->volume);
     options.read_only = options.read_only || of->flags & REPLICA_VIEW_READ_ONLY;
     options.version = of->version;
-    if (get_follow(call, &options) != 0 ||
+    options.shared = of->flags & REPLICA_VIEW_SHARED;
+    if (get_follow(call, &options) != 0 || get_shared(call, &options) != 0 ||
         (!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
         take_fd(call, true, &options.fd) != 0)
         return;
@@ -224,7 +236,8 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
         API_PARAMS(call, API_PATH("sub", &mounting->sub), API_BOOL("read_only", &options.read_only),
                    API_BOOL("verify", &options.verifies)) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owners(call, &options) != 0 ||
-        get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0)
+        get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0 ||
+        get_shared(call, &options) != 0)
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
@@ -311,6 +324,7 @@ static void pack_mount(struct api_pack *out, const struct node_mount_info *mount
     api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
     api_pack_bool(out, "verify", mount->verifies);
+    api_pack_bool(out, "shared", view->options.flags & REPLICA_VIEW_SHARED);
     api_pack_cstr(out, "commit",
                   view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");
     api_pack_uint(out, "read_timeout_ms", mount->read_timeout_ms);
@@ -341,6 +355,7 @@ void api_mount_list(struct api_call *call)
     api_pack_bool(&call->result, "can_follow", true);
     api_pack_bool(&call->result, "can_wait", true);
     api_pack_bool(&call->result, "can_verify", true);
+    api_pack_bool(&call->result, "can_share", true);
     api_pack_page(&call->result, "mounts", &call->page);
     api_call_reply(call);
 }

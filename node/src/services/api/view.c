@@ -217,6 +217,11 @@ static int edit_release(void *state, struct replica_view *view, struct replica_k
     return 0;
 }
 
+static bool is_shared(const struct replica_view *view)
+{
+    return view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_SHARED;
+}
+
 void api_view_hold(struct api_call *call)
 {
     bool hold = false;
@@ -227,6 +232,13 @@ void api_view_hold(struct api_call *call)
         }
         if (API_PARAMS(call, API_BOOL("hold", &hold)) != 0)
             return;
+        if (hold && is_shared(api_call_view(call))) {
+            api_call_fail(
+                call, REPLICA_E_REFUSED,
+                "a shared mount commits each closed file, so it cannot be held; write the files into a "
+                "temporary directory and rename that, or mount without `--shared`");
+            return;
+        }
         API_AWAIT(call, api_fs_run_edit(call, hold ? edit_hold : edit_release));
         if (call->code != 0)
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);

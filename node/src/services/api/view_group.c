@@ -154,6 +154,11 @@ static int check_rank(struct api_call *call, const struct rank *rank, const stru
     else if (view->options.flags & REPLICA_VIEW_READ_ONLY)
         api_call_fail(call, REPLICA_E_READONLY,
                       "a read-only view or mount cannot take part in a group commit");
+    else if (view->options.flags & REPLICA_VIEW_SHARED)
+        api_call_fail(
+            call, REPLICA_E_REFUSED,
+            "a shared mount commits each closed file, so it cannot take part in a group commit; mount "
+            "it with `--commit manual` instead, or use `remora run` without `:shared`");
     else if ((view->options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
         api_call_fail(
             call, REPLICA_E_REFUSED,

@@ -27,6 +27,7 @@ static const struct method {
     {"cluster.status", false, false, {{0}}},
     {"cluster.members", false, false, {{0}}},
     {"cluster.transfers", false, false, {{"volume", TEXT}}},
+    {"mount.list", false, false, {{0}}},
     {"volume.list", false, false, {{0}}},
     {"volume.info", false, false, {{"name", TEXT}}},
     {"volume.space", false, false, {{"name", TEXT}}},

@@ -277,6 +277,8 @@ static const struct cli_option MOUNT[] = {
     {0, "ro", CLI_FLAG, NULL, "alias for the previous option"},
     {0, "uid", CLI_NUMBER, "U", "show all files as owned by this user"},
     {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
+    {0, "shared", CLI_FLAG, NULL,
+     "commit each closed file and each change of a name, and show those of other shared mounts at once"},
     {0, "commit", CLI_TEXT, "auto|manual",
      "commit every few seconds and at unmount (default), or only on `remora commit`"},
     {0, "follow", CLI_OPTIONAL, NULL,
@@ -561,14 +563,15 @@ const struct cli_verb CLI_VERBS[] = {
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
      "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
-     ":follow=warm, :verify, and :timeout=S. A read whose data is unreachable waits for that timeout, or\n"
-     "else for --timeout.\n\n"
+     ":follow=warm, :shared, :verify, and :timeout=S. A read whose data is unreachable waits for that\n"
+     "timeout, or else for --timeout. With :shared, a closed file is visible at once in all shared mounts,\n"
+     "as a job on several machines expects.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
      "When the program succeeds, its changes are published, in one commit per volume. Before that, they\n"
-     "are published only by `remora commit DIR`, or every few seconds with commit=auto. When the program\n"
-     "fails, its changes are kept under a label that the last line of output names.\n\n"
+     "are published only by `remora commit DIR`, or continuously with commit=auto or shared. When the\n"
+     "program fails, its changes are kept under a label that the last line of output names.\n\n"
      "The exit code is the program's: 128 plus the signal number if a signal killed it, or 127 if it was\n"
      "not found.",
      RUN, 1, CLI_COMMAND, cli_verb_run},

@@ -38,6 +38,17 @@ static void a_timeout_is_a_duration_of_at_most_twelve_hours(void **state)
     expect_refusal("weights:/models:timeout=", "a duration");
 }
 
+static void a_shared_mount_excludes_the_other_modes(void **state)
+{
+    (void)state;
+    assert_false(parse("runs:/runs").shared);
+    assert_true(parse("runs:/runs:shared").automatic);
+    assert_true(parse("runs:/runs:ro:shared:commit=auto").shared);
+    expect_refusal("runs:/runs:shared:commit=manual", "cannot be manual");
+    expect_refusal("runs:/runs:follow:shared", "omit follow");
+    expect_refusal("runs@best:/runs:shared", "cannot show @best");
+}
+
 static void a_volume_and_a_directory(void **state)
 {
     struct mount_words words = parse("weights:/models");
@@ -98,6 +109,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_volume_and_a_directory),
+        cmocka_unit_test(a_shared_mount_excludes_the_other_modes),
         cmocka_unit_test(a_timeout_is_a_duration_of_at_most_twelve_hours),
         cmocka_unit_test(options_in_any_order),
         cmocka_unit_test(a_home_that_the_shell_has_left_is_found),

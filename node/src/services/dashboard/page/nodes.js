@@ -1,5 +1,6 @@
 // Who is here.
 import { each, h, mark, say, table } from "./dom.js";
+import { mountList } from "./mounts.js";
 import { rate, shown } from "./text.js";
 
 const WORDS = /** @type {Record<string, string>} */ ({ alive: "alive", suspect: "not responding", dead: "dead", left: "has left" });
@@ -37,10 +38,12 @@ export function field(store) {
 /** @param {import("./main.js").Store} store @returns {import("./main.js").View} */
 export function nodes(store) {
   const { element, body } = table("Nodes", [["Name"], ["State"], ["Zone"], ["Role"], ["Cache group"], ["Version"], ["In", "number"], ["Out", "number"], ["Address"]]);
+  const mounts = mountList();
   return {
     title: "Nodes",
-    element: h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element)),
+    element: h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element), mounts.element),
     update() {
+      mounts.update();
       const figures = new Map((store.transfers?.nodes ?? []).map((/** @type {any} */ node) => [node.store, node]));
       each(
         body,

@@ -85,17 +85,19 @@ bool cli_mount_warn(const struct cli_value *result)
     return text[0] != '\0';
 }
 
-int cli_mount_require(struct cli *cli, bool follows, bool verifies)
+int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares)
 {
     struct cli_value *result = NULL;
     int code;
-    if (!follows && !verifies)
+    if (!follows && !verifies && !shares)
         return 0;
     code = cli_call_method(cli, "mount.list", NULL, &result);
     if (code == 0 && follows && !cli_value_bool(result, "can_follow"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that follow; upgrade it");
     if (code == 0 && verifies && !cli_value_bool(result, "can_verify"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that verify; upgrade it");
+    if (code == 0 && shares && !cli_value_bool(result, "can_share"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for shared mounts; upgrade it");
     cli_value_destroy(&result);
     return code;
 }
@@ -185,14 +187,14 @@ static int create(struct cli *cli, const struct target *target, int fd)
 {
     const char *commit = cli_text(cli, "commit");
     struct cli_value *result = NULL;
-    const struct field *params =
-        FIELDS(field_uint("timeout_ms", cli->timeout_ms),
-               field_if(cli_flag(cli, "timeout"), field_uint("read_timeout_ms", cli->timeout_ms)),
-               field_text("volume", target->volume), field_text("path", target->path),
-               field_text("sub", target->sub), field_text("follow", mount_words_follow_name(target->follow)),
-               field_text("commit", commit != NULL ? commit : "auto"),
-               field_bool("read_only", is_read_only(cli)), field_bool("verify", cli_flag(cli, "verify")),
-               owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));
+    const struct field *params = FIELDS(
+        field_uint("timeout_ms", cli->timeout_ms),
+        field_if(cli_flag(cli, "timeout"), field_uint("read_timeout_ms", cli->timeout_ms)),
+        field_text("volume", target->volume), field_text("path", target->path),
+        field_text("sub", target->sub), field_text("follow", mount_words_follow_name(target->follow)),
+        field_text("commit", commit != NULL ? commit : "auto"), field_bool("read_only", is_read_only(cli)),
+        field_bool("verify", cli_flag(cli, "verify")), field_bool("shared", cli_flag(cli, "shared")),
+        owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));
     int error;
     cli_patience_begin(cli);
     error = cli_call_bare(cli->remora, "mount.create", params, fd, &result);
@@ -330,7 +332,8 @@ int cli_verb_mount(struct cli *cli)
     if (code == 0)
         code = cli_connect(cli);
     if (code == 0)
-        code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"));
+        code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"),
+                                 cli_flag(cli, "shared"));
     if (code == 0)
         code = make_directory(cli, &target);
     if (code == 0)

@@ -44,7 +44,9 @@ static void read_row(const struct cli_value *mount, struct row *row)
     else
         strcpy(row->cells[VERSION], "latest");
     strcpy(row->cells[MODE], cli_value_bool(mount, "read_only") ? "ro" : "rw");
-    if (!cli_value_bool(mount, "read_only"))
+    if (cli_value_bool(mount, "shared"))
+        append(row->cells[MODE], ", ", "shared");
+    else if (!cli_value_bool(mount, "read_only"))
         append(row->cells[MODE], ", ",
                cli_value_bool(mount, "held") ? "held" : cli_value_label(mount, "commit"));
     append(row->cells[MODE], ", ", cli_value_bool(mount, "verify") ? "verify" : "");

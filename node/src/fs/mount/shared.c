@@ -1,0 +1,169 @@
+#include "fs/mount/shared.h"
+#include "fs/mount/cache.h"
+#include "fs/mount/shown.h"
+
+#include "gossip/control.h"
+#include "gossip/member.h"
+#include "platform/process/log.h"
+#include "replica/error.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define POLL_MS   100   /* by which a program that reads at the end of an open file may lag */
+#define REPORT_MS 10000 /* between log lines about failed refreshes, which every waiting program has */
+
+/* Beginning */
+
+static bool find_older(const struct gossip_peer *peer, const struct gossip_configuration *configuration,
+                       char ret_name[GOSSIP_NAME_MAX + 1])
+{
+    struct gossip_member_record record;
+    struct gossip_seats seats;
+    gossip_configuration_seats(configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (gossip_member_find(gossip_peer_member(peer), &seats.stores[i], &record) &&
+            !(record.features & GOSSIP_FEATURE_LIFETIMES)) {
+            gossip_member_name(gossip_peer_member(peer), &seats.stores[i], ret_name);
+            return true;
+        }
+    return false;
+}
+
+/* Each commit checks the voters again. A reader needs nothing new of them. */
+int mount_shared_check(struct node_mount *mount)
+{
+    const struct gossip_peer *peer = node_get_peer(mount->node);
+    const struct gossip_control *control = gossip_peer_control(peer);
+    const struct gossip_volume *volume = gossip_control_volume(control, &mount->origin.volume);
+    const struct replica_view *lent = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    char name[GOSSIP_NAME_MAX + 1];
+    if (lent != NULL && replica_view_info(lent)->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT))
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the view is held, or has the rest of a failed group commit, which a shared mount would "
+                 "publish; commit or discard its changes first",
+                 mount->path);
+    else if (!mount->options.read_only && volume != NULL &&
+             (find_older(peer, &volume->configuration, name) ||
+              find_older(peer, gossip_control_members(control), name)))
+        snprintf(
+            mount->message, sizeof mount->message,
+            "%s: node %s runs a release that is too old for shared mounts of volume %s; upgrade that node",
+            mount->path, name, mount->volume_name);
+    else
+        return 0;
+    return REPLICA_E_REFUSED;
+}
+
+/* Failures */
+
+void mount_shared_report(const struct node_mount *mount, const char *path, int code, const uint8_t *result,
+                         size_t n)
+{
+    char reason[MOUNT_REASON_MAX];
+    if (code == 0 || code == REPLICA_E_CANCELLED)
+        return;
+    node_request_reason(code, result, n, reason, sizeof reason);
+    if (code == REPLICA_E_INDETERMINATE)
+        node_log(NODE_LOG_ERROR, "shared_outcome_unknown",
+                 "path=\"%s\" file=\"%s\" text=\"the call fails with EIO, but may still take effect: %s\"",
+                 mount->path, path, reason);
+    else
+        node_log(NODE_LOG_WARNING, "shared_commit_failed", "path=\"%s\" file=\"%s\" error=%s text=\"%s\"",
+                 mount->path, path, replica_error_symbol(code), reason);
+}
+
+static void report_refresh(struct node_mount *mount, int code, const uint8_t *result, size_t n)
+{
+    char reason[MOUNT_REASON_MAX];
+    if (code == REPLICA_E_CANCELLED ||
+        (mount->shared.failed_ms != 0 && node_now_ms() < mount->shared.failed_ms + REPORT_MS))
+        return;
+    mount->shared.failed_ms = node_now_ms();
+    node_request_reason(code, result, n, reason, sizeof reason);
+    node_log(NODE_LOG_WARNING, "shared_refresh_failed", "path=\"%s\" error=%s text=\"%s\"", mount->path,
+             replica_error_symbol(code), reason);
+}
+
+/* Refreshes */
+
+static void on_refreshed(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_shared_waiter *waiter = context;
+    if (!final)
+        return;
+    if (code != 0)
+        report_refresh(waiter->mount, code, result, n);
+    waiter->done(waiter,
+                 code == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : code); /* The view is gone, not a name. */
+}
+
+void mount_shared_refresh(struct node_mount *mount, struct mount_shared_waiter *waiter)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
+                                                .mode = GOSSIP_RELOAD_QUORUM,
+                                                .view = mount->origin.view,
+                                                .volume = mount->origin.volume,
+                                                .timeout_ms = mounts_read_timeout_ms(mount)};
+    waiter->mount = mount;
+    mount->shared.refreshed_ms = node_now_ms();
+    node_request(mount->node, &request, on_refreshed, waiter);
+}
+
+static void end_poll(struct mount_shared_waiter *waiter, int code)
+{
+    (void)code;
+    mounts_let_go(waiter->mount);
+    free(waiter);
+}
+
+static void begin_poll(void *context)
+{
+    struct mount_shared_waiter *waiter = context;
+    mount_shared_refresh(waiter->mount, waiter);
+}
+
+void mount_shared_poll(struct node_mount *mount)
+{
+    struct mount_shared_waiter *waiter;
+    if (node_now_ms() < mount->shared.refreshed_ms + POLL_MS || (waiter = malloc(sizeof *waiter)) == NULL)
+        return;
+    mount->shared.refreshed_ms = node_now_ms();
+    *waiter = (struct mount_shared_waiter){
+        .done = end_poll, .mount = mount, .job = {.post = {.call = begin_poll, .context = waiter}}};
+    mounts_keep(mount);
+    node_loop_post(node_get_loop(mount->node), &waiter->job.post);
+}
+
+/* Steps */
+
+struct dating {
+    struct mount_reload_visitor visitor;
+    struct node_mount *mount;
+};
+
+/* The volume does not store when the names in a directory last changed, and programs cache listings by that time. */
+static int date_directory(void *context, const struct replica_op *op)
+{
+    const struct dating *dating = context;
+    const struct replica_path sub = dating->mount->options.sub;
+    const size_t skipped = sub.size + (sub.size > 0);
+    const uint64_t commit_ms = dating->visitor.commit_ms;
+    if (op->target == REPLICA_TARGET_PATH && (op->tombstone || replica_stamp_is_zero(&op->base)) &&
+        replica_path_is_below(op->path, sub) && !replica_tag_is_reserved(op->path))
+        mount_inodes_names_reloaded(&dating->mount->inodes,
+                                    &(struct replica_path){op->path.text + skipped, op->path.size - skipped},
+                                    commit_ms < INT64_MAX / 1000000 ? (int64_t)commit_ms * 1000000 : 0);
+    return 0;
+}
+
+void mount_shared_stepped(struct node_mount *mount)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    struct dating dating = {.visitor = {.visit = date_directory, .context = &dating}, .mount = mount};
+    if (view == NULL)
+        return;
+    if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &dating.visitor))
+        mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
+    (void)mount_picture_publish(mount);
+}

@@ -1,0 +1,105 @@
+/* shared: mounts with close-to-open consistency. The core decides what is committed and how races end; these files translate
+ * the kernel's requests.
+ *
+ *   shared.c         refreshes, and what follows each step of the view
+ *   shared_calls.c   the kernel's requests that wait for a refresh or a commit
+ *   shared_change.c  changes of names and attributes, which are committed before their reply
+ *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
+ *
+ * Reading. The kernel may cache no names and no attributes, so nothing has to be invalidated. It checks the permissions of a
+ * directory before it looks up, lists or changes a name there, and asks for the directory's attributes each time. That
+ * GETATTR waits for a refresh, and the requests that follow it in the same system call need none. The first component of a
+ * path cannot be told from a later one, so each directory of a path costs one refresh.
+ *
+ * Identity. An entry does not say whether a file was written or replaced, so a shared mount stores the file's inode number in
+ * NODE_MOUNT_INODE_XATTR. A version with the same number is the same inode: its pages are dropped only if its bytes differ.
+ * If it is open, it is *behind* until a stat, an open, a write or a lock switches it to the new version. A version with
+ * another number is another inode, and descriptors of the old one keep their bytes.
+ *
+ * Loop only, unless a comment says otherwise. */
+#ifndef NODE_MOUNT_SHARED_H
+#define NODE_MOUNT_SHARED_H
+
+#include "fs/mount/inside.h"
+
+#include <fcntl.h>
+
+struct mount_edit;
+
+/* Borrowed until `done`, which may be called before the function that took the waiter returns. code: 0, or of the replica
+ * library. A failure has been logged. */
+struct mount_shared_waiter {
+    void (*done)(struct mount_shared_waiter *waiter, int code);
+    void *context;
+    /* private */
+    struct node_mount *mount;
+    struct mount_inode *inode;
+    struct replica_link link;
+    struct node_job job;
+};
+
+/* shared.c */
+/* Whether a mount that is being made can be shared. Errors: REFUSED, with mount->message. */
+int mount_shared_check(struct node_mount *mount);
+/* Ends when the picture shows every commit that had returned, on any node, before this call. The caller keeps the mount. */
+void mount_shared_refresh(struct node_mount *mount, struct mount_shared_waiter *waiter);
+/* Any thread. Begins a refresh that nobody waits for, unless there was one a moment ago. */
+void mount_shared_poll(struct node_mount *mount);
+/* A step has changed the view. */
+void mount_shared_stepped(struct node_mount *mount);
+/* Logs why the commit of `path` has failed, because its program gets only an errno. */
+void mount_shared_report(const struct node_mount *mount, const char *path, int code, const uint8_t *result,
+                         size_t n);
+
+/* Any thread. The kernel cannot know where an append will land, so it must not put the data into its pages. Descriptors that
+ * can read are left out, because they could not be mapped. */
+static inline bool mount_shared_bypasses_cache(const struct node_mount *mount,
+                                               const struct fuse_file_info *info)
+{
+    return mount->options.shared && (info->flags & (O_ACCMODE | O_APPEND)) == (O_WRONLY | O_APPEND);
+}
+
+/* shared_calls.c; any thread */
+void mount_shared_calls_install(struct fuse_lowlevel_ops *operations);
+/* `req` is a lookup that has found the inode. */
+void mount_shared_calls_note_lookup(fuse_req_t req, struct mount_inode *inode);
+/* Commits the inode's file, and then calls `reply` on the loop, or fails the request. */
+void mount_shared_calls_publish(fuse_req_t req, struct mount_inode *inode,
+                                void (*reply)(struct node_mount *mount, fuse_req_t req,
+                                              struct mount_inode *inode));
+
+/* shared_change.c */
+/* Takes the edit, and ends it once it is committed. */
+void mount_shared_change_begin(struct mount_edit *edit);
+
+/* shared_files.c */
+enum mount_write {
+    MOUNT_WRITE_DATA,
+    MOUNT_WRITE_APPEND,
+    MOUNT_WRITE_ATTRIBUTES, /* They join the uncommitted data of a file that is open for writing. */
+};
+/* Any thread. These bracket each change of a file that its close will commit. Errors: NOMEM; NOTFOUND (ATTRIBUTES have no data
+ * to join). */
+int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode,
+                                   enum mount_write kind);
+void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *inode);
+/* The file was open for writing when the last node ended. */
+void mount_shared_files_restore(struct node_mount *mount, struct mount_inode *inode);
+/* Any thread. Whether the file has uncommitted changes. Unless is_urgent, those that a close will commit do not count. */
+bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inode *inode, bool is_urgent);
+/* Ends when all that was written to the file before this call is committed. The caller keeps the mount and the inode. */
+void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
+                                struct mount_shared_waiter *waiter);
+/* Switches an open file to the version in the picture. Errors: STALE (it has been removed or replaced), those of
+ * node_files_open. */
+int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *inode);
+/* After a refresh: ends when the open file, its size and the kernel's pages show what other nodes have committed. That commits
+ * the file's own changes first, because they hide those of others. The caller keeps the mount and the inode. */
+void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,
+                               struct mount_shared_waiter *waiter);
+/* Every second: commits logs, and changes that no close will commit. */
+void mount_shared_files_tick(struct node_mount *mount);
+/* Any thread. The mount is being freed. */
+void mount_shared_files_close(struct node_mount *mount);
+
+#endif

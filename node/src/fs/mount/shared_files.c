@@ -1,0 +1,355 @@
+/* The files of a shared mount.
+ *
+ * From its first write until a commit that began after its last one, a file has a mount_unpublished. A file has one commit
+ * under way at a time, and callers that come meanwhile share the next one. */
+#include "fs/mount/handles.h"
+#include "fs/mount/notifier.h"
+#include "fs/mount/opened.h"
+#include "fs/mount/session.h"
+#include "fs/mount/shared.h"
+#include "fs/mount/shown.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
+
+struct mount_unpublished {
+    struct replica_link link;
+    struct node_mount *mount;  /* kept while a commit is under way */
+    struct mount_inode *inode; /* held */
+    /* Under the lock of inodes */
+    uint64_t writes_begun, writes_ended;
+    uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
+    bool only_appends;
+    /* Loop only */
+    bool is_committing;
+    uint64_t writes_taken; /* that had ended when the commit began */
+    struct replica_list waiters, next_waiters;
+    char *text; /* of the path, during a commit */
+};
+
+/* Writes */
+
+/* Lock held. NULL: no memory. */
+static struct mount_unpublished *add_file(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct mount_unpublished *file = malloc(sizeof *file);
+    if (file == NULL)
+        return NULL;
+    *file = (struct mount_unpublished){
+        .mount = mount, .inode = inode, .since_ms = node_now_ms(), .only_appends = true};
+    replica_list_append(&mount->shared.unpublished, &file->link);
+    inode->unpublished = file;
+    inode->users++;
+    return file;
+}
+
+int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind)
+{
+    struct mount_unpublished *file;
+    int rv = 0;
+    pthread_mutex_lock(&mount->inodes.lock);
+    file = inode->unpublished;
+    if (kind == MOUNT_WRITE_ATTRIBUTES && (file == NULL || inode->writers == 0))
+        rv = REPLICA_E_NOTFOUND;
+    else if (file == NULL && (file = add_file(mount, inode)) == NULL)
+        rv = REPLICA_E_NOMEM;
+    if (rv == 0) {
+        file->writes_begun++;
+        file->only_appends &= kind != MOUNT_WRITE_DATA;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return rv;
+}
+
+void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    assert(inode->unpublished->writes_ended < inode->unpublished->writes_begun);
+    inode->unpublished->writes_ended++;
+    inode->unpublished->written_ms = node_now_ms();
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_shared_files_restore(struct node_mount *mount, struct mount_inode *inode)
+{
+    if (mount_shared_files_begin_write(mount, inode, MOUNT_WRITE_DATA) == 0)
+        mount_shared_files_end_write(mount, inode);
+}
+
+bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inode *inode, bool is_urgent)
+{
+    bool is_due;
+    pthread_mutex_lock(&mount->inodes.lock);
+    is_due = inode->unpublished != NULL && (is_urgent || inode->writers == 0);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_due;
+}
+
+/* Commits */
+
+static void begin_commit(struct mount_unpublished *file);
+
+/* Returns true if the file has been freed. */
+static bool forget_if_clean(struct mount_unpublished *file)
+{
+    struct mount_inodes *inodes = &file->mount->inodes;
+    bool is_clean;
+    pthread_mutex_lock(&inodes->lock);
+    is_clean = file->writes_begun == file->writes_taken;
+    if (is_clean) {
+        replica_list_remove(&file->mount->shared.unpublished, &file->link);
+        file->inode->unpublished = NULL;
+    }
+    pthread_mutex_unlock(&inodes->lock);
+    if (is_clean) {
+        mount_inodes_leave(inodes, file->inode);
+        free(file);
+    }
+    return is_clean;
+}
+
+static void wake_all(struct replica_list *waiters, int code)
+{
+    struct mount_shared_waiter *waiter;
+    while ((waiter = REPLICA_ITEM(replica_list_pop(waiters), struct mount_shared_waiter, link)) != NULL)
+        waiter->done(waiter, code);
+}
+
+/* The lookup lets the inode take the identity of a file that it was merged with. */
+static void end_commit(struct mount_unpublished *file, int code)
+{
+    struct node_mount *mount = file->mount;
+    struct replica_list waiters = file->waiters, next_waiters = file->next_waiters;
+    file->waiters = (struct replica_list){0};
+    file->is_committing = false;
+    free(file->text);
+    file->text = NULL;
+    if (code == 0)
+        (void)mount_lookup_at(mount, file->inode, NULL);
+    if (code == 0 && forget_if_clean(file))
+        wake_all(&next_waiters, 0);
+    else if (next_waiters.n > 0)
+        begin_commit(file);
+    wake_all(&waiters, code);
+    mounts_let_go(mount);
+}
+
+static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_unpublished *file = context;
+    if (!final)
+        return;
+    mount_shared_report(file->mount, file->text, code, result, n);
+    end_commit(file, code);
+}
+
+/* A file that has no name any more has nothing to commit. Its writes have failed, or end with it. */
+static void request_commit(struct mount_unpublished *file)
+{
+    struct node_mount *mount = file->mount;
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
+    int rv = mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
+    if (rv == 0)
+        node_request(mount->node, &request, on_committed, file);
+    else
+        end_commit(file, rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE ? 0 : rv);
+}
+
+static void begin_commit(struct mount_unpublished *file)
+{
+    struct node_mount *mount = file->mount;
+    assert(!file->is_committing);
+    file->is_committing = true;
+    file->waiters = file->next_waiters;
+    file->next_waiters = (struct replica_list){0};
+    pthread_mutex_lock(&mount->inodes.lock);
+    file->writes_taken = file->writes_ended;
+    file->since_ms = node_now_ms();
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mounts_keep(mount);
+    file->text = malloc(REPLICA_PATH_MAX + 1);
+    if (file->text == NULL)
+        end_commit(file, REPLICA_E_NOMEM);
+    else
+        request_commit(file);
+}
+
+void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
+                                struct mount_shared_waiter *waiter)
+{
+    struct mount_unpublished *file;
+    assert(mounts_is_on_loop(mount)); /* Only the loop frees a mount_unpublished. */
+    pthread_mutex_lock(&mount->inodes.lock);
+    file = inode->unpublished;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (file == NULL) {
+        waiter->done(waiter, 0);
+        return;
+    }
+    replica_list_append(&file->next_waiters, &waiter->link);
+    if (!file->is_committing)
+        begin_commit(file);
+}
+
+/* Without a close */
+
+/* Lock held. A file without writers has had a store into a mapping after its close, or a failed commit. */
+static bool is_idle(const struct mount_unpublished *file, uint64_t now_ms)
+{
+    if (file->is_committing ||
+        file->since_ms + (file->inode->writers > 0 || file->writes_taken > 0 ? IDLE_MS : 0) >= now_ms)
+        return false;
+    return file->inode->writers == 0 || file->only_appends || file->written_ms + IDLE_MS < now_ms;
+}
+
+static struct mount_unpublished *find_idle(struct node_mount *mount, uint64_t now_ms)
+{
+    struct mount_unpublished *idle = NULL;
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (is_idle(file, now_ms)) {
+            idle = file;
+            replica_list_remove(&mount->shared.unpublished, &file->link); /* The next search is short. */
+            replica_list_append(&mount->shared.unpublished, &file->link);
+            break;
+        }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return idle;
+}
+
+static void on_swept(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    if (!final)
+        return;
+    mount_shared_report(mount, "", code, result, n);
+    mount->shared.is_sweeping = false;
+    mount->shared.swept_ms = node_now_ms();
+    mounts_let_go(mount);
+}
+
+/* Changes through the API, and those that an earlier mount has left, would hide what other nodes commit at their paths. */
+static void sweep(struct node_mount *mount, uint64_t now_ms)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view};
+    bool has_writers;
+    pthread_mutex_lock(&mount->inodes.lock);
+    has_writers = mount->shared.unpublished.n > 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (has_writers || mount->shared.is_sweeping || now_ms < mount->shared.swept_ms + IDLE_MS ||
+        view == NULL || replica_view_info(view)->dirty == 0 ||
+        replica_view_info(view)->commit != REPLICA_COMMIT_NONE)
+        return;
+    mount->shared.is_sweeping = true;
+    mounts_keep(mount);
+    node_request(mount->node, &request, on_swept, mount);
+}
+
+void mount_shared_files_tick(struct node_mount *mount)
+{
+    const uint64_t now_ms = node_now_ms();
+    struct mount_unpublished *file;
+    if (mount->picture == NULL || mount->state == MOUNT_OPENING || mount->mounts->leaving)
+        return;
+    while ((file = find_idle(mount, now_ms)) != NULL)
+        begin_commit(file);
+    sweep(mount, now_ms);
+}
+
+void mount_shared_files_close(struct node_mount *mount)
+{
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        free(file);
+}
+
+/* What other nodes have written */
+
+/* The file is returned to the caller. NULL: it is not open. */
+static struct node_file *keep_open_file(struct node_mount *mount, const struct mount_inode *inode)
+{
+    struct node_file *file;
+    pthread_mutex_lock(&mount->inodes.lock);
+    file = inode->file;
+    if (file != NULL)
+        node_files_keep(file);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file;
+}
+
+int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_version version;
+    struct node_file *file;
+    int rv;
+    replica_version_init(&version);
+    rv = mount_lookup_at(mount, inode, &version);
+    file = rv == 0 && inode->is_behind ? keep_open_file(mount, inode) : NULL;
+    if (file != NULL) {
+        rv = node_file_switch(file, &version.entry);
+        inode->is_behind = rv != 0 && rv != REPLICA_E_EXISTS;
+        if (rv == 0) {
+            mount_handles_update_source(mount, inode);
+            mount_pages_drop(mount, inode);
+        }
+        node_files_release(&file);
+    }
+    replica_version_close(&version);
+    return rv == REPLICA_E_EXISTS ? 0 : rv;
+}
+
+static struct mount_shared_waiter *waiter_of_job(struct node_job *job)
+{
+    return (struct mount_shared_waiter *)((char *)job - offsetof(struct mount_shared_waiter, job));
+}
+
+static void run_page_drop(struct node_job *job)
+{
+    const struct mount_shared_waiter *waiter = waiter_of_job(job);
+    struct replica_buffer notices;
+    replica_buffer_init(&notices);
+    mount_notifier_add_inode(&notices, waiter->inode->number, true);
+    mount_session_notify(waiter->mount, &notices);
+    replica_buffer_close(&notices);
+}
+
+static void end_page_drop(struct node_job *job)
+{
+    struct mount_shared_waiter *waiter = waiter_of_job(job);
+    waiter->done(waiter, 0);
+}
+
+/* A file that was removed keeps its bytes. Nobody waits for the drops of mount_pages_drop, so one more follows them. */
+static void on_own_changes(struct mount_shared_waiter *first, int code)
+{
+    struct mount_shared_waiter *waiter = first->context;
+    struct node_workers *notifier = node_get_notifier(waiter->mount->node);
+    free(first);
+    if (code == 0 && (code = mount_shared_files_catch_up(waiter->mount, waiter->inode)) == REPLICA_E_STALE)
+        code = 0;
+    if (code != 0 || notifier == NULL || waiter->inode->drops == 0) {
+        waiter->done(waiter, code);
+        return;
+    }
+    waiter->job = (struct node_job){.run = run_page_drop, .done = end_page_drop};
+    node_workers_submit(notifier, &waiter->job);
+}
+
+void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,
+                               struct mount_shared_waiter *waiter)
+{
+    struct mount_shared_waiter *first = malloc(sizeof *first);
+    if (first == NULL) {
+        waiter->done(waiter, REPLICA_E_NOMEM);
+        return;
+    }
+    waiter->mount = mount;
+    waiter->inode = inode;
+    *first = (struct mount_shared_waiter){.done = on_own_changes, .context = waiter};
+    mount_shared_files_publish(mount, inode, first);
+}

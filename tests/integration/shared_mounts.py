@@ -1,0 +1,89 @@
+"""Three nodes that each have a shared mount of one volume."""
+import contextlib
+import ctypes
+import itertools
+import json
+import os
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from remora import Cluster
+from test_mount import mounted
+
+AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE = -100, 1, 2
+
+libc = ctypes.CDLL(None, use_errno=True)
+numbers = itertools.count()
+
+
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def write(path, data, mode="wb"):
+    with open(path, mode) as file:
+        file.write(data)
+
+
+def rename2(source, target, flags):
+    if libc.renameat2(AT_FDCWD, os.fsencode(source), AT_FDCWD, os.fsencode(target), flags) != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def errno_of(function, *arguments):
+    """0 if the call succeeds."""
+    try:
+        function(*arguments)
+    except OSError as error:
+        return error.errno
+    return 0
+
+
+def at_once(function, arguments):
+    """The results of one thread for each argument."""
+    arguments = list(arguments)
+    with ThreadPoolExecutor(len(arguments)) as pool:
+        return list(pool.map(function, arguments))
+
+
+class SharedMounts(unittest.TestCase):
+    """The tests of a class share a cluster. Each has a new volume, mounted at self.a, self.b and self.c."""
+
+    NODE_OPTIONS = ()
+    MOUNT_OPTIONS = ()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(3, arguments=cls.NODE_OPTIONS))
+
+    def setUp(self):
+        self.volume = f"v{next(numbers)}"
+        self.cluster[1].cli("volume", "create", self.volume)
+        self.tops = [self.mount(node, f"{self.volume}-{node.name}") for node in self.cluster.nodes]
+        self.a, self.b, self.c = self.tops
+
+    def mount(self, node, name, *options, sub=""):
+        return self.enterContext(mounted(node, self.volume + sub, "--shared", *self.MOUNT_OPTIONS, *options, name=name))
+
+    def open(self, path, flags):
+        fd = os.open(path, flags)
+        self.addCleanup(errno_of, os.close, fd)
+        return fd
+
+    def commits(self):
+        return len(json.loads(self.cluster[1].cli("log", self.volume, "--json", "-n", "10000").stdout)["commits"])
+
+    def logs(self):
+        return "".join(node.tail(1 << 24) for node in self.cluster.nodes)
+
+    @contextlib.contextmanager
+    def without_quorum(self):
+        """Only the node of self.a runs."""
+        for node in self.cluster.nodes[1:]:
+            node.pause()
+        try:
+            yield
+        finally:
+            for node in self.cluster.nodes[1:]:
+                node.resume()

@@ -1,0 +1,112 @@
+"""Random calls run on three shared mounts, each on a random one, and on one local directory. All results must be equal.
+
+REMORA_SEED=S is the first seed. A failure prints the seed that repeats its calls.
+"""
+import hashlib
+import os
+import random
+import stat
+import sys
+import unittest
+
+from remora import scale
+from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, read, rename2, write
+from test_mount import FUSE
+
+STEPS = 200  # per seed, in every mode
+NAMES = "a", "b", "c"  # They are few, so that calls collide.
+SIZES = 0, 5, 300, 5000, 70000, 1100000
+
+
+def describe(path):
+    status = os.lstat(path)
+    if stat.S_ISDIR(status.st_mode):
+        return status.st_mode, sorted(os.listdir(path))
+    if stat.S_ISLNK(status.st_mode):
+        return os.readlink(path)
+    attributes = {name: os.getxattr(path, name) for name in os.listxattr(path)}
+    return status.st_mode, status.st_size, status.st_nlink, attributes, hashlib.sha1(read(path)).hexdigest()
+
+
+def survey(top):
+    """Describes each name, and says which names are one file."""
+    paths = [os.path.join(parent, name) for parent, directories, files in os.walk(top) for name in directories + files]
+    names = {}
+    for path in sorted(paths):
+        names.setdefault(os.lstat(path).st_ino, []).append(os.path.relpath(path, top))
+    return {tuple(same): describe(f"{top}/{same[0]}") for same in names.values()}
+
+
+def overwrite(path, data, offset):
+    with open(path, "r+b") as file:
+        file.seek(offset)
+        file.write(data)
+
+
+def replace(path, data, temporary):
+    """Renames the file while it is open, and writes to it afterwards."""
+    with open(temporary, "wb", buffering=0) as file:
+        file.write(data)
+        os.rename(temporary, path)
+        file.write(b"after")
+
+
+def draw(rng):
+    """The description of a call, and a function that makes it under a root."""
+    p, q = ("/".join(rng.choices(NAMES, k=rng.choice((1, 1, 2, 2, 3)))) for _ in range(2))
+    data = rng.randbytes(rng.choices(SIZES, (2, 6, 4, 3, 2, 0.3))[0])
+    offset, mode = rng.randrange(6000), rng.choice((0o755, 0o700, 0o750))
+    calls = {"write": (6, lambda top: write(f"{top}/{p}", data)),
+             "create": (2, lambda top: write(f"{top}/{p}", data, "xb")),
+             "append": (3, lambda top: write(f"{top}/{p}", data, "ab")),
+             "overwrite": (3, lambda top: overwrite(f"{top}/{p}", data, offset)),
+             "replace": (2, lambda top: replace(f"{top}/{p}", data, f"{top}/temporary")),
+             "truncate": (2, lambda top: os.truncate(f"{top}/{p}", offset)),
+             "mkdir": (6, lambda top: os.mkdir(f"{top}/{p}")),
+             "rmdir": (2, lambda top: os.rmdir(f"{top}/{p}")),
+             "unlink": (5, lambda top: os.unlink(f"{top}/{p}")),
+             "rename": (6, lambda top: os.rename(f"{top}/{p}", f"{top}/{q}")),
+             "noreplace": (2, lambda top: rename2(f"{top}/{p}", f"{top}/{q}", RENAME_NOREPLACE)),
+             "exchange": (2, lambda top: rename2(f"{top}/{p}", f"{top}/{q}", RENAME_EXCHANGE)),
+             "link": (3, lambda top: os.link(f"{top}/{p}", f"{top}/{q}", follow_symlinks=False)),
+             "symlink": (1, lambda top: os.symlink(q, f"{top}/{p}")),
+             "chmod": (2, lambda top: os.chmod(f"{top}/{p}", mode)),
+             "setxattr": (1, lambda top: os.setxattr(f"{top}/{p}", "user.x", data[:5])),
+             "describe": (8, lambda top: describe(f"{top}/{p}"))}
+    name = rng.choices(list(calls), [weight for weight, _ in calls.values()])[0]
+    return f"{name} {p} {q} {len(data)}", calls[name][1]
+
+
+def outcome(call, top):
+    try:
+        return call(top)
+    except OSError as error:
+        return os.strerror(error.errno)
+
+
+class Differential(SharedMounts):
+    def run_seed(self, seed):
+        rng, steps = random.Random(seed), []
+        local, tops = f"{self.cluster.directory}/local{seed}", [f"{top}/{seed}" for top in self.tops]
+        os.mkdir(local)
+        os.mkdir(tops[0])
+        for step in range(STEPS):
+            (name, call), node = draw(rng), rng.randrange(len(tops))
+            steps.append(f"n{node + 1}: {name}")
+            message = "\n".join(["", *steps[-40:], f"REMORA_SEED={seed}"])
+            self.assertEqual(outcome(call, tops[node]), outcome(call, local), message)
+            if step % 25 == 24:
+                self.assertEqual(survey(rng.choice(tops)), survey(local), message)
+
+    def test_programs_cannot_tell_three_mounts_from_one_directory(self):
+        self.maxDiff = None
+        first = int(os.environ.get("REMORA_SEED", 1))
+        for seed in range(first, first + int(os.environ.get("REMORA_SEEDS", scale(1, 60)))):
+            self.run_seed(seed)
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

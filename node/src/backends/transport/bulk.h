@@ -60,10 +60,10 @@ struct node_bulk_peer {
     unsigned idle_n;         /* of them, those that wait for a parcel */
     unsigned failures;       /* since a piece was last carried */
     bool opening;            /* a stream has no connection yet; only one at a time */
-    bool late;               /* … and has none for so long that no parcel is to wait for it */
-    bool fast;               /* the last piece was: one more stream may help */
-    bool is_distant;         /* The TCP window, not a core, limits one connection. */
-    bool has_ticket;         /* for the one that is being opened */
+    bool late; /* No parcel waits for that stream, because it is slow to connect or follows a failure. */
+    bool fast; /* the last piece was: one more stream may help */
+    bool is_distant; /* The TCP window, not a core, limits one connection. */
+    bool has_ticket; /* for the one that is being opened */
     uint8_t ticket[NODE_BULK_TICKET_SIZE];
     uint64_t retry_ms; /* after a failure no stream is opened before */
     uint64_t used_ms;

@@ -2,8 +2,9 @@
  *
  *   no stream ──parcel──▶ opening ──seal──▶ carrying ──nothing to carry for a while──▶ no stream
  *
- * A failure ends a stream in either state, and no other is opened for some time: until then parcels go over
- * the data channel. While more parcels wait for a fast peer than it has idle streams, one more stream is opened.
+ * A failure ends a stream in either state, and no other is opened for some time. Parcels use the data channel until the
+ * next stream is established: if they waited for each retry, the receiver's requests would expire, and the swarm would
+ * measure the wait as a slow link. While more parcels wait for a fast peer than it has idle streams, one more stream is opened.
  *
  * A run can occupy its stream for a second, so the stream sends waiting single pieces before each chunk of a run.
  * Their amount is limited, and streams take parcels in order otherwise, so single pieces cannot starve a run.
@@ -373,6 +374,11 @@ static int push(struct node_bulk *bulk, struct node_bulk_peer *peer, struct node
     if (atomic_load(&bulk->stopping) || peer->late || peer->queue.n >= PARCELS_MAX ||
         (peer->streams_n == 0 && peer->used_ms < peer->retry_ms))
         return REPLICA_E_UNAVAILABLE;
+    if (peer->streams_n == 0 && peer->failures > 0) {
+        start_stream(bulk, peer);
+        peer->late = peer->opening;
+        return REPLICA_E_UNAVAILABLE;
+    }
     node_bulk_peer_append(peer, parcel);
     grow(bulk, peer);
     if (peer->streams_n == 0) { /* nobody would carry it. It is the only one: see node_bulk_peer */

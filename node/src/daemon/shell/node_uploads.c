@@ -366,8 +366,10 @@ static void send_frame(struct upload *upload)
 static void check_waiting(void *context)
 {
     struct node *node = context;
-    for (size_t n = node->uploads.waiting.n; n > 0; n--) /* An upload may wait again. */
-        send_frame(REPLICA_ITEM(replica_list_pop(&node->uploads.waiting), struct upload, waiting));
+    struct replica_list due = node->uploads.waiting;
+    node->uploads.waiting = (struct replica_list){0}; /* The first upload that waits again sets the timer. */
+    while (due.n > 0)
+        send_frame(REPLICA_ITEM(replica_list_pop(&due), struct upload, waiting));
 }
 
 static void limit_passed(void *context)

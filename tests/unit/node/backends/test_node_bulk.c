@@ -148,9 +148,20 @@ static int open_deaf_port(uint16_t *ret_port)
     return fd;
 }
 
-/* What waits comes back, and no more is taken for a while. */
+static unsigned count_failures(const struct end *sender)
+{
+    struct node_bulk *bulk = sender->transport->bulk;
+    unsigned failures;
+    pthread_mutex_lock(&bulk->lock);
+    failures = REPLICA_ITEM(bulk->peers.first, struct node_bulk_peer, link)->failures;
+    pthread_mutex_unlock(&bulk->lock);
+    return failures;
+}
+
+/* The waiting parcel comes back, and no later parcel waits for a retry. */
 static void a_closed_port_gives_parcels_back(void **state)
 {
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
     struct parcels all = {0};
     struct end a, b;
     uint16_t port;
@@ -164,7 +175,9 @@ static void a_closed_port_gives_parcels_back(void **state)
     post_surely(&a, &b, &all, 1, PIECE);
     wait_ended(&all, 1);
     assert_int_equal(atomic_load(&all.back), 1);
-    assert_int_equal(post(&a, &b, &all, 1, 1), REPLICA_E_UNAVAILABLE);
+    for (; count_failures(&a) < 2 && node_now_ms() < deadline; usleep(10000))
+        assert_int_equal(post(&a, &b, &all, 1, 1), REPLICA_E_UNAVAILABLE);
+    assert_int_equal(count_failures(&a), 2);
     assert_int_equal(received(&b, DATA), 0);
     close_pair(&a, &b);
     close(deaf);

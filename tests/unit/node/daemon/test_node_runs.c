@@ -282,6 +282,25 @@ static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
     expect_bytes(target.store.contents, &content, data);
 }
 
+/* The queue is still full when it is checked for two waiting uploads, so it has to be checked again. */
+static void several_uploads_wait_for_the_data_channel(void **state)
+{
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    (void)state;
+    target.end.options.handler.on_piece = NULL;
+    open_shells(NO_CHUNK);
+    sem_init(&target.node.mover_slots, 0, 0); /* The target stops reading. */
+    upload(&target, 0, CHUNKS / 2);
+    upload(&target, CHUNKS / 2, CHUNKS / 2);
+    for (unsigned ms = 0; ms < 20 /* several checks */ && node_now_ms() < deadline; usleep(1000)) {
+        run_posts();
+        ms = source.node.uploads.waiting.n == 2 ? ms + 1 : 0;
+    }
+    assert_int_equal(source.node.uploads.waiting.n, 2);
+    sem_post(&target.node.mover_slots);
+    wait_for_chunks(&target, CHUNKS);
+}
+
 static int write_then_break(void *context, const struct gossip_principal *from,
                             const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
@@ -619,6 +638,7 @@ int main(void)
         SHELLS(a_run_may_be_plain),
         SHELLS(a_slow_run_is_reported_in_parts),
         SHELLS(a_run_uses_the_data_channel_with_a_short_queue),
+        SHELLS(several_uploads_wait_for_the_data_channel),
         SHELLS(a_run_continues_when_its_connection_fails),
         SHELLS(a_missing_chunk_ends_the_run),
         SHELLS(a_missing_chunk_of_a_derived_content_is_fetched),

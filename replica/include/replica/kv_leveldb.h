@@ -37,6 +37,11 @@ const struct replica_kv_leveldb_dropped *replica_kv_leveldb_dropped(const struct
  * to cache_size. Any thread. */
 uint64_t replica_kv_leveldb_memory(const struct replica_kv *kv);
 
+/* Compacts a database that is smaller than its write buffer, if enough was written since the last compaction. LevelDB keeps
+ * every overwritten and deleted record, in memory and in its log file, until the buffer is full, which takes hours under a
+ * light load. A call may rewrite the whole database, so call it only every few minutes. Any thread. */
+void replica_kv_leveldb_tidy(struct replica_kv *kv);
+
 /* Whether a call on it has met damage since it was opened. Any thread. */
 bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv);
 

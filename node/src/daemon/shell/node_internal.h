@@ -285,6 +285,7 @@ struct node {
     struct node_limit upload_limit, download_limit;
     bool map_syncing, map_sync_again; /* again: asked for while one was under way */
     bool compacting;
+    uint64_t tidied_ms;
 
     /* drafts */
     uint64_t first_draft; /* of this life */
@@ -435,6 +436,8 @@ void node_derived_look(struct node *node); /* every second */
 void node_derived_close(struct node *node);
 /* node_map.c */
 void node_map_sync(struct node *node);
+/* Every few minutes, it frees what the databases and the allocator keep unused. */
+void node_map_tidy(struct node *node, uint64_t now_ms);
 
 /* node_damage.c */
 void node_damage_init(struct node *node);

@@ -24,6 +24,7 @@ static void on_tick(void *context)
     node_flush_look(node);
     node_space_reopen(node);
     node_damage_look(node);
+    node_map_tidy(node, now_ms);
     node_purge_check(node);
     node_space_tell(node, now_ms);
     node_uncommitted_check(node, NULL);

@@ -26,9 +26,10 @@
 /* After so many deletions the database is compacted as a whole. LevelDB compacts only where something is
  * written, so it would keep what was cut from the beginning of a log for ever. For a large database the
  * number is a share of its records: so compacting it never costs more than what was written meanwhile. */
-#define DELETED_MAX   100000
-#define DELETED_SIZE  100 /* estimated size of a record with its key */
-#define DELETED_SHARE 4
+#define DELETED_MAX    100000
+#define DELETED_SIZE   100 /* estimated size of a record with its key */
+#define DELETED_SHARE  4
+#define TIDY_BYTES_MIN (256 << 10) /* Fewer written bytes are not worth a compaction. */
 
 struct level {
     struct replica_kv base;
@@ -42,7 +43,9 @@ struct level {
     struct leveldb_sync sync;
     struct leveldb_wipe wipe;
     struct replica_kv_leveldb_dropped dropped;
-    atomic_ulong deleted; /* since the last compaction */
+    size_t write_buffer_size;
+    atomic_ulong deleted;     /* records since the last compaction */
+    _Atomic uint64_t written; /* bytes since then */
     /* The code of the first write or sync that failed; 0: none did. */
     atomic_int failed;
     atomic_bool damaged; /* something that was read was damaged */
@@ -150,6 +153,7 @@ static int level_write(struct replica_kv *kv, const struct replica_kv_batch *bat
     leveldb_snapshot_end_write(&level->snapshots);
     leveldb_writebatch_destroy(operations.batch);
     atomic_fetch_add(&level->deleted, operations.deleted);
+    atomic_fetch_add(&level->written, batch->bytes.size);
     return remember_failure(level, remember_damage(level, convert_error(message)));
 }
 
@@ -182,6 +186,14 @@ static void delete_unpinned_tables(struct level *level)
     leveldb_compact_range(level->db, "", 0, "", 0);
 }
 
+static void compact_all(struct level *level)
+{
+    atomic_store(&level->deleted, 0);
+    atomic_store(&level->written, 0);
+    leveldb_compact_range(level->db, NULL, 0, NULL, 0);
+    atomic_store(&level->compacted_epoch, leveldb_snapshot_begin_epoch(&level->snapshots));
+}
+
 static void level_compact(struct replica_kv *kv)
 {
     struct level *level = (struct level *)kv;
@@ -189,11 +201,8 @@ static void level_compact(struct replica_kv *kv)
     if (atomic_load(&level->failed) != 0)
         return;
     delete_unpinned_tables(level);
-    if (deleted < DELETED_MAX || deleted * DELETED_SIZE < size_of_all(level) / DELETED_SHARE)
-        return;
-    atomic_store(&level->deleted, 0);
-    leveldb_compact_range(level->db, NULL, 0, NULL, 0);
-    atomic_store(&level->compacted_epoch, leveldb_snapshot_begin_epoch(&level->snapshots));
+    if (deleted >= DELETED_MAX && deleted * DELETED_SIZE >= size_of_all(level) / DELETED_SHARE)
+        compact_all(level);
 }
 
 static int level_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **ret_cursor)
@@ -392,6 +401,7 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
         return REPLICA_E_NOMEM;
     level->base.ops = &level_ops;
     level->reserve = options->reserve;
+    level->write_buffer_size = options->write_buffer_size;
     leveldb_sync_init(&level->sync);
     leveldb_snapshot_init(&level->snapshots, &level->base, level_cursor_error);
     set_options(level, options);
@@ -418,6 +428,20 @@ uint64_t replica_kv_leveldb_memory(const struct replica_kv *kv)
     uint64_t bytes = value == NULL ? 0 : strtoull(value, NULL, 10);
     leveldb_free(value);
     return bytes;
+}
+
+void replica_kv_leveldb_tidy(struct replica_kv *kv)
+{
+    struct level *level = level_of(kv);
+    const struct replica_space_reserve *reserve = level->reserve;
+    const uint64_t written = atomic_load(&level->written), size = size_of_all(level);
+    if (atomic_load(&level->failed) != 0 || written < TIDY_BYTES_MIN || written < size / DELETED_SHARE ||
+        size > level->write_buffer_size)
+        return;
+    /* A compaction that runs out of space fails the database. It writes the memtable, and then merges it. */
+    if (reserve == NULL ||
+        reserve->available(reserve->context) >= reserve->size + 4 * level->write_buffer_size)
+        compact_all(level);
 }
 
 bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv)

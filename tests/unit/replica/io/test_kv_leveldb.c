@@ -466,6 +466,31 @@ static void what_is_deleted_gives_its_room_back(void **state)
     }
 }
 
+/* Far less is written than the write buffer holds. */
+static void tidying_drops_overwritten_records_from_memory_and_disk(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_kv_leveldb_options options = {
+        .path = fixture->path, .write_buffer_size = 16 << 20, .cache_size = 1 << 20, .open_files_max = 100};
+    struct support_random random = {.state = 6};
+    uint8_t bytes[10000];
+    replica_kv_destroy(&fixture->kv);
+    assert_int_equal(replica_kv_leveldb_open(&options, &fixture->kv, NULL), 0);
+    for (unsigned round = 0; round < 3; round++) {
+        for (unsigned i = 0; i < 100; i++) {
+            support_random_fill(&random, bytes, sizeof bytes);
+            replica_kv_batch_put(&fixture->batch, "a", 1, bytes, sizeof bytes);
+            apply(fixture);
+        }
+        assert_true(replica_kv_leveldb_memory(fixture->kv) > 100 * sizeof bytes);
+        replica_kv_leveldb_tidy(fixture->kv);
+        assert_true(replica_kv_leveldb_memory(fixture->kv) < 10 * sizeof bytes);
+    }
+    assert_true(bytes_below(fixture->path) < 20 * sizeof bytes);
+    assert_int_equal(replica_kv_get(fixture->kv, "a", 1, &fixture->value), 0);
+    assert_memory_equal(fixture->value.data, bytes, sizeof bytes);
+}
+
 static void its_memory_is_told(void **state)
 {
     static const uint8_t bytes[100000];
@@ -521,6 +546,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_start_that_was_cut_off_leaves_nothing, setup_leveldb, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_manifest_is_no_torn_one, setup_leveldb, teardown),
         cmocka_unit_test_setup_teardown(what_is_deleted_gives_its_room_back, setup_leveldb, teardown),
+        cmocka_unit_test_setup_teardown(tidying_drops_overwritten_records_from_memory_and_disk, setup_leveldb,
+                                        teardown),
         cmocka_unit_test_setup_teardown(its_memory_is_told, setup_leveldb, teardown),
         cmocka_unit_test_setup_teardown(syncs_run_beside_writes, setup_leveldb, teardown),
     };

@@ -1,4 +1,5 @@
 """`volume info --space` says why a node keeps its bytes, and who holds them."""
+import contextlib
 import json
 import os
 import unittest
@@ -94,6 +95,22 @@ class Space(unittest.TestCase):
                     self.assertRegex(cluster[1].cli("volume", "info", "v", "--space").stdout, rb"1.0 MiB  open file.* on node cache")
             finally:
                 cache.cli("umount", path)
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_the_views_of_mounts_end_with_them(self):
+        """Each view is gone before the next mount ends, so none waits for the node's periodic cleanup."""
+        with remora.Alone() as node, remora.scratch() as top:
+            node.cli("volume", "create", "v")
+            put(node, "/f", os.urandom(MIB))
+            node.cli("tag", "v", "best")
+            paths = [os.path.join(top, str(i)) for i in range(6)]
+            with contextlib.ExitStack() as stack:
+                for path in paths:
+                    os.mkdir(path)
+                    node.cli("mount", "v@best", path)
+                    stack.callback(node.cli, "umount", path)
+            with node.api() as api:
+                self.assertLessEqual({view["label"].rpartition(":")[2] for view in api.call("view.list")["views"]}, {paths[0]})
 
 
 if __name__ == "__main__":

@@ -28,9 +28,16 @@ static void finish(struct node_mount *mount)
 {
     const struct node_mounts *mounts = mount->mounts;
     assert(mount->state == MOUNT_LIVE || mount->state == MOUNT_DETACHED);
+    const struct replica_id view_id = mount->origin.view;
+    const bool is_view_needed = mount->is_displaced || mounts->leaving; /* by the next mount at this path */
     mount_session_end(mount);
     mounts_unlist(mount);
     mount_remembered_note_served(mounts);
+    /* The voters keep what the view shows for as long as it is open. */
+    const struct replica_view *view =
+        is_view_needed ? NULL : replica_view_find(mounts_views(mounts), &view_id);
+    if (view != NULL)
+        (void)mounts_close_view_if_idle(mounts, view);
 }
 
 /* Behind the reason. */

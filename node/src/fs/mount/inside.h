@@ -270,5 +270,7 @@ void mounts_tell_progress(const struct node_mount *mount, const struct replica_i
 void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n);
 /* Neither changes nor a commit that is under way. */
 bool mounts_view_is_idle(const struct replica_view_info *info);
+/* Requests the close of an idle view that was made for a mount, unless a mount has it. Returns whether it did. */
+bool mounts_close_view_if_idle(const struct node_mounts *mounts, const struct replica_view *view);
 
 #endif

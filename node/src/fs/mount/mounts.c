@@ -229,20 +229,25 @@ static void ignore(void *context, int code, const uint8_t *result, size_t n, boo
     (void) final;
 }
 
-/* What an earlier life left, or a mount that has ended. One at a time: the rest at the next tick. */
+bool mounts_close_view_if_idle(const struct node_mounts *mounts, const struct replica_view *view)
+{
+    const struct replica_view_info *info = replica_view_info(view);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE, .view = info->options.id};
+    uint32_t uid, gid;
+    if (mount_begin_read_label(info->options.label, &uid, &gid) == NULL || !mounts_view_is_idle(info) ||
+        mounts_find_view(mounts, &info->options.id) != NULL)
+        return false;
+    node_request(mounts->node, &request, ignore, NULL);
+    return true;
+}
+
+/* What an earlier life left, or a mount that has ended before its last commit. One at a time: the rest at the next tick. */
 static void close_idle_view(const struct node_mounts *mounts)
 {
     struct replica_views *views = mounts_views(mounts);
-    uint32_t uid, gid;
-    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
-        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE, .view = info->options.id};
-        if (mount_begin_read_label(info->options.label, &uid, &gid) == NULL || !mounts_view_is_idle(info) ||
-            mounts_find_view(mounts, &info->options.id) != NULL)
-            continue;
-        node_request(mounts->node, &request, ignore, NULL);
-        return;
-    }
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++)
+        if (mounts_close_view_if_idle(mounts, replica_view_table_at(views, i)))
+            return;
 }
 
 static bool has_bucket(const struct gossip_peer *peer, const struct replica_id *volume)

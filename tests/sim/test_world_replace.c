@@ -11,6 +11,7 @@
 enum { VOTERS = 3, LOST = 2, SPARE = VOTERS, NODES };
 enum { FEW = 32, FACTOR = 5 };
 enum { STEPS, VISITS, READS, WRITES, MESSAGES, MS, COUNTS };
+enum { IDLE_S = 10 };
 
 static uint64_t reads;
 
@@ -82,8 +83,8 @@ static void add_volume(struct world *world, unsigned number)
     assert_int_equal(world_view_commit(world, 0, &view), 0);
 }
 
-/* Counts from the start of the first change to the end of the last. */
-static void replace_voter(unsigned volumes, uint64_t ret_counts[COUNTS])
+/* Counts from the start of the first change to the end of the last. Returns the visits in an idle second afterwards. */
+static uint64_t replace_voter(unsigned volumes, uint64_t ret_counts[COUNTS])
 {
     struct world_options options;
     uint64_t before[COUNTS];
@@ -104,8 +105,13 @@ static void replace_voter(unsigned volumes, uint64_t ret_counts[COUNTS])
     take_counts(world, ret_counts);
     for (size_t i = 0; i < COUNTS; i++)
         ret_counts[i] -= before[i];
+    world_run_for(world, 2000);
+    const uint64_t visits = world_peer(world, 0)->table.visits;
+    world_run_for(world, IDLE_S * 1000);
+    const uint64_t idle_visits = world_peer(world, 0)->table.visits - visits;
     test_sound(world);
     world_destroy(&world);
+    return idle_visits / IDLE_S;
 }
 
 static void the_counts_per_volume_do_not_grow(void **state)
@@ -114,14 +120,14 @@ static void the_counts_per_volume_do_not_grow(void **state)
                                               "writes", "messages",          "ms"};
     uint64_t few[COUNTS], many[COUNTS];
     (void)state;
-    replace_voter(FEW, few);
-    replace_voter(FEW * FACTOR, many);
+    const uint64_t few_idle = replace_voter(FEW, few), many_idle = replace_voter(FEW * FACTOR, many);
+    assert_in_range(many_idle, 1, 2 * few_idle);
     for (size_t i = 0; i < COUNTS; i++)
         print_message("%s: %llu, %llu\n", NAMES[i], (unsigned long long)few[i], (unsigned long long)many[i]);
     for (size_t i = 0; i < COUNTS; i++)
         if (i != VISITS) /* Quadratic work would grow by FACTOR once more. */
             assert_in_range(many[i], 1, few[i] * FACTOR * 3 / 2);
-    /* The sweeps visit all volumes, but they depend on the time and not on the steps. */
+    /* The sweeps depend on the time and not on the steps. */
     assert_in_range(many[VISITS], 1, 3 * many[STEPS]);
     assert_in_range(many[MS], 1, FEW * FACTOR * 1000 / 8); /* twice the pace of four large volumes a second */
 }

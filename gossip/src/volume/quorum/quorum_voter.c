@@ -327,31 +327,37 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
     return go_on(quorum, attached, volume, event, update);
 }
 
+static int visit_volume(struct gossip_quorum *quorum, struct attached_volume *attached,
+                        const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &attached->id);
+    int rv = 0;
+    if (volume == NULL)
+        return 0;
+    if (volume->configuration.phase != GOSSIP_PHASE_FINAL) /* The leader waits for its reports. */
+        activity_mark(attached);
+    if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME || event->kind == GOSSIP_QUORUM_EVENT_START ||
+        event->kind == GOSSIP_QUORUM_EVENT_REWOUND)
+        rv = quorum_change_follow(quorum, attached, volume, update);
+    if (rv == 0 && !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
+        rv = resign(quorum, attached, event, update);
+    return rv == 0 && is_seated(quorum, volume) ? vote(quorum, attached, volume, event, update) : rv;
+}
+
 int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update)
 {
-    for (size_t i = 0; i < quorum->table->n; i++) {
-        struct attached_volume *attached = quorum->table->items[i];
-        const struct gossip_volume *volume;
-        int rv = 0;
-        if (!concerns_all(event->kind) && !replica_id_equal(&attached->id, &event->volume))
-            continue;
-        if (concerns_all(event->kind) && event->kind != GOSSIP_QUORUM_EVENT_START &&
-            event->kind != GOSSIP_QUORUM_EVENT_DAMAGED && !is_at_work(attached) &&
-            !activity_visits(quorum->table, attached, update))
-            continue;
-        volume = gossip_control_volume(quorum->control, &attached->id);
-        if (volume == NULL)
-            continue;
-        if (event->kind == GOSSIP_QUORUM_EVENT_VOLUME || event->kind == GOSSIP_QUORUM_EVENT_START ||
-            event->kind == GOSSIP_QUORUM_EVENT_REWOUND)
-            rv = quorum_change_follow(quorum, attached, volume, update);
-        if (rv == 0 && !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
-            rv = resign(quorum, attached, event, update);
-        if (rv == 0 && is_seated(quorum, volume))
-            rv = vote(quorum, attached, volume, event, update);
-        if (rv != 0)
-            return rv;
+    const bool skips_none =
+        event->kind == GOSSIP_QUORUM_EVENT_START || event->kind == GOSSIP_QUORUM_EVENT_DAMAGED;
+    int rv = 0;
+    if (!concerns_all(event->kind)) {
+        struct attached_volume *attached = attached_volume_find(quorum->table, &event->volume);
+        return attached == NULL ? 0 : visit_volume(quorum, attached, event, update);
     }
-    return 0;
+    for (size_t i = 0; rv == 0 && i < quorum->table->n; i++) {
+        struct attached_volume *attached = quorum->table->items[i];
+        if (skips_none || is_at_work(attached) || activity_visits(quorum->table, attached, update))
+            rv = visit_volume(quorum, attached, event, update);
+    }
+    return rv;
 }

@@ -1,12 +1,13 @@
 #include "volume/replication/activity.h"
 
+#include "replica/number.h"
 #include "volume/volume_message.h"
 
 #define ACTIVE_SWEEPS 2 /* A mark lasts for at least one whole period between sweeps. */
 
 void activity_begin_step(struct attached_volume_table *table)
 {
-    table->is_sweep = table->n < ACTIVITY_VOLUMES_MIN;
+    table->is_sweep = false;
 }
 
 void activity_begin_timers(struct attached_volume_table *table, uint64_t now_ms)
@@ -15,9 +16,13 @@ void activity_begin_timers(struct attached_volume_table *table, uint64_t now_ms)
         return;
     table->is_sweep = true;
     table->sweep_ms = now_ms + ACTIVITY_SWEEP_MS;
-    for (size_t i = 0; i < table->n; i++)
+    table->sweeps++;
+    const uint64_t slices = replica_min(1 + table->n / ACTIVITY_SLICE_MIN, ACTIVITY_SLICES_MAX);
+    for (size_t i = 0; i < table->n; i++) {
+        table->items[i]->is_swept = (i + table->sweeps) % slices == 0;
         if (table->items[i]->activity > 0)
             table->items[i]->activity--;
+    }
 }
 
 void activity_mark(struct attached_volume *attached)

@@ -1,5 +1,6 @@
 /* Timers, syncs and arriving contents concern all volumes. If each of them visited every volume, work on n volumes would take n² visits.
- * So on a node with many volumes, they visit only the *active* ones, and a *sweep* visits all volumes a few times a second.
+ * So on a node with many volumes, they visit only the *active* ones, and a *sweep* visits the others a few times a second.
+ * With hundreds of volumes each sweep takes only a slice of them, so the cost of an idle node grows slowly too.
  *
  * A volume becomes active by a message or a note about it, and a module keeps it active while it has work there.
  *
@@ -10,8 +11,10 @@
 
 #include "volume/replication/attached_volume.h"
 
-#define ACTIVITY_VOLUMES_MIN 16 /* With fewer volumes, every step is a sweep. */
+#define ACTIVITY_VOLUMES_MIN 16 /* With fewer volumes, every step visits all. */
 #define ACTIVITY_SWEEP_MS    200
+#define ACTIVITY_SLICE_MIN   50 /* volumes */
+#define ACTIVITY_SLICES_MAX  10 /* So every volume is visited within 2 s. */
 
 /* Decides whether the step is a sweep. Only a step that runs the timers of all modules can be one. */
 void activity_begin_step(struct attached_volume_table *table);
@@ -25,7 +28,8 @@ void activity_mark_by_message(struct attached_volume_table *table, const struct 
 static inline bool activity_is_due(const struct attached_volume_table *table,
                                    const struct attached_volume *attached)
 {
-    return table->is_sweep || attached->activity > 0;
+    return table->n < ACTIVITY_VOLUMES_MIN || attached->activity > 0 ||
+           (table->is_sweep && attached->is_swept);
 }
 
 /* Whether an event that concerns all volumes has to visit this one. */

@@ -77,6 +77,7 @@ struct attached_volume {
     const struct replica_secret *secret; /* the table's */
     /* both modules */
     uint8_t activity;            /* activity.h: the sweeps until it is no longer active */
+    bool is_swept;               /* activity.h: the latest sweep includes it */
     struct attached_mark *marks; /* at most MARKS_MAX; for one there is always a place */
     size_t marks_n, marks_capacity;
     struct replica_vector durable; /* held, as of the last sync: what this voter counts of itself */
@@ -125,7 +126,7 @@ struct attached_volume_table {
     size_t n, capacity;
     /* activity.h */
     bool is_sweep;
-    uint64_t sweep_ms, visits;
+    uint64_t sweep_ms, sweeps, visits;
     struct replica_id leaving; /* detached, and its records are being erased; zero: none */
 };
 

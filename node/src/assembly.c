@@ -6,11 +6,11 @@
 #include "daemon/revocation/revoker.h"
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
+#include "gossip/followers.h"
 #include "platform/process/complain.h"
 #include "services/api/api.h"
 #include "services/bench/link.h"
 #include "services/dashboard/dashboard.h"
-#include "services/followers/followers.h"
 #include "services/mirror/mirror.h"
 #include "services/overview/overview.h"
 
@@ -26,7 +26,7 @@ struct parts {
     struct node_dashboard *dashboard; /* NULL without --http */
     struct mirror *mirror;            /* NULL without --hub */
     struct node_api *api;
-    struct node *serving; /* The object of services without state. NULL until the node serves. */
+    struct gossip_followers followers;
 };
 
 static void register_services(struct node *node, struct parts *parts)
@@ -37,7 +37,6 @@ static void register_services(struct node *node, struct parts *parts)
     node_service_register(node, &NODE_FILES_SERVICE, &parts->files);
     node_service_register(node, &NODE_MOUNTS_SERVICE, &parts->mounts);
     node_service_register(node, &NODE_OVERVIEW_SERVICE, &parts->overview);
-    node_service_register(node, &NODE_FOLLOWERS_SERVICE, &parts->serving);
     node_service_register(node, &NODE_DASHBOARD_SERVICE, &parts->dashboard);
     node_service_register(node, &NODE_MIRROR_SERVICE, &parts->mirror);
     node_service_register(node, &NODE_API_SERVICE, &parts->api);
@@ -93,10 +92,26 @@ static int start_with_store(struct node *node, struct parts *parts, char **ret_m
     return rv != 0 ? rv : audit_life_new(&options, &parts->audit);
 }
 
+static bool next_following_mount(void *mounts, size_t *cursor, struct followers_mount *ret_mount)
+{
+    struct node_mount_info mount;
+    while (node_mounts_at(mounts, (*cursor)++, &mount))
+        if (mount.follow != NODE_MOUNT_FOLLOW_OFF) {
+            *ret_mount =
+                (struct followers_mount){mount.view, mount.path, mount.follow_problem, mount.is_warming};
+            return true;
+        }
+    return false;
+}
+
 static int start_serving(struct node *node, struct parts *parts, char **ret_message)
 {
     int rv = node_files_new(node, &parts->files);
-    parts->serving = node;
+    parts->followers = (struct gossip_followers){.rpc = gossip_peer_rpc(node_get_peer(node)),
+                                                 .views = gossip_peer_views(node_get_peer(node)),
+                                                 .next_mount = next_following_mount,
+                                                 .context = parts->mounts};
+    gossip_followers_serve(&parts->followers);
     if (rv == 0)
         rv = node_overview_new(node, &parts->overview);
     if (rv == 0)
@@ -143,7 +158,6 @@ static void end_stage(void *context, enum node_end_stage stage)
             node_api_destroy(&parts->api);
         break;
     case NODE_END_REQUESTS:
-        parts->serving = NULL;
         node_mounts_destroy(&parts->mounts);
         node_files_destroy(&parts->files);
         node_overview_destroy(&parts->overview);

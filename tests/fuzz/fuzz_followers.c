@@ -1,5 +1,5 @@
 /* The messages of `tag --wait`: what decodes is within its limits, and survives a round trip. */
-#include "services/followers/followers.h"
+#include "gossip/followers.h"
 
 #include <assert.h>
 #include <string.h>

@@ -1,9 +1,10 @@
 /* tag.followers: one poll of the mounts that follow a tag, on all nodes. */
 #include "services/api/methods.h"
 
+#include "gossip/followers.h"
 #include "replica/tag.h"
-#include "services/followers/followers.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 
 #define CHECK_MS  10  /* whether the poll has ended */
@@ -27,7 +28,7 @@ static void free_polling(void *state)
 /* 0, or the call is answered. */
 static int start_poll(struct api_call *call, struct polling *polling)
 {
-    struct replica_id tree;
+    struct replica_id id, tree;
     int rv = api_need_map(call, &call->volume_id);
     if (rv != 0)
         return rv;
@@ -36,8 +37,10 @@ static int start_poll(struct api_call *call, struct polling *polling)
                           &tree);
     if (rv == REPLICA_E_NOTFOUND)
         return api_call_fail(call, rv, "the volume has no tag %s", polling->tag);
+    randombytes_buf(&id, sizeof id);
     if (rv == 0)
-        rv = followers_poll_start(api_node(call->api), &polling->poll, &call->volume_id, polling->tag, &tree);
+        rv = gossip_followers_poll(gossip_peer_rpc(api_peer(call)), &polling->poll, &id, &call->volume_id,
+                                   polling->tag, &tree);
     return rv == 0 ? 0 : api_call_fail(call, rv, NULL);
 }
 

@@ -1,0 +1,152 @@
+#include "gossip/followers.h"
+
+#include "replica/tag.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define REPEAT_MS  250
+#define SILENCE_MS 2000 /* The caller polls again, so a slow node only delays the result. */
+
+void followers_code_question(struct replica_codec *c, struct followers_question *question)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &question->id);
+    replica_codec_bytes(c, question->tag.bytes, sizeof question->tag.bytes);
+    replica_codec_id(c, &question->tree);
+    replica_codec_end(c);
+}
+
+void followers_code_report(struct replica_codec *c, struct followers_report *report)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &report->id);
+    replica_codec_uint(c, &report->switched, REPLICA_VIEWS_MAX);
+    replica_codec_uint(c, &report->pending, REPLICA_VIEWS_MAX);
+    replica_codec_uint(c, &report->state, FOLLOWERS_STALLED);
+    replica_codec_text(c, report->path, sizeof report->path);
+    replica_codec_text(c, report->problem, sizeof report->problem);
+    replica_codec_end(c);
+}
+
+static struct replica_hash hash_tag(const struct replica_id *volume, const char *tag)
+{
+    uint8_t bytes[REPLICA_ID_SIZE + REPLICA_TAG_NAME_MAX];
+    const size_t n = strnlen(tag, REPLICA_TAG_NAME_MAX);
+    struct replica_hash hash;
+    memcpy(bytes, volume->bytes, REPLICA_ID_SIZE);
+    memcpy(bytes + REPLICA_ID_SIZE, tag, n);
+    replica_merkle_hash_bytes(bytes, REPLICA_ID_SIZE + n, &hash);
+    return hash;
+}
+
+/* Answering */
+
+static bool follows(const struct replica_view_options *view, const struct replica_hash *tag)
+{
+    if (view->version.kind != REPLICA_VIEW_TAG)
+        return false;
+    const struct replica_hash followed = hash_tag(&view->volume, view->version.text);
+    return memcmp(&followed, tag, sizeof followed) == 0;
+}
+
+/* A mount's problem may date from an earlier version, so warming takes precedence. */
+static enum followers_state state_of(const struct followers_mount *mount,
+                                     const struct replica_view_options *view, const struct replica_id *tree)
+{
+    struct replica_id shown;
+    struct replica_path below;
+    if (replica_tag_of_tree(view->sub, &shown, &below) && replica_id_equal(&shown, tree))
+        return FOLLOWERS_SWITCHED;
+    if (view->flags & REPLICA_VIEW_HELD)
+        return FOLLOWERS_HELD;
+    if (mount->is_warming)
+        return FOLLOWERS_WARMING;
+    return mount->problem[0] != '\0' ? FOLLOWERS_STALLED : FOLLOWERS_BEHIND;
+}
+
+static void count_mount(struct followers_report *report, const struct followers_mount *mount,
+                        enum followers_state state)
+{
+    report->switched += state == FOLLOWERS_SWITCHED;
+    report->pending += state != FOLLOWERS_SWITCHED;
+    if (state <= report->state)
+        return;
+    report->state = state;
+    snprintf(report->path, sizeof report->path, "%s", mount->path);
+    snprintf(report->problem, sizeof report->problem, "%s", state == FOLLOWERS_STALLED ? mount->problem : "");
+}
+
+static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
+{
+    const struct gossip_followers *followers = context;
+    struct followers_question question;
+    struct followers_mount mount;
+    if (REPLICA_DECODE(message->payload, message->size, followers_code_question, &question) != 0)
+        return REPLICA_E_MALFORMED;
+    struct followers_report report = {.id = question.id};
+    for (size_t cursor = 0; followers->next_mount(followers->context, &cursor, &mount);) {
+        const struct replica_view *view = replica_view_find(followers->views, &mount.view);
+        const struct replica_view_options *options = view == NULL ? NULL : &replica_view_info(view)->options;
+        if (options != NULL && follows(options, &question.tag) &&
+            gossip_rpc_permits(followers->rpc, message->from, &options->volume, GOSSIP_RPC_MAY_WRITE))
+            count_mount(&report, &mount, state_of(&mount, options, &question.tree));
+    }
+    GOSSIP_RPC_SEND(update, &message->from->store, GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_REPORT,
+                    followers_code_report, &report, false);
+    return 0;
+}
+
+/* Asking */
+
+static bool encode_question(const struct gossip_rpc_call *call, const struct replica_id *to,
+                            struct replica_buffer *out)
+{
+    struct followers_poll *poll = call->context;
+    (void)to;
+    REPLICA_ENCODE(out, followers_code_question, &poll->question);
+    return true;
+}
+
+static const struct gossip_rpc_kind ASK = {.module = GOSSIP_MODULE_REPLICATION,
+                                           .type = GOSSIP_FOLLOWERS_ASK,
+                                           .audience = GOSSIP_RPC_MEMBERS,
+                                           .features = GOSSIP_FEATURE_LIFETIMES,
+                                           .repeat_ms = REPEAT_MS,
+                                           .encode = encode_question};
+
+int gossip_followers_poll(struct gossip_rpc *rpc, struct followers_poll *poll, const struct replica_id *id,
+                          const struct replica_id *volume, const char *tag, const struct replica_id *tree)
+{
+    poll->question = (struct followers_question){.id = *id, .tag = hash_tag(volume, tag), .tree = *tree};
+    poll->call = (struct gossip_rpc_call){
+        .kind = &ASK, .context = poll, .id = *id, .volume = *volume, .silence_ms = SILENCE_MS};
+    return gossip_rpc_start(rpc, &poll->call);
+}
+
+/* A node that may not read the volume has no mount of it, whatever it claims. */
+static int receive_report(void *context, const struct gossip_message *message, struct gossip_update *update)
+{
+    const struct gossip_followers *followers = context;
+    struct followers_report report;
+    (void)update;
+    if (REPLICA_DECODE(message->payload, message->size, followers_code_report, &report) != 0)
+        return REPLICA_E_MALFORMED;
+    struct gossip_rpc_call *call = gossip_rpc_match(followers->rpc, &ASK, report.id, &message->from->store);
+    if (call == NULL)
+        return 0;
+    if (!gossip_rpc_permits(followers->rpc, message->from, &call->volume, GOSSIP_RPC_MAY_READ))
+        report = (struct followers_report){.switched = 0};
+    return gossip_rpc_accept_copy(call, &message->from->store, &report, sizeof report);
+}
+
+static const struct gossip_rpc_handler HANDLERS[] = {
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_ASK, .receive = receive_question, .survives_failure = true},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_REPORT, .receive = receive_report, .survives_failure = true},
+    {0},
+};
+
+void gossip_followers_serve(struct gossip_followers *followers)
+{
+    gossip_rpc_serve(followers->rpc, HANDLERS, followers);
+}

@@ -404,7 +404,7 @@ static void a_refusal_names_the_lease_and_an_operator_breaks_it(void **state)
     assert_int_equal(ask_voters(&three, GOSSIP_PEER_BREAK_LEASES, "nobody").bytes, 0);
     assert_int_equal(ask_voters(&three, GOSSIP_PEER_BREAK_LEASES, name).bytes, 1);
     assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
-    world_run_for(three.world, LEASE_RENEW_MS + LEASED_MS);
+    world_run_for(three.world, LEASED_MS);
     assert_int_equal(gossip_open_files_state(server, &three.volume, &open), GOSSIP_OPEN_BROKEN);
     assert_true(gossip_open_files_take_broken(gossip_open_files_of(server), &volume));
     assert_false(gossip_open_files_take_broken(gossip_open_files_of(server), &volume));
@@ -413,6 +413,36 @@ static void a_refusal_names_the_lease_and_an_operator_breaks_it(void **state)
     world_open_file(three.world, SERVER, &three.volume, &next);
     world_run_for(three.world, LEASED_MS);
     assert_true(world_open_is_leased(three.world, SERVER, &three.volume, &next));
+    finish(&three);
+}
+
+static int drop_grants(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)from, (void)to;
+    return module == GOSSIP_MODULE_REPLICATION && type == MESSAGE_LEASED;
+}
+
+/* The first notices are lost, and the next renewal is most of a minute away. */
+static void the_holder_of_a_broken_lease_is_told_before_it_renews(void **state)
+{
+    const struct world_options options = options_of(8, NULL);
+    struct test_three three;
+    struct replica_id volume;
+    char name[GOSSIP_NAME_MAX + 1];
+    (void)state;
+    test_three_begin(&three, &options);
+    (void)open_replaced(&three, "model", 1);
+    struct gossip_peer *server = world_peer(three.world, SERVER);
+    gossip_member_name(server->member, &server->self, name);
+    world_network_set_filter(three.world, drop_grants, NULL);
+    assert_int_equal(ask_voters(&three, GOSSIP_PEER_BREAK_LEASES, name).bytes, 1);
+    world_run_for(three.world, 2500);
+    assert_false(gossip_open_files_take_broken(gossip_open_files_of(server), &volume));
+    world_network_set_filter(three.world, NULL, NULL);
+    world_run_for(three.world, 2500);
+    assert_true(gossip_open_files_take_broken(gossip_open_files_of(server), &volume));
+    world_run_for(three.world, 2 * LEASE_RENEW_MS);
+    assert_false(gossip_open_files_take_broken(gossip_open_files_of(server), &volume));
     finish(&three);
 }
 
@@ -583,6 +613,7 @@ int main(void)
         cmocka_unit_test(a_lease_does_not_run_out_while_the_voters_are_paused),
         cmocka_unit_test(a_lease_survives_the_replacement_of_all_voters),
         cmocka_unit_test(a_refusal_names_the_lease_and_an_operator_breaks_it),
+        cmocka_unit_test(the_holder_of_a_broken_lease_is_told_before_it_renews),
         cmocka_unit_test(a_purge_takes_its_own_open_file_and_no_other),
         cmocka_unit_test(a_scoped_node_leases_only_what_it_may_read_and_not_without_bounds),
         cmocka_unit_test(an_expired_file_is_read_through_a_smaller_cache),

@@ -2,10 +2,12 @@
  * Until then it does not report that it is current, so the change of voters waits (quorum_report.c).
  *
  * The holders could not do this themselves: they may be offline, and the new voter cannot verify a file whose version has
- * expired. It asks the voters in turn, and repeats that *pass* until a majority has listed all its leases. */
+ * expired. It asks all voters (cluster/rpc/lists.h) until each has listed its leases or is silent, and repeats that *pass*
+ * until the complete lists are enough. */
 #include "retention/handover.h"
 
 #include "cluster/readers/readers.h"
+#include "cluster/rpc/lists.h"
 #include "replica/mutant.h"
 
 #include <stdlib.h>
@@ -15,13 +17,14 @@
 #define CHECK_MS  100
 
 struct handover {
-    struct gossip_rpc_call call; /* to the voter in hand; its volume is the handover's */
+    struct gossip_rpc_call call; /* Its volume is the handover's. */
     struct replica_link link;
     uint64_t epoch, check_ms, pass_ms;
-    size_t voters_asked, leases_n; /* in this pass; from the voter in hand */
-    gossip_seat_set finished;      /* the voters that have listed all their leases */
-    struct lease_key after;
-    struct replica_vector goal; /* what the voters with leases had applied */
+    struct handover_position {
+        struct lease_key after;
+        size_t leases_n;
+    } positions[GOSSIP_VOTERS_MAX]; /* by target */
+    struct replica_vector goal;     /* what the voters with leases had applied */
 };
 
 static bool is_joining(const struct gossip_retention *retention, const struct gossip_volume *volume)
@@ -58,9 +61,9 @@ static void drop_handover(struct retention_leased *leased, struct handover *hand
 static bool encode_handover_question(const struct gossip_rpc_call *call, const struct replica_id *to,
                                      struct replica_buffer *out)
 {
-    const struct handover_question question = {gossip_rpc_number(call),
-                                               ((const struct handover *)call)->after};
-    (void)to;
+    struct handover_question question = {
+        gossip_rpc_number(call), ((const struct handover *)call)->positions[lists_index(call, to)].after};
+    question.after.volume = call->volume;
     REPLICA_ENCODE(out, leased_wire_handover_question, &question);
     return true;
 }
@@ -72,15 +75,6 @@ static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICAT
                                                     50, /* The voter may not know of the change yet. */
                                                 .repeat_ms = REPEAT_MS,
                                                 .encode = encode_handover_question};
-
-static int ask_voter(struct gossip_retention *retention, struct handover *handover, struct replica_id voter)
-{
-    gossip_rpc_close(&handover->call);
-    handover->call.id = gossip_rpc_id(retention->leased.seed + ++retention->leased.rounds);
-    return gossip_rpc_add(&handover->call, &voter) == NULL
-               ? REPLICA_E_NOMEM
-               : gossip_rpc_start(retention->rpc, &handover->call);
-}
 
 int retention_handover_notify(struct gossip_retention *retention, const struct replica_id *id)
 {
@@ -97,11 +91,15 @@ int retention_handover_notify(struct gossip_retention *retention, const struct r
     handover = calloc(1, sizeof *handover);
     if (handover == NULL)
         return REPLICA_E_NOMEM;
-    handover->call = (struct gossip_rpc_call){.kind = &QUESTION, .volume = *id, .silence_ms = SILENT_MS};
+    handover->call =
+        (struct gossip_rpc_call){.kind = &QUESTION,
+                                 .id = gossip_rpc_id(retention->leased.seed + ++retention->leased.rounds),
+                                 .volume = *id,
+                                 .silence_ms = SILENT_MS};
     handover->epoch = volume->configuration.epoch;
     replica_list_append(&retention->leased.handovers, &handover->link);
     retention->running->update->again = true;
-    return 0;
+    return lists_add_voters(&handover->call, &volume->configuration, &retention->self);
 }
 
 bool retention_handover_is_behind(const struct gossip_retention *retention, const struct replica_id *volume)
@@ -119,30 +117,18 @@ bool retention_handover_is_behind(const struct gossip_retention *retention, cons
 static bool has_enough_lists(const struct gossip_retention *retention, const struct handover *handover,
                              const struct gossip_configuration *configuration)
 {
-    const gossip_seat_set older = readers_older_seats(retention->control, configuration);
-    size_t finished_n = 0, older_n = 0, awaited_n = 0;
+    const gossip_seat_set older = readers_older_seats(retention->control, configuration),
+                          complete = lists_complete(&handover->call, configuration);
+    size_t complete_n = 0, newer_n = 0, awaited_n = 0;
     for (size_t i = 0; i < configuration->voters_n; i++) {
-        if ((handover->finished >> i & 1) != 0)
-            finished_n++;
-        else if ((older >> i & 1) != 0)
-            older_n++;
-        else
-            awaited_n += retention_handover_can_answer(retention, &configuration->voters[i]);
+        const bool is_complete = (complete >> i & 1) != 0, is_newer = is_complete || (older >> i & 1) == 0;
+        complete_n += is_complete;
+        newer_n += is_newer;
+        awaited_n +=
+            is_newer && !is_complete && retention_handover_can_answer(retention, &configuration->voters[i]);
     }
-    return finished_n + older_n > configuration->voters_n / 2 &&
-           (finished_n > (configuration->voters_n - older_n) / 2 || awaited_n == 0);
-}
-
-static int continue_pass(struct gossip_retention *retention, struct handover *handover,
-                         const struct gossip_volume *volume, struct gossip_update *update)
-{
-    const size_t i = handover->voters_asked++;
-    update->again = true;
-    if ((handover->finished >> i & 1) != 0)
-        return 0;
-    handover->after = (struct lease_key){.volume = volume->id};
-    handover->leases_n = 0;
-    return ask_voter(retention, handover, volume->configuration.voters[i]);
+    return lists_are_majority(configuration, complete | older) &&
+           (complete_n > newer_n / 2 || awaited_n == 0);
 }
 
 static int continue_handover(struct gossip_retention *retention, struct handover *handover, uint64_t now_ms,
@@ -154,19 +140,14 @@ static int continue_handover(struct gossip_retention *retention, struct handover
         drop_handover(&retention->leased, handover);
         return 0;
     }
-    if (handover->check_ms == 0 && !REPLICA_MUTANT(LEASES_NOT_HANDED_OVER)) {
+    if (handover->check_ms == 0 && !REPLICA_MUTANT(LEASES_NOT_HANDED_OVER) &&
+        (handover->pass_ms == 0 || !has_enough_lists(retention, handover, &volume->configuration))) {
         if (now_ms < handover->pass_ms) {
             gossip_update_wake(update, handover->pass_ms);
             return 0;
         }
-        if (handover->voters_asked < volume->configuration.voters_n)
-            return continue_pass(retention, handover, volume, update);
-        if (!has_enough_lists(retention, handover, &volume->configuration)) {
-            handover->voters_asked = 0;
-            handover->pass_ms = now_ms + REPEAT_MS;
-            gossip_update_wake(update, handover->pass_ms);
-            return 0;
-        }
+        handover->pass_ms = now_ms + REPEAT_MS;
+        return gossip_rpc_start(retention->rpc, &handover->call);
     }
     if (now_ms >= handover->check_ms) {
         handover->check_ms = now_ms + CHECK_MS;
@@ -228,17 +209,21 @@ int retention_handover_receive_answer(void *context, const struct gossip_message
     const struct replica_volume *volume = attached_volume_replica(retention->table, &handover->call.volume);
     if (answer.has_lease && !replica_id_equal(&answer.lease.list.volume, &handover->call.volume))
         return REPLICA_E_MALFORMED;
-    const bool is_finished = !answer.has_lease || ++handover->leases_n > LEASES_MAX;
-    if (is_finished || volume == NULL || answer.purges_n < replica_purge_state(volume)->records_n) {
-        handover->finished |= (gossip_seat_set)is_finished << (handover->voters_asked - 1);
+    struct handover_position *position = &handover->positions[lists_index(&handover->call, from)];
+    if (!answer.has_lease || position->leases_n >= LEASES_MAX) {
         (void)gossip_rpc_accept(&handover->call, from);
         return 0;
     }
-    handover->goal = answer.applied;
-    handover->after.holder = answer.lease.owner.store;
-    handover->after.id = answer.lease.list.id;
-    const int rv = retention_leased_import(retention, &answer, update);
-    return rv != 0 ? rv : ask_voter(retention, handover, *from);
+    /* An answer to an earlier question is as good as any if it passes the position, because it skips no lease. */
+    const struct lease_key key = {position->after.volume, answer.lease.owner.store, answer.lease.list.id};
+    if (volume == NULL || answer.purges_n < replica_purge_state(volume)->records_n ||
+        retention_leased_compare(&key, &position->after) <= 0)
+        return 0;
+    *position = (struct handover_position){key, position->leases_n + 1};
+    if (replica_vector_join(&handover->goal, &answer.applied) != 0)
+        handover->goal = answer.applied;
+    lists_ask_next(&handover->call, from);
+    return retention_leased_import(retention, &answer, update);
 }
 
 void retention_handover_close(struct retention_leased *leased)

@@ -16,19 +16,25 @@
 #define TICK_MS     1000
 #define PAUSE_MS    10000 /* Of a longer time between two ticks, only this much counts. */
 #define RELEASED_MS 10000
+#define NOTICES_MAX                                                                                          \
+    10 /* of a broken lease, one in each tick. Afterwards the holder learns it when it renews. */
 
 #define KEY_PREFIX "Ol"
 #define KEY_SIZE   (2 + 2 * REPLICA_ID_SIZE + 8)
 
 /* The table */
 
-static int compare_keys(const void *key, const void *item)
+int retention_leased_compare(const struct lease_key *one, const struct lease_key *two)
 {
-    const struct lease_key *one = key, *two = &(*(struct lease *const *)item)->key;
     int order = replica_id_compare(&one->volume, &two->volume);
     if (order == 0)
         order = replica_id_compare(&one->holder, &two->holder);
     return order != 0 ? order : (one->id > two->id) - (one->id < two->id);
+}
+
+static int compare_keys(const void *key, const void *item)
+{
+    return retention_leased_compare(key, &(*(struct lease *const *)item)->key);
 }
 
 static bool find_index(const struct retention_leased *leased, const struct lease_key *key, size_t *ret_at)
@@ -168,6 +174,18 @@ void retention_leased_close(struct retention_leased *leased)
 
 /* Terms */
 
+static void notify_holder(const struct gossip_retention *retention, struct lease *lease,
+                          struct gossip_update *update)
+{
+    const struct lease_answer notice = {.id = lease->key.id, .version = lease->version, .is_broken = true};
+    if (lease->notices == 0 || !gossip_member_is_alive(retention->member, &lease->key.holder) ||
+        REPLICA_MUTANT(LEASE_BROKEN_IN_SILENCE))
+        return;
+    lease->notices--;
+    GOSSIP_RPC_SEND(update, &lease->key.holder, GOSSIP_MODULE_REPLICATION, MESSAGE_LEASED, leased_wire_answer,
+                    &notice, true);
+}
+
 static void end_overdue(struct gossip_retention *retention, struct gossip_update *update)
 {
     struct retention_leased *leased = &retention->leased;
@@ -177,6 +195,7 @@ static void end_overdue(struct gossip_retention *retention, struct gossip_update
         if ((leased->clock_ms < lease->end_ms || REPLICA_MUTANT(LEASE_WITHOUT_END)) &&
             attached_volume_find(retention->table, &lease->key.volume) != NULL) {
             leased->leases[kept++] = lease;
+            notify_holder(retention, lease, update);
             continue;
         }
         empty_lease(retention, lease, false, update);
@@ -284,6 +303,7 @@ int retention_leased_receive(void *context, const struct gossip_message *message
         return rv == REPLICA_E_NOSPACE ? 0 : rv;
     struct lease_answer answer = {.id = list.id, .version = list.version, .is_broken = lease->is_broken};
     lease->version = list.version;
+    lease->notices = list.n > 0 ? lease->notices : 0;
     lease->end_ms = retention->leased.clock_ms + (list.n > 0 ? list.term_ms : RELEASED_MS);
     if (!lease->is_broken)
         rv = replace_files(retention, from, lease, &list, &answer, update);
@@ -377,7 +397,9 @@ uint64_t retention_leased_break(struct gossip_retention *retention, const struct
         if (!replica_id_equal(&lease->key.volume, volume) || (lease->n == 0 && !lease->is_broken) ||
             (strcmp(holder, lease->owner.name) != 0 && strcmp(holder, id) != 0))
             continue;
+        lease->notices = lease->is_broken ? lease->notices : NOTICES_MAX;
         empty_lease(retention, lease, true, update);
+        notify_holder(retention, lease, update);
         broken++;
     }
     return broken;

@@ -165,6 +165,7 @@ struct lease {
     uint64_t version, term_ms;
     uint64_t end_ms; /* by retention_leased.clock_ms */
     bool is_broken;  /* It has no files, and gets none. */
+    uint8_t notices; /* how often its holder may still be told that it is broken, without asking */
     size_t n;
     struct leased_file **files;
 };
@@ -181,6 +182,7 @@ struct retention_leased {
     uint64_t rounds; /* of handovers */
 };
 
+int retention_leased_compare(const struct lease_key *one, const struct lease_key *two);
 /* Every stored lease gets its full term again. Errors: CORRUPT, IO, NOMEM. */
 int retention_leased_load(struct gossip_retention *retention, uint64_t seed);
 void retention_leased_close(struct retention_leased *leased);

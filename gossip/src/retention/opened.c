@@ -317,6 +317,16 @@ static void review_files(struct opened_lease *lease)
     }
 }
 
+/* A voter also says this unasked, so it counts for any version, and after the call has ended. */
+static int note_broken(struct gossip_retention *retention, const struct gossip_principal *from, uint64_t id)
+{
+    REPLICA_LIST_EACH (struct opened_lease, lease, &retention->opened.leases, link)
+        if (gossip_rpc_number(&lease->call) == id && !lease->is_broken &&
+            gossip_rpc_permits(retention->rpc, from, &lease->call.volume, GOSSIP_RPC_HAS_SEAT))
+            return give_up_lease(retention, lease);
+    return 0;
+}
+
 int retention_opened_receive(void *context, const struct gossip_message *message,
                              struct gossip_update *update)
 {
@@ -326,13 +336,12 @@ int retention_opened_receive(void *context, const struct gossip_message *message
     (void)update;
     if (REPLICA_DECODE(message->payload, message->size, leased_wire_answer, &answer) != 0)
         return REPLICA_E_MALFORMED;
+    int rv = answer.is_broken ? note_broken(retention, message->from, answer.id) : 0;
     struct opened_lease *lease =
         (struct opened_lease *)gossip_rpc_match(retention->rpc, &LEASE, gossip_rpc_id(answer.id), from);
-    if (lease == NULL || answer.version != lease->version)
-        return 0;
-    if (answer.is_broken && lease->n > 0)
-        return give_up_lease(retention, lease);
-    const int rv = gossip_rpc_accept_copy(&lease->call, from, &answer, sizeof answer);
+    if (rv != 0 || lease == NULL || answer.version != lease->version)
+        return rv;
+    rv = gossip_rpc_accept_copy(&lease->call, from, &answer, sizeof answer);
     review_files(lease);
     return rv;
 }

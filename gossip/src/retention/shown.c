@@ -10,12 +10,13 @@
  *
  * A node that is alive but does not answer is represented by its previous answer. The voter then frees only versions that
  * had been replaced before the last poll that all nodes answered. */
-#include "retention/retention.h"
+#include "retention/shown.h"
 
 #include "replica/array.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/view_shown.h"
+#include "retention/retention.h"
 #include "runtime/record.h"
 
 #include <assert.h>
@@ -83,19 +84,48 @@ static void code_own(struct replica_codec *c, struct replica_shown *shown)
         shown->own_n = size / REPLICA_ID_SIZE;
 }
 
-/* A decoded entry borrows from the input. */
-static void code_entry(struct replica_codec *c, struct views_entry *entry)
+void retention_shown_code(struct replica_codec *c, struct replica_shown *shown)
 {
     if (replica_codec_is_decoding(c))
-        entry->shown = (struct replica_shown){.own_n = 0};
-    replica_codec_id(c, &entry->volume);
-    replica_codec_uint(c, &entry->shown.kind, REPLICA_SHOWN_KINDS - 1);
-    if (entry->shown.kind == REPLICA_SHOWN_CUT)
-        replica_codec_stamp(c, &entry->shown.stamp);
-    else if (entry->shown.kind == REPLICA_SHOWN_WITH_OWN)
-        code_own(c, &entry->shown);
+        *shown = (struct replica_shown){.own_n = 0};
+    replica_codec_uint(c, &shown->kind, REPLICA_SHOWN_KINDS - 1);
+    if (shown->kind == REPLICA_SHOWN_CUT)
+        replica_codec_stamp(c, &shown->stamp);
+    else if (shown->kind == REPLICA_SHOWN_WITH_OWN)
+        code_own(c, shown);
     else
-        replica_codec_vector(c, &entry->shown.vector);
+        replica_codec_vector(c, &shown->vector);
+}
+
+static void code_entry(struct replica_codec *c, struct views_entry *entry)
+{
+    replica_codec_id(c, &entry->volume);
+    retention_shown_code(c, &entry->shown);
+}
+
+/* What a view shows */
+
+struct replica_shown retention_shown_snapshot(const struct replica_view_options *options)
+{
+    return replica_view_is_cut(options)
+               ? (struct replica_shown){.kind = REPLICA_SHOWN_CUT, .stamp = options->version.stamp}
+               : (struct replica_shown){.kind = REPLICA_SHOWN_EXACT, .vector = options->vector};
+}
+
+bool retention_shown_basis(const struct replica_view *view, size_t i, struct replica_shown *ret_shown)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_view_basis *bases[REPLICA_VIEW_BASES_MAX];
+    if (replica_view_shown_has_unknown_basis(view) || options->flags & REPLICA_VIEW_RESCUE) {
+        *ret_shown = (struct replica_shown){.kind = REPLICA_SHOWN_UP_TO, .vector = options->vector};
+        return i == 0;
+    }
+    if (i >= replica_view_shown_bases(view, bases) || REPLICA_MUTANT(FREE_WHAT_CHANGES_NEED))
+        return false;
+    *ret_shown =
+        (struct replica_shown){.kind = bases[i]->includes_later ? REPLICA_SHOWN_SINCE : REPLICA_SHOWN_EXACT,
+                               .vector = bases[i]->vector};
+    return true;
 }
 
 /* Answering */
@@ -113,10 +143,9 @@ static void add_entry(struct entries *entries, const struct replica_id *volume, 
     entries->n++;
 }
 
-static void add_cut(struct entries *entries, const struct replica_view_options *options)
+static void add_snapshot(struct entries *entries, const struct replica_view_options *options)
 {
-    const struct views_entry entry = {options->volume,
-                                      {.kind = REPLICA_SHOWN_CUT, .stamp = options->version.stamp}};
+    const struct views_entry entry = {options->volume, retention_shown_snapshot(options)};
     REPLICA_ENCODE(&entries->bytes, code_entry, &entry);
     entries->n++;
 }
@@ -138,19 +167,11 @@ static void add_own(struct entries *entries, const struct replica_view *view)
     entries->n++;
 }
 
-/* The states before its snapshot that a view references. */
 static void add_bases(struct entries *entries, const struct replica_view *view)
 {
-    const struct replica_view_options *options = &replica_view_info(view)->options;
-    const struct replica_view_basis *bases[REPLICA_VIEW_BASES_MAX];
-    const size_t n = replica_view_shown_bases(view, bases);
-    if (replica_view_shown_has_unknown_basis(view) || options->flags & REPLICA_VIEW_RESCUE) {
-        add_entry(entries, &options->volume, REPLICA_SHOWN_UP_TO, &options->vector);
-        return;
-    }
-    for (size_t i = 0; i < n && !REPLICA_MUTANT(FREE_WHAT_CHANGES_NEED); i++)
-        add_entry(entries, &options->volume,
-                  bases[i]->includes_later ? REPLICA_SHOWN_SINCE : REPLICA_SHOWN_EXACT, &bases[i]->vector);
+    struct replica_shown basis;
+    for (size_t i = 0; retention_shown_basis(view, i, &basis); i++)
+        add_entry(entries, &replica_view_info(view)->options.volume, basis.kind, &basis.vector);
 }
 
 struct snapshot {
@@ -183,13 +204,13 @@ static void add_snapshots(struct entries *entries, const struct snapshot *snapsh
         if (i > 0 && !has_own && shows_the_same(options, snapshots[i - 1].options))
             continue;
         if (replica_view_is_cut(options))
-            add_cut(entries, options);
+            add_snapshot(entries, options);
         else if (++added == VOLUME_SNAPSHOTS_MAX)
             add_entry(entries, &options->volume, REPLICA_SHOWN_SINCE, &options->vector);
         else if (added < VOLUME_SNAPSHOTS_MAX && has_own)
             add_own(entries, snapshots[i].view);
         else if (added < VOLUME_SNAPSHOTS_MAX)
-            add_entry(entries, &options->volume, REPLICA_SHOWN_EXACT, &options->vector);
+            add_snapshot(entries, options);
     }
 }
 
@@ -497,19 +518,18 @@ const struct replica_id *retention_shown_older_reader(const struct gossip_retent
 
 /* The snapshots of one volume */
 
-static bool is_listed(const struct retention_shown *shown, const struct replica_shown *entry)
+bool retention_shown_is_listed(const struct replica_shown *list, size_t n, const struct replica_shown *entry)
 {
-    for (size_t i = 0; i < shown->shown_n && entry->kind != REPLICA_SHOWN_WITH_OWN; i++)
-        if (shown->shown[i].kind == entry->kind &&
-            replica_vector_equal(&shown->shown[i].vector, &entry->vector) &&
-            replica_stamp_compare(&shown->shown[i].stamp, &entry->stamp) == 0)
+    for (size_t i = 0; i < n && entry->kind != REPLICA_SHOWN_WITH_OWN; i++)
+        if (list[i].kind == entry->kind && replica_vector_equal(&list[i].vector, &entry->vector) &&
+            replica_stamp_compare(&list[i].stamp, &entry->stamp) == 0)
             return true;
     return false;
 }
 
 static int add_shown(struct retention_shown *shown, struct replica_shown *entry)
 {
-    if (shown->shown_n == SHOWN_MAX || is_listed(shown, entry))
+    if (shown->shown_n == SHOWN_MAX || retention_shown_is_listed(shown->shown, shown->shown_n, entry))
         return 0;
     if (shown->shown_n == SHOWN_MAX - 1)
         *entry = (struct replica_shown){.kind = REPLICA_SHOWN_SINCE, .node = entry->node};

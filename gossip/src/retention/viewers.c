@@ -1,7 +1,7 @@
 /* This poll is separate from that of shown.c, so a report cannot disturb a run that frees history. */
 #include "retention/holdings.h"
 
-#include "replica/view_shown.h"
+#include "retention/shown.h"
 #include "runtime/record.h"
 
 #include <stdio.h>
@@ -44,9 +44,8 @@ static void code_answer(struct replica_codec *c, struct viewers_answer *answer)
 static void code_entry(struct replica_codec *c, struct viewers_entry *entry)
 {
     replica_codec_begin(c);
-    replica_codec_uint(c, &entry->shown.kind, REPLICA_SHOWN_KINDS - 1);
-    replica_codec_vector(c, &entry->shown.vector);
-    replica_codec_stamp(c, &entry->shown.stamp);
+    retention_shown_code(c, &entry->shown);
+    replica_codec_require(c, entry->shown.kind != REPLICA_SHOWN_WITH_OWN); /* It would outlive its message. */
     replica_codec_text(c, entry->label.text, sizeof entry->label.text);
     replica_codec_end(c);
 }
@@ -59,10 +58,9 @@ struct entries {
 };
 
 static void add_entry(struct entries *entries, const struct replica_view_options *options,
-                      enum replica_shown_kind kind, const struct replica_vector *vector)
+                      struct replica_shown shown)
 {
-    struct viewers_entry entry = {
-        .shown = {.kind = kind, .vector = *vector, .stamp = options->version.stamp}};
+    struct viewers_entry entry = {.shown = shown};
     if (entries->bytes.size >= ENTRIES_SIZE_MAX)
         return;
     snprintf(entry.label.text, sizeof entry.label.text, "%s", options->label);
@@ -70,22 +68,13 @@ static void add_entry(struct entries *entries, const struct replica_view_options
     entries->n++;
 }
 
-/* A view shows its snapshot, and the states on which its changes were written. */
 static void add_view(struct entries *entries, const struct replica_view *view)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    const struct replica_view_basis *bases[REPLICA_VIEW_BASES_MAX];
-    const size_t n = replica_view_shown_bases(view, bases);
-    const bool shows_earlier =
-        replica_view_shown_has_unknown_basis(view) || options->flags & REPLICA_VIEW_RESCUE;
-    add_entry(entries, options,
-              replica_view_is_cut(options) ? REPLICA_SHOWN_CUT
-              : shows_earlier              ? REPLICA_SHOWN_UP_TO
-                                           : REPLICA_SHOWN_EXACT,
-              &options->vector);
-    for (size_t i = 0; i < n; i++)
-        add_entry(entries, options, bases[i]->includes_later ? REPLICA_SHOWN_SINCE : REPLICA_SHOWN_EXACT,
-                  &bases[i]->vector);
+    struct replica_shown basis;
+    add_entry(entries, options, retention_shown_snapshot(options));
+    for (size_t i = 0; retention_shown_basis(view, i, &basis); i++)
+        add_entry(entries, options, basis);
 }
 
 /* A rescued copy holds data only on its own node. */
@@ -122,24 +111,15 @@ static int receive_question(void *context, const struct gossip_message *message,
 
 /* Asking */
 
-static bool is_listed(const struct retention_viewers *viewers, const struct replica_shown *shown)
-{
-    for (size_t i = 0; i < viewers->n; i++)
-        if (viewers->shown[i].kind == shown->kind &&
-            replica_vector_equal(&viewers->shown[i].vector, &shown->vector) &&
-            replica_stamp_compare(&viewers->shown[i].stamp, &shown->stamp) == 0)
-            return true;
-    return false;
-}
-
 static int take_entries(struct retention_viewers *viewers, const struct replica_id *node,
                         struct replica_pack_reader reader)
 {
     while (reader.offset < reader.size && viewers->n < VIEWERS_MAX) {
-        struct viewers_entry entry = {.shown.node = *node};
+        struct viewers_entry entry;
         if (REPLICA_READ(&reader, code_entry, &entry) != 0)
             return REPLICA_E_MALFORMED;
-        if (is_listed(viewers, &entry.shown))
+        entry.shown.node = *node;
+        if (retention_shown_is_listed(viewers->shown, viewers->n, &entry.shown))
             continue;
         if (replica_grow(&viewers->shown, viewers->n, &viewers->shown_capacity, sizeof *viewers->shown) !=
                 0 ||

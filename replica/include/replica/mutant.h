@@ -69,6 +69,8 @@
     X(TAG_MINT_WITHOUT_VERDICT, "the creation of a tag is minted only as its verdict says")                  \
     X(TAG_TRUST_OLD_STAMP, "a creation whose verdict may be forgotten is checked for rivals again")          \
     X(REPEAT_FORGOTTEN_COMMIT, "a commit whose id may be forgotten is not reported as unpublished")          \
+    X(LEASE_BROKEN_IN_SILENCE, "a voter tells the holder of a broken lease at once")                         \
+    X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \

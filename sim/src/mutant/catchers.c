@@ -27,6 +27,9 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_TAG_MINT_WITHOUT_VERDICT] = "test_world_lease/a_dead_rival_loses_its_tag_for_good",
     [REPLICA_MUTANT_TAG_TRUST_OLD_STAMP] = "test_world_lease/a_rival_returns_after_its_verdict_is_forgotten",
     [REPLICA_MUTANT_REPEAT_FORGOTTEN_COMMIT] = "test_world_lease/a_forgotten_commit_is_not_published_again",
+    [REPLICA_MUTANT_LEASE_BROKEN_IN_SILENCE] =
+        "test_world_open/the_holder_of_a_broken_lease_is_told_before_it_renews",
+    [REPLICA_MUTANT_IMAGE_WITHOUT_FORGOTTEN] = "test_world_lease/new_voters_know_what_was_forgotten",
     [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
     [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",

@@ -1,6 +1,7 @@
 #include "cluster/readers/readers.h"
 
 #include "cluster/control/control.h"
+#include "cluster/rpc/lists.h"
 #include "replica/array.h"
 #include "replica/mutant.h"
 
@@ -86,16 +87,12 @@ static int receive_list_question(void *context, const struct gossip_message *mes
 
 /* Asking */
 
-static struct list_question next_question(const struct readers_list *list, const struct replica_id *to)
-{
-    return (struct list_question){list->call.id, list->call.volume, list->epoch, list->phase,
-                                  list->from[gossip_rpc_find(&list->call, to) - list->call.targets]};
-}
-
 static bool encode_list_question(const struct gossip_rpc_call *call, const struct replica_id *to,
                                  struct replica_buffer *out)
 {
-    const struct list_question question = next_question(REPLICA_ITEM(call, struct readers_list, call), to);
+    const struct readers_list *list = REPLICA_ITEM(call, struct readers_list, call);
+    const struct list_question question = {call->id, call->volume, list->epoch, list->phase,
+                                           list->from[lists_index(call, to)]};
     REPLICA_ENCODE(out, code_list_question, &question);
     return !control_feature_is_lacking(call->rpc->control, to, GOSSIP_FEATURE_LIFETIMES);
 }
@@ -127,7 +124,7 @@ static int receive_list_page(void *context, const struct gossip_message *message
     if (call == NULL)
         return 0;
     struct readers_list *list = REPLICA_ITEM(call, struct readers_list, call);
-    struct replica_id *position = &list->from[gossip_rpc_find(call, from) - call->targets];
+    struct replica_id *position = &list->from[lists_index(call, from)];
     if (!replica_id_equal(&page.from, position))
         return 0;
     if (!replica_id_is_zero(&page.next) && replica_id_compare(&page.next, position) <= 0)
@@ -143,10 +140,7 @@ static int receive_list_page(void *context, const struct gossip_message *message
         return 0;
     }
     *position = page.next;
-    const struct list_question question = next_question(list, from);
-    gossip_rpc_progress(call, from);
-    GOSSIP_RPC_SEND(update, from, GOSSIP_MODULE_SURVEY, GOSSIP_READERS_LIST, code_list_question, &question,
-                    false);
+    lists_ask_next(call, from);
     return 0;
 }
 
@@ -180,7 +174,6 @@ static struct readers_list *start_handover(struct gossip_readers *readers, const
 {
     const struct gossip_configuration *configuration = &volume->configuration;
     struct readers_list *list = malloc(sizeof *list);
-    bool has_failed = false;
     if (list == NULL)
         return NULL;
     *list = (struct readers_list){.call = {.context = readers, .id = volume->id, .volume = volume->id},
@@ -189,10 +182,8 @@ static struct readers_list *start_handover(struct gossip_readers *readers, const
                                   .take = take_handed_over};
     /* A late page of an earlier change must not count. */
     replica_u64_encode(replica_u64_decode(volume->id.bytes) ^ list->epoch, list->call.id.bytes);
-    for (size_t i = 0; i < configuration->voters_n; i++)
-        if (!replica_id_equal(&configuration->voters[i], &readers->self))
-            has_failed |= gossip_rpc_add(&list->call, &configuration->voters[i]) == NULL;
-    readers->running->update->failed |= has_failed || readers_list_start(readers->rpc, list) != 0;
+    readers->running->update->failed |= lists_add_voters(&list->call, configuration, &readers->self) != 0 ||
+                                        readers_list_start(readers->rpc, list) != 0;
     return list;
 }
 
@@ -201,14 +192,9 @@ static bool has_majority(struct gossip_readers *readers, const struct gossip_vol
 {
     const struct gossip_configuration *configuration = &volume->configuration;
     const gossip_seat_set older = readers_older_seats(readers->rpc->control, configuration);
-    size_t n = 0;
     if (older != 0)
         readers_note(readers, &volume->id, READERS_GAP);
-    for (size_t i = 0; i < configuration->voters_n; i++) {
-        const struct gossip_rpc_target *voter = gossip_rpc_find(&list->call, &configuration->voters[i]);
-        n += voter == NULL /* this store */ || voter->state == GOSSIP_RPC_ANSWERED || (older >> i & 1) != 0;
-    }
-    return n > configuration->voters_n / 2;
+    return lists_are_majority(configuration, lists_complete(&list->call, configuration) | older);
 }
 
 static bool is_next_voter(const struct gossip_configuration *configuration, const struct replica_id *store)

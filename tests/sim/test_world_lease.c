@@ -1,4 +1,5 @@
 /* What voters keep for a writer is a lease (gossip/src/volume/quorum/quorum_lease.c). */
+#include "change_support.h"
 #include "group_support.h"
 #include "tag_support.h"
 
@@ -223,48 +224,112 @@ static int drop_outcomes(void *context, size_t from, size_t to, enum gossip_modu
                : PASS;
 }
 
-/* The commit is published and its file removed, but the writer has heard of neither. Its view commits in the background. */
-static void a_forgotten_commit_is_not_published_again(void **state)
+/* The writer dies before it hears that its commit has succeeded, and the voters then forget the id. Returns its view. */
+static struct replica_id commit_and_be_forgotten(struct test_three *three)
 {
     struct gossip_peer_request open = {
         .kind = GOSSIP_PEER_VIEW_OPEN,
         .view_options = {.sub = {"", 0}, .flags = REPLICA_VIEW_AUTO, .label = "auto"}};
-    struct test_three three;
-    struct replica_buffer read = {0};
     struct replica_id view;
+    open.view_options.volume = three->volume;
+    assert_int_equal(world_call_wait(three->world, world_call_request(three->world, WRITER, &open)), 0);
+    view = replica_view_info(replica_view_find_label(gossip_peer_views(world_peer(three->world, WRITER)),
+                                                     &three->volume, "auto"))
+               ->options.id;
+    test_put_text(three->world, WRITER, &view, "old", "kept");
+    world_network_set_filter(three->world, drop_outcomes, NULL);
+    (void)world_view_commit_start(three->world, WRITER, &view);
+    world_run_for(three->world, 400);
+    world_node_crash(three->world, WRITER, false);
+    world_network_set_filter(three->world, NULL, NULL);
+    test_see(three, 0, "old", "kept");
+    assert_int_equal(world_edit_remove(three->world, 0, &three->views[0], "old"), 0);
+    for (unsigned round = 0; round < 4; round++) {
+        test_publish(three, 0, "file", round % 2 == 0 ? "even" : "odd");
+        for (size_t node = 0; node < VOTERS; node++)
+            assert_int_equal(world_view_reload(three->world, node, &three->views[node]), 0);
+        world_run_for(three->world, 5 * TEST_SHORT_MS);
+    }
+    return view;
+}
+
+static void return_in_doubt(struct test_three *three, struct replica_id view)
+{
+    struct replica_buffer read = {0};
+    world_node_boot(three->world, WRITER);
+    test_converge(three->world, MINUTE_MS);
+    assert_true(replica_view_info(world_view_find(three->world, WRITER, &view))->options.flags &
+                REPLICA_VIEW_HELD);
+    test_expect_text(three->world, WRITER, &view, "old", "kept");
+    assert_int_equal(world_view_commit(three->world, WRITER, &view), REPLICA_E_INDETERMINATE);
+    world_run_for(three->world, 2000);
+    assert_int_equal(world_view_reload(three->world, 0, &three->views[0]), 0);
+    assert_int_equal(world_view_read(three->world, 0, &three->views[0], "old", &read), REPLICA_E_NOTFOUND);
+    assert_int_equal(world_view_commit(three->world, WRITER, &view), 0); /* The user has been told. */
+    test_see(three, 0, "old", "kept");
+    end(three);
+}
+
+/* The commit is published and its file removed, but the writer has heard of neither. Its view commits in the background. */
+static void a_forgotten_commit_is_not_published_again(void **state)
+{
+    struct test_three three;
     (void)state;
     begin(&three, shorten_lease_and_history);
-    open.view_options.volume = three.volume;
-    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &open)), 0);
-    view = replica_view_info(replica_view_find_label(gossip_peer_views(world_peer(three.world, WRITER)),
-                                                     &three.volume, "auto"))
-               ->options.id;
-    test_put_text(three.world, WRITER, &view, "old", "kept");
-    world_network_set_filter(three.world, drop_outcomes, NULL);
-    (void)world_view_commit_start(three.world, WRITER, &view);
-    world_run_for(three.world, 400);
-    world_node_crash(three.world, WRITER, false);
-    world_network_set_filter(three.world, NULL, NULL);
-    test_see(&three, 0, "old", "kept");
-    assert_int_equal(world_edit_remove(three.world, 0, &three.views[0], "old"), 0);
-    for (unsigned round = 0; round < 4; round++) {
-        test_publish(&three, 0, "file", round % 2 == 0 ? "even" : "odd");
-        for (size_t node = 0; node < VOTERS; node++)
-            assert_int_equal(world_view_reload(three.world, node, &three.views[node]), 0);
-        world_run_for(three.world, 5 * TEST_SHORT_MS);
+    return_in_doubt(&three, commit_and_be_forgotten(&three));
+}
+
+static void raise_retention(struct test_three *three)
+{
+    const struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET,
+        .name = "models",
+        .settings = {.has_history = true, .history_ms = 1000 * MINUTE_MS}};
+    assert_int_equal(world_call_wait(three->world, world_cluster_control(three->world, 0, &request)), 0);
+    world_run_for(three->world, 10000); /* until all nodes have the setting */
+}
+
+static void a_longer_retention_brings_no_forgotten_commit_back(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    const struct replica_id view = commit_and_be_forgotten(&three);
+    raise_retention(&three);
+    for (size_t voter = 0; voter < VOTERS; voter++) {
+        world_node_crash(three.world, voter, false);
+        world_node_boot(three.world, voter);
     }
-    world_node_boot(three.world, WRITER);
-    test_converge(three.world, MINUTE_MS);
-    assert_true(replica_view_info(world_view_find(three.world, WRITER, &view))->options.flags &
-                REPLICA_VIEW_HELD);
-    test_expect_text(three.world, WRITER, &view, "old", "kept");
-    assert_int_equal(world_view_commit(three.world, WRITER, &view), REPLICA_E_INDETERMINATE);
-    world_run_for(three.world, 2000);
-    assert_int_equal(world_view_reload(three.world, 0, &three.views[0]), 0);
-    assert_int_equal(world_view_read(three.world, 0, &three.views[0], "old", &read), REPLICA_E_NOTFOUND);
-    assert_int_equal(world_view_commit(three.world, WRITER, &view), 0); /* The user has been told. */
-    test_see(&three, 0, "old", "kept");
-    end(&three);
+    return_in_doubt(&three, view);
+}
+
+/* The new voter gets an image, because the log has been truncated. */
+static void new_voters_know_what_was_forgotten(void **state)
+{
+    enum { SPARE = 5 };
+    struct world_options options;
+    struct test_three three;
+    (void)state;
+    world_options_default(&options);
+    options.nodes = options.candidates = SPARE + 1;
+    options.configure = shorten_lease_and_history;
+    test_three_begin(&three, &options);
+    world_node_crash(three.world, SPARE, true);
+    uint64_t epoch = test_configuration(&three, 0)->epoch;
+    const struct test_roles roles = test_roles_of(&three, options.nodes);
+    if (roles.voters[0] >= VOTERS || roles.voters[1] >= VOTERS || roles.voters[2] >= VOTERS) {
+        test_change_ask(&three, 0, (const size_t[]){0, 1, 2}, VOTERS);
+        test_change_await(&three, 0, ++epoch, GOSSIP_PHASE_FINAL);
+    }
+    const struct replica_id view = commit_and_be_forgotten(&three);
+    raise_retention(&three);
+    world_node_boot(three.world, SPARE);
+    world_run_for(three.world, 20000);
+    test_change_ask(&three, 0, (const size_t[]){SPARE}, 1);
+    test_change_await(&three, 0, ++epoch, GOSSIP_PHASE_FINAL);
+    test_publish(&three, 0, "file", "later");
+    world_run_for(three.world, 5 * TEST_SHORT_MS);
+    return_in_doubt(&three, view);
 }
 
 static bool is_collection_hurried(void *world)
@@ -479,6 +544,8 @@ int main(void)
         cmocka_unit_test(a_commit_gets_the_space_of_a_dead_writer),
         cmocka_unit_test(a_stored_delta_keeps_its_data),
         cmocka_unit_test(a_forgotten_commit_is_not_published_again),
+        cmocka_unit_test(a_longer_retention_brings_no_forgotten_commit_back),
+        cmocka_unit_test(new_voters_know_what_was_forgotten),
         cmocka_unit_test(a_dead_rival_loses_its_tag_for_good),
         cmocka_unit_test(a_rival_returns_after_its_verdict_is_forgotten),
         cmocka_unit_test(voters_finish_a_decided_tag),

@@ -24,6 +24,8 @@ void replica_volume_history_set_floor(struct replica_volume *volume, uint64_t hl
 /* Whether all of the floor's vector is held: then an id that is not known, under a stamp at or below the
  * floor, never was minted and never will be. */
 bool replica_volume_history_is_expired(const struct replica_volume *volume, uint64_t hlc);
+/* Whether the id of a commit with that stamp may have been swept, here or by the giver of an image. */
+bool replica_volume_history_may_be_forgotten(const struct replica_volume *volume, uint64_t hlc);
 
 /* Remembers where the volume stands now, if that is news and the last time was so long ago. At most
  * REPLICA_TIMES_MAX are kept; the older, the rarer. Under a clock that was set back nothing is remembered for
@@ -39,9 +41,9 @@ uint64_t replica_volume_history_next_time(const struct replica_volume *volume, u
 /* Begins a sweep, if it would take anything that none before it took; it may go on once the log is durable.
  * seq: states before this place need not be whole any more; contents_seq (≥ seq): nor their contents be kept:
  * who holds deltas by the log must find what it names, so for others' sake no later than it begins. Neither
- * goes beyond the last checkpoint. */
+ * goes beyond the last checkpoint. ids_span: the hlc distance below the floor within which commit ids are kept. */
 bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uint64_t contents_seq,
-                                struct replica_kv_batch *log);
+                                uint64_t ids_span, struct replica_kv_batch *log);
 /* From this place on states are whole, with the contents that they name, as far as this node has heard
  * from the voters (replica/horizon.h). */
 uint64_t replica_volume_whole_from(const struct replica_volume *volume);
@@ -52,10 +54,9 @@ int replica_volume_summaries(const struct replica_volume *volume, uint64_t befor
                                           const struct replica_delta *delta),
                              void *context);
 bool replica_volume_is_sweeping(const struct replica_volume *volume);
-/* A bounded piece of it; what earlier steps wrote must be applied. ids_hlc: known ids whose stamps are not
- * above it go. AGAIN until 0. */
-int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t *reads,
-                         struct replica_kv_batch *log, struct replica_kv_batch *map);
+/* A bounded piece of it; what earlier steps wrote must be applied. AGAIN until 0. */
+int replica_volume_sweep(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log,
+                         struct replica_kv_batch *map);
 
 /* A volume that is gone for good, and has no replica_volume any more, leaves the map; once that is durable,
  * it leaves the log. A bounded piece for each call, from position on (caller-owned, empty at first): AGAIN

@@ -29,6 +29,8 @@ struct replica_image {
     uint64_t hlc_high;
     uint64_t last_commit_ms;
     uint64_t floor; /* removals up to this hlc may have been forgotten */
+    uint64_t
+        ids_from; /* it has the ids of all commits with this hlc or a higher one; 0: of those above the floor */
 };
 void replica_image_give_description(const struct replica_volume *volume, struct replica_image *ret_image);
 void replica_image_code(struct replica_codec *c, struct replica_image *image);

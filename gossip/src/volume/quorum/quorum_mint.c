@@ -11,7 +11,6 @@
 #include "replica/history.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
-#include "volume/replication/trim.h"
 
 #include <assert.h>
 
@@ -242,7 +241,7 @@ static int serve(struct gossip_quorum *quorum, struct attached_volume *attached,
     if (refused.code == 0)
         return mint(quorum, attached, configuration, writer, asked, update);
     refused.may_be_forgotten = refused.code == REPLICA_E_EXPIRED &&
-                               trim_may_have_forgotten(quorum->replication, attached, asked->hlc) &&
+                               replica_volume_history_may_be_forgotten(attached->volume, asked->hlc) &&
                                !REPLICA_MUTANT(REPEAT_FORGOTTEN_COMMIT);
     QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &refused, false);
     return 0;

@@ -60,32 +60,23 @@ static uint64_t find_past(const struct gossip_replication_options *options,
     return by_size > by_age ? by_size : by_age;
 }
 
-bool trim_may_have_forgotten(const struct gossip_replication *replication,
-                             const struct attached_volume *attached, uint64_t hlc)
-{
-    const uint64_t floor = replica_volume_state(attached->volume)->floor;
-    return hlc <= floor && floor - hlc >= replica_hlc_from_ms(retention_of(replication, attached).history_ms);
-}
-
 static int sweep_some(struct gossip_replication *replication, struct attached_volume *attached,
                       uint64_t past_seq, uint64_t views_seq, const struct gossip_replication_event *event,
                       struct gossip_update *update)
 {
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const uint64_t limit = replica_hlc_from_ms(retention_of(replication, attached).history_ms);
+    const uint64_t ids_span = replica_hlc_from_ms(retention_of(replication, attached).history_ms);
     struct attached_trim *trim = &attached->trim;
     int rv;
     if (event->time.now_ms >= trim->giving_until_ms && !trim->is_archiving &&
         replica_volume_sweep_begin(attached->volume, past_seq < views_seq ? past_seq : views_seq, past_seq,
-                                   &update->log))
+                                   ids_span, &update->log))
         trim->sweep_batch = event->batch;
     if (!replica_volume_is_sweeping(attached->volume) || attached->synced < trim->sweep_batch)
         return 0;
     gossip_update_wake(update, trim->sweep_at_ms);
     if (event->time.now_ms < trim->sweep_at_ms)
         return 0;
-    rv = replica_volume_sweep(attached->volume, state->swept_floor > limit ? state->swept_floor - limit : 0,
-                              &update->reads, &update->log, &update->map);
+    rv = replica_volume_sweep(attached->volume, &update->reads, &update->log, &update->map);
     trim->sweep_at_ms = event->time.now_ms + SWEEP_STEP_MS;
     gossip_update_wake(update, trim->sweep_at_ms);
     return rv == REPLICA_E_AGAIN ? 0 : rv;

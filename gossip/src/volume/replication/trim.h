@@ -9,10 +9,6 @@
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update);
 
-/* Whether the id of a commit with that stamp may have been forgotten here. */
-bool trim_may_have_forgotten(const struct gossip_replication *replication,
-                             const struct attached_volume *attached, uint64_t hlc);
-
 /* A node that may read the volume has asked about it. Its history is not freed early while an older version does so. */
 void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
                       const struct replica_id *store, uint64_t now_ms);

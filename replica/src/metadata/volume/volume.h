@@ -118,8 +118,10 @@ struct replica_volume {
     struct replica_vector checkpoint;            /* applied as of the last one written */
     struct volume_time times[REPLICA_TIMES_MAX]; /* oldest first */
     size_t times_n;
-    uint64_t behind_since_ms;        /* the clock says less than the newest of them; 0: it does not */
-    uint64_t swept_contents_seq;     /* contents that only states before this place need are not kept */
+    uint64_t behind_since_ms;    /* the clock says less than the newest of them; 0: it does not */
+    uint64_t swept_contents_seq; /* contents that only states before this place need are not kept */
+    uint64_t forgotten_hlc;      /* commit ids up to it may be gone; it never falls, whatever the retention */
+    uint64_t sweep_ids_hlc;      /* the running sweep takes the ids up to it */
     bool sweeping, sweep_unfinished; /* … in an earlier life */
     struct map_sweep sweep;
     struct replica_log_key sweep_ids; /* how far the known ids were looked through; empty: not begun */

@@ -24,6 +24,10 @@ static void code_history(struct replica_codec *c, struct replica_volume *volume)
         replica_codec_uint(c, &volume->times[i].seq, UINT64_MAX);
         replica_codec_uint(c, &volume->times[i].wall_ms, UINT64_MAX);
     }
+    if (replica_codec_has_more(c, volume->forgotten_hlc != state->swept_floor))
+        replica_codec_uint(c, &volume->forgotten_hlc, UINT64_MAX);
+    else if (replica_codec_is_decoding(c))
+        volume->forgotten_hlc = state->swept_floor;
     replica_codec_end_exact(c);
 }
 
@@ -61,6 +65,11 @@ bool replica_volume_history_is_expired(const struct replica_volume *volume, uint
 {
     return hlc <= volume->state.floor &&
            replica_vector_covers(&volume->state.held, &volume->state.floor_vector);
+}
+
+bool replica_volume_history_may_be_forgotten(const struct replica_volume *volume, uint64_t hlc)
+{
+    return hlc <= volume->forgotten_hlc;
 }
 
 /* The time that is missed least when there are too many: the one whose neighbours lie closest together, for

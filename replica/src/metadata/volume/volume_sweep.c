@@ -25,7 +25,7 @@ static uint64_t removals(const struct replica_volume *volume)
 }
 
 bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uint64_t contents_seq,
-                                struct replica_kv_batch *log)
+                                uint64_t ids_span, struct replica_kv_batch *log)
 {
     struct replica_volume_state *state = &volume->state;
     uint64_t floor = removals(volume);
@@ -37,6 +37,11 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
          floor <= state->swept_floor && !volume->sweep_unfinished))
         return false;
     state->swept_seq = seq > state->swept_seq ? seq : state->swept_seq;
+    const uint64_t ids_hlc = floor > ids_span ? floor - ids_span : 0;
+    /* It rises only with the floor, because an image stays valid for as long as its floor does. */
+    if (floor > state->swept_floor)
+        volume->forgotten_hlc = replica_max(volume->forgotten_hlc, ids_hlc);
+    volume->sweep_ids_hlc = replica_min(volume->forgotten_hlc, ids_hlc);
     state->swept_floor = floor > state->swept_floor ? floor : state->swept_floor;
     if (contents_seq > volume->swept_contents_seq)
         volume->swept_contents_seq = contents_seq;
@@ -52,16 +57,15 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
     return true;
 }
 
-static bool may_go(const struct replica_volume *volume, const struct volume_known *known, uint64_t ids_hlc)
+static bool may_go(const struct replica_volume *volume, const struct volume_known *known)
 {
     for (size_t i = 0; i < known->n; i++)
         if (!replica_vector_covers_dot(&volume->state.base, &known->dots[i]))
             return false; /* its delta is in the log, or will be */
-    return known->hlc <= ids_hlc;
+    return known->hlc <= volume->sweep_ids_hlc;
 }
 
-static int sweep_ids(struct replica_volume *volume, uint64_t ids_hlc, size_t *reads,
-                     struct replica_kv_batch *log)
+static int sweep_ids(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log)
 {
     static const struct replica_id none;
     struct replica_log_key *next = &volume->sweep_ids;
@@ -74,7 +78,7 @@ static int sweep_ids(struct replica_volume *volume, uint64_t ids_hlc, size_t *re
     while (replica_scan_next(&scan) && scan.key_n == next->size) {
         struct volume_known known;
         scan.rv = volume_ids_decode(scan.value, scan.value_n, &known);
-        if (scan.rv == 0 && may_go(volume, &known, ids_hlc))
+        if (scan.rv == 0 && may_go(volume, &known))
             replica_kv_batch_delete(log, scan.key, scan.key_n);
     }
     if (scan.rv == REPLICA_E_AGAIN)
@@ -105,8 +109,8 @@ bool replica_volume_is_sweeping(const struct replica_volume *volume)
     return volume->sweeping;
 }
 
-int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t *reads,
-                         struct replica_kv_batch *log, struct replica_kv_batch *map)
+int replica_volume_sweep(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log,
+                         struct replica_kv_batch *map)
 {
     int rv;
     if (!volume->sweeping)
@@ -122,7 +126,7 @@ int replica_volume_sweep(struct replica_volume *volume, uint64_t ids_hlc, size_t
         return rv;
     if (volume->job.active)
         return REPLICA_E_AGAIN; /* it has the totals in hand */
-    rv = sweep_ids(volume, ids_hlc, reads, log);
+    rv = sweep_ids(volume, reads, log);
     if (rv != 0)
         return rv;
     count_history(volume);

@@ -44,6 +44,8 @@ void replica_image_code(struct replica_codec *c, struct replica_image *image)
     replica_codec_uint(c, &image->hlc_high, UINT64_MAX);
     replica_codec_uint(c, &image->last_commit_ms, UINT64_MAX);
     replica_codec_uint(c, &image->floor, UINT64_MAX);
+    if (replica_codec_has_more(c, image->ids_from != 0))
+        replica_codec_uint(c, &image->ids_from, UINT64_MAX);
     replica_codec_end(c);
 }
 
@@ -451,6 +453,9 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     /* Removals that the giver has forgotten are not known here, either. */
     if (image->floor > state->swept_floor)
         state->swept_floor = image->floor;
+    const uint64_t forgotten_hlc = image->ids_from == 0 ? image->floor : image->ids_from - 1;
+    if (forgotten_hlc > volume->forgotten_hlc && !REPLICA_MUTANT(IMAGE_WITHOUT_FORGOTTEN))
+        volume->forgotten_hlc = forgotten_hlc;
     volume->cleaning = true;
     purge_note_image(volume, log);
     volume_history_write(volume, log);

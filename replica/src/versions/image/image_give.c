@@ -18,6 +18,7 @@ void replica_image_give_description(const struct replica_volume *volume, struct 
     ret_image->hlc_high = state->hlc_high;
     ret_image->last_commit_ms = state->last_commit_ms;
     ret_image->floor = state->swept_floor;
+    ret_image->ids_from = volume->forgotten_hlc == state->swept_floor ? 0 : volume->forgotten_hlc + 1;
 }
 
 struct part {

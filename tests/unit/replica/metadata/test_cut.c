@@ -121,9 +121,9 @@ static void forget(struct store *store, uint64_t log_seq, uint64_t swept_seq)
             store_flush(store);
         } while (rv == REPLICA_E_AGAIN);
         assert_int_equal(rv, 0);
-        (void)replica_volume_sweep_begin(store->volume, swept_seq, swept_seq, &store->log);
+        (void)replica_volume_sweep_begin(store->volume, swept_seq, swept_seq, UINT64_MAX, &store->log);
         do {
-            rv = replica_volume_sweep(store->volume, 0, &reads, &store->log, &store->map);
+            rv = replica_volume_sweep(store->volume, &reads, &store->log, &store->map);
             store_flush(store);
         } while (rv == REPLICA_E_AGAIN);
         assert_int_equal(rv, 0);

@@ -341,11 +341,11 @@ static void sweep(struct world *world, struct replica *replica, uint64_t past)
     int rv = REPLICA_E_AGAIN;
     if (replica->shown.any && replica->shown.seq < whole)
         whole = replica->shown.seq;
-    if (!replica_volume_sweep_begin(replica->volume, whole, past, &replica->log))
+    if (!replica_volume_sweep_begin(replica->volume, whole, past, UINT64_MAX, &replica->log))
         return;
     flush(replica);
     while (rv == REPLICA_E_AGAIN) {
-        rv = replica_volume_sweep(replica->volume, 0, &reads, &replica->log, &replica->map);
+        rv = replica_volume_sweep(replica->volume, &reads, &replica->log, &replica->map);
         flush(replica);
     }
     assert_int_equal(rv, 0);

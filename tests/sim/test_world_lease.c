@@ -372,99 +372,6 @@ static struct world_call *vanish_while_tagging(struct test_three *three)
     return call;
 }
 
-static void a_dead_rival_loses_its_tag_for_good(void **state)
-{
-    struct test_three three;
-    struct world_call *lost;
-    (void)state;
-    begin(&three, NULL);
-    lost = vanish_while_tagging(&three);
-    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), REPLICA_E_EXISTS);
-    world_run_for(three.world, MINUTE_MS);
-    expect_proposals(&three, 0);
-    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), 0);
-    world_link_rejoin(three.world, WRITER);
-    assert_int_equal(world_call_wait(three.world, lost), REPLICA_E_EXPIRED);
-    end(&three);
-}
-
-/* Voter 2 goes down, and the others no longer know its version. Verdicts then need a volume with features. */
-static void forget_last_voter(struct test_three *three)
-{
-    const struct replica_id store = world_store(three->world, 2);
-    struct gossip_member_record record;
-    world_node_crash(three->world, 2, true);
-    world_run_for(three->world, 30000);
-    for (size_t node = 0; node < 2; node++)
-        world_node_crash(three->world, node, true);
-    for (size_t node = 0; node < 2; node++)
-        world_node_boot(three->world, node);
-    world_run_for(three->world, 5000);
-    assert_false(gossip_member_find(world_peer(three->world, 0)->member, &store, &record));
-}
-
-static void return_after_forgotten_verdict(bool is_voter_unknown)
-{
-    struct gossip_control_request filler = {.kind = GOSSIP_CONTROL_DECIDE, .attempt = {{0xf1}}};
-    const struct gossip_control *control;
-    struct test_three three;
-    struct world_call *lost;
-    begin(&three, NULL);
-    assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
-    lost = vanish_while_tagging(&three);
-    world_run_for(three.world, MINUTE_MS);
-    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_CREATE), 0);
-    control = gossip_peer_control(world_peer(three.world, 0));
-    for (uint64_t i = 0; i < 1100 /* more outcomes than the log remembers */; i++) {
-        replica_u64_encode(i, &filler.attempt.bytes[8]);
-        filler.base = gossip_control_index(control);
-        assert_int_equal(world_call_wait(three.world, world_cluster_control(three.world, 0, &filler)), 0);
-    }
-    if (is_voter_unknown)
-        forget_last_voter(&three);
-    world_link_rejoin(three.world, WRITER);
-    assert_int_equal(world_call_wait(three.world, lost), REPLICA_E_EXPIRED);
-    if (is_voter_unknown)
-        world_node_boot(three.world, 2);
-    end(&three);
-}
-
-static void a_rival_returns_after_its_verdict_is_forgotten(void **state)
-{
-    (void)state;
-    return_after_forgotten_verdict(false);
-}
-
-static void a_rival_returns_while_a_voter_is_unknown(void **state)
-{
-    (void)state;
-    return_after_forgotten_verdict(true);
-}
-
-/* The verdict to commit is recorded, and the writer is lost before any voter mints. */
-static void voters_finish_a_decided_tag(void **state)
-{
-    struct gossip_control_request decide = {.kind = GOSSIP_CONTROL_DECIDE};
-    const struct commit *commit;
-    struct test_tagging rival;
-    struct test_three three;
-    struct world_call *lost;
-    (void)state;
-    begin(&three, NULL);
-    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &rival);
-    lost = vanish_while_tagging(&three);
-    commit = world_peer(three.world, WRITER)->quorum.commits[0];
-    decide.attempt = commit->id;
-    decide.verdict = commit->stamp.hlc;
-    assert_int_equal(world_call_wait(three.world, world_cluster_control(three.world, 0, &decide)), 0);
-    world_run_for(three.world, MINUTE_MS);
-    expect_proposals(&three, 0);
-    assert_int_equal(test_tag_commit(&three, RIVAL, &rival), REPLICA_E_EXISTS);
-    world_link_rejoin(three.world, WRITER);
-    assert_int_equal(world_call_wait(three.world, lost), 0);
-    end(&three);
-}
-
 static void make_one_voter_older(void *context, size_t node, struct gossip_peer_options *options)
 {
     shorten_lease(context, node, options);
@@ -472,7 +379,7 @@ static void make_one_voter_older(void *context, size_t node, struct gossip_peer_
         options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
 }
 
-/* An older voter would mint the tag whatever the verdict. */
+/* Only the kept proposal excludes rivals then. */
 static void a_tag_is_not_aborted_while_a_voter_is_older(void **state)
 {
     struct test_three three;
@@ -482,22 +389,6 @@ static void a_tag_is_not_aborted_while_a_voter_is_older(void **state)
     lost = vanish_while_tagging(&three);
     world_run_for(three.world, 2 * SHORT_LEASE_MS);
     expect_proposals(&three, 1);
-    world_link_rejoin(three.world, WRITER);
-    assert_int_equal(world_call_wait(three.world, lost), 0);
-    end(&three);
-}
-
-static void a_tag_is_not_aborted_while_a_voter_is_unknown(void **state)
-{
-    struct test_three three;
-    (void)state;
-    begin(&three, make_one_voter_older);
-    assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
-    struct world_call *lost = vanish_while_tagging(&three);
-    forget_last_voter(&three);
-    world_run_for(three.world, 2 * SHORT_LEASE_MS);
-    assert_int_equal(count_proposals(&three, 0), 1);
-    world_node_boot(three.world, 2);
     world_link_rejoin(three.world, WRITER);
     assert_int_equal(world_call_wait(three.world, lost), 0);
     end(&three);
@@ -546,13 +437,8 @@ int main(void)
         cmocka_unit_test(a_forgotten_commit_is_not_published_again),
         cmocka_unit_test(a_longer_retention_brings_no_forgotten_commit_back),
         cmocka_unit_test(new_voters_know_what_was_forgotten),
-        cmocka_unit_test(a_dead_rival_loses_its_tag_for_good),
-        cmocka_unit_test(a_rival_returns_after_its_verdict_is_forgotten),
-        cmocka_unit_test(voters_finish_a_decided_tag),
         cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_older),
         cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),
-        cmocka_unit_test(a_rival_returns_while_a_voter_is_unknown),
-        cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_unknown),
         cmocka_unit_test(the_offer_of_committed_data_lapses_without_a_collection),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

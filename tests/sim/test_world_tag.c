@@ -21,6 +21,47 @@ static void begin_cluster(struct test_three *three, uint64_t seed)
     test_publish(three, 0, "file", "first");
 }
 
+static void make_one_voter_older(void *context, size_t node, struct gossip_peer_options *options)
+{
+    (void)context;
+    if (node == 1)
+        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
+}
+
+/* Tags are then created without conditions. */
+static void begin_mixed_cluster(struct test_three *three, uint64_t seed)
+{
+    struct world_options options;
+    world_options_default(&options);
+    options.seed = seed;
+    options.nodes = 5;
+    options.configure = make_one_voter_older;
+    test_three_begin(three, &options);
+    test_publish(three, 0, "file", "first");
+}
+
+static void exactly_one_of_concurrent_creations_succeeds(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world_call *calls[2];
+        struct test_tagging taggings[2];
+        struct test_three three;
+        begin_cluster(&three, seed);
+        if (seed % 2 == 0)
+            world_node_crash(three.world, 2, false);
+        for (size_t i = 0; i < 2; i++)
+            test_tag_prepare(&three, WRITER + i, REPLICA_TAG_CREATE, &taggings[i]);
+        for (size_t i = 0; i < 2; i++)
+            calls[i] = test_tag_start(&three, WRITER + i, &taggings[i]);
+        const int first = world_call_wait(three.world, calls[0]),
+                  second = world_call_wait(three.world, calls[1]);
+        assert_true(first == 0 || second == 0);
+        assert_int_equal(first + second, REPLICA_E_CONFLICT);
+        test_three_end(&three);
+    }
+}
+
 static void at_most_one_of_concurrent_creations_succeeds(void **state)
 {
     size_t winners = 0;
@@ -30,7 +71,7 @@ static void at_most_one_of_concurrent_creations_succeeds(void **state)
         struct test_tagging taggings[2];
         struct test_three three;
         size_t succeeded = 0;
-        begin_cluster(&three, seed);
+        begin_mixed_cluster(&three, seed);
         if (seed % 2 ==
             0) /* The two others may be split between the rivals, which must not wait for the deadline. */
             world_node_crash(three.world, 2, false);
@@ -71,7 +112,7 @@ static void a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit(
     struct world_call *stamped;
     struct test_three three;
     (void)state;
-    begin_cluster(&three, 1);
+    begin_mixed_cluster(&three, 1);
     test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
     test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
     world_network_set_filter(three.world, drop_mint_of_writer, NULL);
@@ -113,7 +154,7 @@ static void a_stored_creation_blocks_another_before_and_after_it_is_applied(void
     struct world_call *call;
     struct test_three three;
     (void)state;
-    begin_cluster(&three, 1);
+    begin_mixed_cluster(&three, 1);
     test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
     test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
     test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &third);
@@ -134,7 +175,7 @@ static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state
     struct test_tagging again;
     struct test_three three;
     (void)state;
-    begin_cluster(&three, 1);
+    begin_mixed_cluster(&three, 1);
     assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
     world_run_for(three.world, 2000);
     world_link_isolate(three.world, 2);
@@ -286,6 +327,7 @@ static void a_pin_keeps_the_data_of_its_own_version_only(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(exactly_one_of_concurrent_creations_succeeds),
         cmocka_unit_test(at_most_one_of_concurrent_creations_succeeds),
         cmocka_unit_test(a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit),
         cmocka_unit_test(a_stored_creation_blocks_another_before_and_after_it_is_applied),

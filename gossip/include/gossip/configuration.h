@@ -66,6 +66,18 @@ bool gossip_configuration_is_voter(const struct gossip_configuration *configurat
 bool gossip_configuration_counts(const struct gossip_configuration *configuration,
                                  const struct replica_id *store);
 
+/* The voter that decides conditional commits. It stays the same for as long as `minting` does. Borrowed. */
+static inline const struct replica_id *
+gossip_configuration_sequencer(const struct gossip_configuration *configuration)
+{
+    return &configuration->voters[0];
+}
+static inline bool gossip_configuration_is_sequencer(const struct gossip_configuration *configuration,
+                                                     const struct replica_id *store)
+{
+    return replica_id_equal(gossip_configuration_sequencer(configuration), store);
+}
+
 /* A set of seats: bit i is seat i. */
 typedef uint32_t gossip_seat_set;
 /* Whether these seats decide: a majority of the voters, in the joint and the sealed phase one of the next

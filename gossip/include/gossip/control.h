@@ -230,6 +230,8 @@ struct gossip_report {
     uint64_t promised;          /* it mints nothing at or below this hlc */
     /* About how many bytes it still lacks: as long as there are fewer and fewer, the leader is patient */
     uint64_t lacking;
+    /* This voter asks to replace the sequencer. Such a report says nothing else about the seat. */
+    bool claims_sequencer;
 };
 /* Tells the members of the log, this store too if it is one, once everything in it is durable. */
 void gossip_control_report(const struct gossip_control *control, const struct gossip_report *report,

@@ -105,7 +105,8 @@ struct gossip_reloaded {
 /* A COMMIT is answered with struct gossip_committed, and a RELOAD with struct gossip_reloaded (gossip/answer.h).
  * Both send progress answers meanwhile. A failure has a code, and the reason as text.
  * Errors of a COMMIT: UNAVAILABLE, NOSPACE, REFUSED, DELETED, DENIED, BUSY (nothing has happened, and the drafts are
- * kept); INDETERMINATE.
+ * kept); INDETERMINATE. With conditions also CONFLICT: nothing has happened, and this node has applied the commit that
+ * made a condition fail.
  * Errors of a RELOAD: UNAVAILABLE (the old snapshot stays), DELETED. */
 
 #endif

@@ -79,6 +79,9 @@ struct gossip_peer_request {
      * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
      * being deleted, for example with an open view that shows it. Only the module bucket commits a list without a view, in `volume` */
     const struct replica_op_list *ops;
+    /* COMMIT: if not NULL, the commit happens only if these conditions hold (replica/condition.h; borrowed for the step).
+     * Requests that share a commit share their conditions. */
+    const struct replica_buffer *conditions;
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
     /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies

@@ -94,6 +94,7 @@ static int commit_or_reload(struct gossip_peer *peer, const struct gossip_peer_e
                                     .group = request->group.name != NULL ? &request->group : NULL,
                                     .commit_message = &request->message,
                                     .ops = request->ops,
+                                    .conditions = request->conditions,
                                     .at_least = &request->at_least};
     return gossip_quorum_step(&peer->quorum, &e, update);
 }

@@ -15,8 +15,9 @@
 
 #define REPLICA_DELTA_SIZE_MAX (256 * 1024) /* one bounded message: what a probe may have to wait behind */
 /* op list and carried contents; less than a message, by the header */
-#define REPLICA_DELTA_INLINE_MAX (192 * 1024)
-#define REPLICA_CARRIED_MAX      64 /* contents carried in one record */
+#define REPLICA_DELTA_INLINE_MAX    (192 * 1024)
+#define REPLICA_CONDITIONS_SIZE_MAX (48 * 1024) /* They fit into a record beside the largest inline list. */
+#define REPLICA_CARRIED_MAX         64          /* contents carried in one record */
 /* An op list: about 300,000 ops; held in memory while applied. */
 #define REPLICA_OPS_SIZE_MAX ((size_t)64 << 20)
 #define REPLICA_MESSAGE_MAX  1024 /* Bytes of a commit message, so that a page of the log stays small. */
@@ -31,7 +32,7 @@ struct replica_message {
 
 enum replica_tag_action {
     REPLICA_TAG_NONE,
-    REPLICA_TAG_CREATE, /* writes the pointer; voters refuse it if the name is taken */
+    REPLICA_TAG_CREATE, /* writes the pointer; the commit fails if the name is taken */
     REPLICA_TAG_MOVE,   /* writes the pointer, whether the name is taken or not */
     REPLICA_TAG_DELETE,
     REPLICA_TAG_PART, /* only writes or removes a part of a tree; the name may be empty */
@@ -92,6 +93,8 @@ struct replica_delta {
     size_t message_size; /* 0: there is none. */
     struct replica_tag_change tag;
     struct replica_user user;
+    const uint8_t *conditions; /* replica/condition.h; not validated by decoding */
+    size_t conditions_size;    /* 0: the commit is unconditional. */
     size_t carried_n;
     struct replica_carried carried[REPLICA_CARRIED_MAX];
     /* of a delta, zero in a proposal */

@@ -34,7 +34,8 @@
     X(PERM, -25, "operation not permitted on this kind of volume")                                           \
     X(AGAIN, -26, "not finished; call again")                                                                \
     X(CANCELLED, -27, "cancelled")                                                                           \
-    X(LIMIT, -28, "over a limit of the volume")
+    X(LIMIT, -28, "over a limit of the volume")                                                              \
+    X(CONFLICT, -29, "a condition of the commit does not hold; nothing was committed")
 
 enum replica_error {
     REPLICA_OK = 0,

@@ -65,9 +65,19 @@
     X(PROPOSAL_FOR_EVER, "the proposal of a silent writer is released")                                      \
     X(PROPOSAL_WITHOUT_RENEWAL, "a live writer renews the lease of its proposal")                            \
     X(PROPOSAL_IGNORE_PRESSURE, "a commit that needs space ends the leases of dead writers")                 \
-    X(PROPOSAL_END_WITHOUT_VERDICT, "the creation of a tag and a merged commit end only by a verdict")       \
-    X(TAG_MINT_WITHOUT_VERDICT, "the creation of a tag is minted only as its verdict says")                  \
-    X(TAG_TRUST_OLD_STAMP, "a creation whose verdict may be forgotten is checked for rivals again")          \
+    X(PROPOSAL_END_WITHOUT_VERDICT, "a merged commit ends only by a verdict")                                \
+    X(TAG_WITHOUT_CONDITION, "the creation of a tag is a conditional commit")                                \
+    X(TAG_BESIDE_SEQUENCER, "the sequencer decides the creation of a tag by an older writer")                \
+    X(SEQUENCE_ANYWHERE, "only the sequencer mints conditional commits")                                     \
+    X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
+    X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \
+    X(SEQUENCE_WITHOUT_UNAPPLIED, "a commit waits for unapplied deltas that write what its conditions name") \
+    X(SEQUENCE_BY_WRITERS_STAMP, "a conditional commit is stamped above those that were decided before")     \
+    X(SEQUENCE_SPENT_TICKET, "a ticket that was refused is never minted")                                    \
+    X(SEQUENCE_FORGET_TICKETS, "a ticket that was refused stays void after a restart")                       \
+    X(SEQUENCE_FOR_EVER, "a silent sequencer is replaced")                                                   \
+    X(CONFLICT_BEFORE_VISIBLE, "a loser is told once the winner is applied on its node")                     \
+    X(CONFLICT_OF_ANY_TICKET, "a refusal counts only for the writer's latest ticket and epoch")              \
     X(REPEAT_FORGOTTEN_COMMIT, "a commit whose id may be forgotten is not reported as unpublished")          \
     X(LEASE_BROKEN_IN_SILENCE, "a voter tells the holder of a broken lease at once")                         \
     X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \

@@ -80,6 +80,9 @@ int replica_volume_mint(struct replica_volume *volume, const struct replica_acto
                         const uint8_t *proposal, size_t n, uint64_t stamp_hlc, struct replica_kv_batch *log,
                         struct replica_dot *ret_dot, struct replica_buffer *ret_record);
 
+/* Raises hlc_high, as if a delta with that hlc had been stored. */
+void replica_volume_raise_hlc(struct replica_volume *volume, uint64_t hlc, struct replica_kv_batch *log);
+
 /* The newest dot of a store that came here, and what it knows it by: it cannot have forgotten that. Stays
  * when the delta leaves the log. */
 struct replica_minted {

@@ -1,5 +1,5 @@
 /* Delta: array [volume, commit, deps, node, time_ms, op count, byte count, ops (bin) or content, carried
- * (array id, bin …), hlc, dot, proof, message, tag, user]. A record ends before the last items that it lacks, so that every version
+ * (array id, bin …), hlc, dot, proof, message, tag, user, conditions]. A record ends before the last items that it lacks, so that every version
  * packs it to the same bytes: a proposal then has no proof either, nor has a delta of earlier versions. */
 #include "replica/delta.h"
 
@@ -85,11 +85,25 @@ static void read_tag_change(struct replica_pack_reader *reader, struct replica_t
     memcpy(ret_tag->name, name.text, name.size);
 }
 
+/* An item of another type is ignored, like an invalid message. */
+static void read_conditions(struct replica_pack_reader *reader, struct replica_delta *delta)
+{
+    struct replica_pack_reader item = *reader;
+    const uint8_t *list;
+    size_t n;
+    replica_pack_skip(reader);
+    if (replica_pack_read_bin(&item, REPLICA_DELTA_SIZE_MAX, &list, &n) != 0)
+        return;
+    delta->conditions = list;
+    delta->conditions_size = n;
+}
+
 /* The fields that later releases have appended. */
 static void code_additions(struct replica_codec *c, struct replica_delta *delta)
 {
     struct replica_proof no_proof = {0}; /* A delta without its dot must equal its proposal. */
-    const bool has_user = delta->user.is_known, has_tag = has_user || delta->tag.action != REPLICA_TAG_NONE,
+    const bool has_conditions = delta->conditions_size > 0, has_user = has_conditions || delta->user.is_known,
+               has_tag = has_user || delta->tag.action != REPLICA_TAG_NONE,
                has_message = has_tag || delta->message_size > 0;
     if (replica_codec_has_more(c, has_message || delta->dot.seq > 0))
         replica_proof_code(c, replica_codec_is_decoding(c) || delta->dot.seq > 0 ? &delta->proof : &no_proof);
@@ -107,6 +121,12 @@ static void code_additions(struct replica_codec *c, struct replica_delta *delta)
     }
     if (replica_codec_has_more(c, has_user))
         replica_user_code(c, &delta->user);
+    if (replica_codec_has_more(c, has_conditions)) {
+        if (replica_codec_count(c, 1))
+            read_conditions(c->reader, delta);
+        else
+            replica_pack_bin(c->out, delta->conditions, delta->conditions_size);
+    }
 }
 
 static void code_delta(struct replica_codec *c, struct replica_delta *delta)

@@ -349,8 +349,8 @@ static void forget_journal(const struct replica_view *view, struct replica_kv_ba
 int replica_view_commit_stamp(struct replica_view *view, const struct replica_stamp *stamp,
                               struct replica_kv_batch *log)
 {
-    assert(view->info.commit == REPLICA_COMMIT_FROZEN);
-    assert(!replica_stamp_is_zero(stamp));
+    assert(view->info.commit == REPLICA_COMMIT_FROZEN || view->info.commit == REPLICA_COMMIT_STAMPED);
+    assert(stamp->hlc > view->frozen.stamp.hlc); /* Only a conditional commit is stamped again. */
     view->frozen.stamp = *stamp;
     view->info.commit = REPLICA_COMMIT_STAMPED;
     view_refresh_own(view);

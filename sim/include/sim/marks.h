@@ -14,6 +14,9 @@ struct world;
     X(MINTER_DIED, "a coordinator went down while nobody else had its newest dot")                           \
     X(DOT_MINTED_AGAIN, "a dot that no other store had seen was lost, and means something else now")         \
     X(TWO_DOTS, "one commit id has dots of two coordinators")                                                \
+    X(CONDITION_HELD, "a conditional commit was minted")                                                     \
+    X(CONDITION_FAILED, "a conditional commit lost")                                                         \
+    X(SEQUENCER_CHANGED, "a conditional commit was minted after a change of voters or of the sequencer")     \
     X(VOTERS_CHANGED, "other stores became the voters of a volume")                                          \
     X(VOTERS_FORGOTTEN, "a volume has had so many voters that it does not name the first any more")          \
     X(CHANGE_GIVEN_UP, "a change of voters was given up")                                                    \

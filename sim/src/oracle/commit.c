@@ -54,6 +54,7 @@ static void name(struct world *world, struct world_call *call, const struct repl
 {
     call->oracle.commit = call->oracle.part = *id;
     note_causes(world, call, id);
+    *(struct replica_vector *)hash_table_put(&world->oracle->floors, id) = call->oracle.floor;
     world_trace(world, "node %zu: commit %llu is %02x%02x%02x%02x", call->node,
                 (unsigned long long)call->token, id->bytes[0], id->bytes[1], id->bytes[2], id->bytes[3]);
 }
@@ -248,6 +249,8 @@ void commit_answered(struct world *world, struct world_call *call)
     else if (!replica_id_is_zero(&call->oracle.commit)) {
         if (call->code == REPLICA_E_UNAVAILABLE)
             oracle_mark(world, WORLD_MARK_COMMIT_UNAVAILABLE);
+        if (call->code == REPLICA_E_CONFLICT)
+            condition_failed(world, call);
         if (call->code == REPLICA_E_STALE) {
             oracle_mark(world, WORLD_MARK_COMMIT_PAST);
             forget_moves(world, call);

@@ -10,6 +10,7 @@
 static void free_delta(struct delta_seen *delta)
 {
     free(delta->ops);
+    free(delta->conditions);
     free(delta);
 }
 
@@ -80,9 +81,51 @@ static struct delta_seen *describe_delta(const struct replica_delta *delta, size
     seen->writer = delta->node;
     seen->is_catalog = delta->tag.action == REPLICA_TAG_CATALOG;
     hash_proposal(delta, &seen->proposal);
+    if (delta->conditions_size > 0) {
+        seen->conditions = malloc(delta->conditions_size);
+        if (seen->conditions == NULL)
+            abort();
+        seen->conditions_size = delta->conditions_size;
+        memcpy(seen->conditions, delta->conditions, delta->conditions_size);
+    }
     if (delta->ops != NULL)
         copy_ops(seen, delta->ops, delta->ops_size);
     return seen;
+}
+
+/* Whether the sequencer has minted a conditional commit, and lost that dot before anybody had heard of it. It then decides
+ * the commit again. */
+static bool went_with_its_sequencer(struct world *world, const struct delta_seen *seen)
+{
+    for (size_t node = 0; seen->conditions != NULL && !seen->revealed && node < world->oracle->nodes_n;
+         node++) {
+        const struct replica_volume *replica = oracle_replica(world, node, seen->volume);
+        struct replica_vector own = {.n = 0};
+        struct replica_dot dot;
+        (void)replica_vector_set(&own, &seen->dot.actor, seen->dot.seq);
+        if (replica != NULL && replica_volume_find(replica, &seen->stamp.commit, &own, &dot) == 0 &&
+            dot.seq == seen->dot.seq)
+            return false;
+    }
+    return seen->conditions != NULL && !seen->revealed;
+}
+
+/* The sequencer chooses the stamp of a conditional commit, so such a commit has only one dot that is not lost. */
+static void name_again(struct world *world, size_t node, struct delta_seen **first, struct delta_seen *seen)
+{
+    struct delta_seen *before = *first;
+    if (memcmp(&before->proposal, &seen->proposal, sizeof seen->proposal) != 0)
+        world_fail(world, "node %zu stored a commit id that has other ops elsewhere", node);
+    if (seen->lost) {
+        seen->twin = before->twin;
+        before->twin = seen;
+        return;
+    }
+    if (!before->lost && !went_with_its_sequencer(world, before))
+        world_fail(world, "node %zu stored a second dot of a conditional commit", node);
+    before->lost = true;
+    seen->twin = before;
+    *first = seen;
 }
 
 /* Its first dot, or one more. */
@@ -92,6 +135,10 @@ static void name_commit(struct world *world, size_t node, struct delta_seen *see
     assert(seen->twin == NULL);
     if (*first == NULL) {
         *first = seen;
+        return;
+    }
+    if (seen->conditions != NULL) {
+        name_again(world, node, first, seen);
         return;
     }
     /* A recovery mints a catalog commit in two parts if an archive has its additions before its other ops. */
@@ -122,6 +169,7 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
     name_commit(world, node, seen);
     commit_minted(world, node, seen);
     oracle_group_minted(world, node, seen);
+    condition_minted(world, node, seen);
 }
 
 void ledger_stored(struct world *world, size_t node, size_t volume, const struct replica_dot *dot)
@@ -170,7 +218,7 @@ void ledger_refuse(struct world *world, size_t node, const struct replica_id *co
     uint64_t *refused = hash_table_put(&world->oracle->refused, commit);
     *refused = 1;
     for (struct delta_seen *seen = ledger_commit(world->oracle, commit); seen != NULL; seen = seen->twin) {
-        if (!seen->lost && !went_with_its_stamp(world, node, seen))
+        if (!seen->lost && !went_with_its_stamp(world, node, seen) && !went_with_its_sequencer(world, seen))
             world_fail(world, "node %zu gives up a commit, and thaws its drafts, that has a dot", node);
         seen->lost = true;
     }

@@ -25,6 +25,7 @@ struct oracle *oracle_new(size_t nodes)
         (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(struct replica_vector)};
     oracle->causes =
         (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(struct replica_vector)};
+    oracle->floors = oracle->causes;
     oracle->parts = (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = REPLICA_ID_SIZE};
     oracle_control_init(oracle);
     oracle_group_init(oracle);
@@ -46,6 +47,7 @@ void oracle_destroy(struct oracle **ref)
     hash_table_close(&oracle->states);
     hash_table_close(&oracle->views);
     hash_table_close(&oracle->causes);
+    hash_table_close(&oracle->floors);
     hash_table_close(&oracle->parts);
     oracle_control_close(oracle);
     oracle_group_close(oracle);

@@ -47,6 +47,8 @@ struct delta_seen {
     bool lost;
     struct replica_id writer;
     bool is_catalog;
+    uint8_t *conditions; /* owned; NULL: it has none */
+    size_t conditions_size;
     bool is_applied;         /* on any node; only in a world with a bucket */
     struct delta_seen *twin; /* another dot of the same commit id */
 };
@@ -128,6 +130,7 @@ struct oracle {
     struct hash_table states;  /* hash of a volume and a vector → state hash */
     struct hash_table views;   /* view → struct replica_vector that it has shown */
     struct hash_table causes;  /* commit id → struct replica_vector that its view showed when it began */
+    struct hash_table floors;  /* commit id → struct replica_vector that had returned when it began */
     struct acknowledged *acknowledged;
     size_t acknowledged_n, acknowledged_capacity;
     /* Commit id → that of the view's commit before it, for whose callers it goes on */
@@ -192,6 +195,10 @@ void commit_minted(struct world *world, size_t node, const struct delta_seen *de
 void commit_follow(struct world *world, size_t node);
 void commit_started(struct world *world, struct world_call *call);
 void commit_answered(struct world *world, struct world_call *call);
+
+/* condition.c */
+void condition_minted(struct world *world, size_t node, struct delta_seen *commit);
+void condition_failed(struct world *world, const struct world_call *call);
 
 /* group.c */
 void oracle_group_init(struct oracle *oracle);

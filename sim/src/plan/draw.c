@@ -5,16 +5,17 @@
 
 #include "replica/merkle.h"
 
-#define NODES_MIN_DRAWN  3
-#define NODES_MAX_DRAWN  9
-#define OPS_MIN_DRAWN    20
-#define OPS_MAX_DRAWN    100
-#define HISTORY_MS_MAX   20000 /* of what is replaced early, nothing is left in the end */
-#define LOG_BYTES_MAX    6000  /* some ten commits */
-#define STORE_PERCENT    30    /* of the plans have faults of the store of contents */
-#define VERSIONS_PERCENT 8     /* have a growing file of several chunks, which is slow to hash */
-#define GROUPS_PERCENT   35    /* of the plans have group commits */
-#define PURGES_PERCENT   25
+#define NODES_MIN_DRAWN    3
+#define NODES_MAX_DRAWN    9
+#define OPS_MIN_DRAWN      20
+#define OPS_MAX_DRAWN      100
+#define HISTORY_MS_MAX     20000 /* of what is replaced early, nothing is left in the end */
+#define LOG_BYTES_MAX      6000  /* some ten commits */
+#define STORE_PERCENT      30    /* of the plans have faults of the store of contents */
+#define VERSIONS_PERCENT   8     /* have a growing file of several chunks, which is slow to hash */
+#define GROUPS_PERCENT     35    /* of the plans have group commits */
+#define PURGES_PERCENT     25
+#define CONDITIONS_PERCENT 0
 
 enum stream {
     STREAM_SETTINGS = 300,
@@ -27,7 +28,8 @@ enum stream {
     STREAM_GROUPS,
     STREAM_BUCKET,
     STREAM_PURGES,
-    STREAM_KEPT
+    STREAM_KEPT,
+    STREAM_CONDITIONS
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -35,7 +37,7 @@ static bool is_drawn_apart(int kind)
 {
     return kind == STEP_CLONE || kind == STEP_NARROW || kind == STEP_RANGE || kind == STEP_CACHE ||
            kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC || kind == STEP_JOIN ||
-           kind == STEP_CANCEL || kind == STEP_WITHDRAW || (kind >= STEP_TAG && kind <= STEP_PURGE) ||
+           kind == STEP_CANCEL || kind == STEP_WITHDRAW || (kind >= STEP_COMMIT_IF && kind <= STEP_PURGE) ||
            plan_is_bucket_fault((enum plan_kind)kind);
 }
 
@@ -209,6 +211,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_KEPT);
     if (ret_plan->settings[SETTING_HISTORY] != 0 || ret_plan->settings[SETTING_FREES] != 0)
         draw_retention_kept(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_CONDITIONS);
+    if (chance(&drawing, CONDITIONS_PERCENT))
+        draw_conditions(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

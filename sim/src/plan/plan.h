@@ -89,6 +89,7 @@ enum plan_setting {
     X(DOUBLE, "double", 0, 100)                                                                              \
     X(LATE, "late", 0, 100)                                                                                  \
     X(RATE, "rate", 1, 1000000)                                                                              \
+    X(HOW, "how", 0, 2)                                                                                      \
     X(RANKS, "ranks", 1, 256)                                                                                \
     X(RANK, "rank", 0, 255)
 
@@ -123,6 +124,10 @@ enum plan_field {
     X(DELETE, "delete", "a volume is deleted", FIELD_NODE, FIELD_VOLUME)                                     \
     X(UNDELETE, "undelete", "a deleted volume is back", FIELD_NODE, FIELD_VOLUME)                            \
     X(VOTERS, "voters", "a volume gets these voters", FIELD_NODE, FIELD_VOLUME, FIELD_NODES)                 \
+    X(COMMIT_IF, "commit-if", "the view commits under a condition: 0 ordered, 1 unchanged, 2 tree",          \
+      FIELD_NODE, FIELD_VOLUME, FIELD_HOW)                                                                   \
+    X(CLAIM, "claim", "if a file is unchanged, it is written (0) or removed (1), or another is written (2)", \
+      FIELD_NODE, FIELD_VOLUME, FIELD_NAME, FIELD_HOW)                                                       \
     X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \
     X(UNTAG, "untag", "a tag is deleted", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)                              \
     X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \

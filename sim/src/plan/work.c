@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "sim/condition.h"
 #include "sim/purge.h"
 
 #include <assert.h>
@@ -277,6 +278,14 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         break;
     case STEP_COMMIT:
         (void)world_view_commit_start(run->world, node, view);
+        break;
+    case STEP_COMMIT_IF:
+        (void)world_condition_commit_start(run->world, node, view,
+                                           (enum replica_condition_kind)step->values[FIELD_HOW]);
+        break;
+    case STEP_CLAIM:
+        (void)world_condition_claim_start(run->world, node, view, names[step->values[FIELD_NAME]],
+                                          (enum world_claim)step->values[FIELD_HOW]);
         break;
     case STEP_JOIN:
         *joined = join(run, step, node, view);

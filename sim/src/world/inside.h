@@ -257,6 +257,10 @@ struct world_call {
     struct oracle_call oracle;
 };
 
+/* view.c: makes a request about request->view, of a kind that the oracles follow. */
+struct world_call *world_view_ask(struct world *world, size_t node, enum call_kind kind,
+                                  struct gossip_peer_request *request);
+
 /* Two nodes, in one direction, between which anything is other than between all. */
 struct pair {
     uint64_t key;

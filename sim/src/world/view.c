@@ -45,8 +45,8 @@ struct replica_view *world_view_find(const struct world *world, size_t node, con
     return peer == NULL ? NULL : replica_view_find(gossip_peer_views(peer), view);
 }
 
-static struct world_call *start_on_view(struct world *world, size_t node, enum call_kind kind,
-                                        struct gossip_peer_request *request)
+struct world_call *world_view_ask(struct world *world, size_t node, enum call_kind kind,
+                                  struct gossip_peer_request *request)
 {
     struct world_call *call = call_add(world, kind, node);
     struct replica_view *found = world_view_find(world, node, &request->view);
@@ -67,7 +67,7 @@ struct world_call *world_view_commit_start(struct world *world, size_t node, con
 {
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = *view, .message.user = {true, 1000, "user"}};
-    return start_on_view(world, node, CALL_COMMIT, &request);
+    return world_view_ask(world, node, CALL_COMMIT, &request);
 }
 
 struct world_call *world_view_group_commit_start(struct world *world, size_t node,
@@ -76,13 +76,13 @@ struct world_call *world_view_group_commit_start(struct world *world, size_t nod
 {
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = *view, .group = *group, .timeout_ms = timeout_ms};
-    return start_on_view(world, node, CALL_COMMIT, &request);
+    return world_view_ask(world, node, CALL_COMMIT, &request);
 }
 
 struct world_call *world_view_reload_start(struct world *world, size_t node, const struct replica_id *view)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .view = *view};
-    return start_on_view(world, node, CALL_RELOAD, &request);
+    return world_view_ask(world, node, CALL_RELOAD, &request);
 }
 
 int world_view_commit(struct world *world, size_t node, const struct replica_id *view)

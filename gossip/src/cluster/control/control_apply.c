@@ -159,6 +159,7 @@ static struct effect change_voters(struct gossip_control *control, uint64_t inde
         return (struct effect){REPLICA_E_REFUSED, existing->id};
     if (proposal->voters_wanted != 0)
         volume.voters_wanted = proposal->voters_wanted;
+    volume.features |= proposal->features;
     volume.index = index;
     write_change(control, &volume, update);
     control_copy_tell(control, before.next_n > 0 ? &before : &volume.configuration, update);

@@ -33,10 +33,22 @@ static void finish_change(struct gossip_configuration *next, const struct contro
     next->floor = proposal->floor;
 }
 
+/* A change to the same voters in another order. They become new actors, which ends the former sequencer's dots. Older
+ * members of the log would take it for no change, so it enables the feature that keeps them out. It replaces a change that
+ * is still copying, which can take hours. */
+static bool replaces_sequencer(const struct gossip_configuration *now,
+                               const struct control_proposal *proposal)
+{
+    return proposal->change == CONTROL_CHANGE_LEARN && proposal->features == GOSSIP_FEATURE_LIFETIMES &&
+           (now->phase == GOSSIP_PHASE_FINAL || now->phase == GOSSIP_PHASE_LEARNING) &&
+           same_stores(now, proposal);
+}
+
 bool control_change_is_none(const struct gossip_configuration *now, const struct control_proposal *proposal)
 {
     return proposal->change == CONTROL_CHANGE_LEARN && proposal->epoch == now->epoch &&
-           proposal->phase == now->phase && now->phase == GOSSIP_PHASE_FINAL && same_stores(now, proposal);
+           proposal->phase == now->phase && now->phase == GOSSIP_PHASE_FINAL && same_stores(now, proposal) &&
+           !replaces_sequencer(now, proposal);
 }
 
 /* Whether a step follows on the phase that is in force. Two leaders may each have proposed one from the same
@@ -46,6 +58,8 @@ static bool follows(const struct gossip_configuration *now, const struct control
     if ((proposal->epoch != now->epoch || proposal->phase != now->phase) &&
         !REPLICA_MUTANT(CHANGE_FROM_ANYWHERE))
         return false;
+    if (replaces_sequencer(now, proposal))
+        return true;
     if (now->phase == GOSSIP_PHASE_FINAL)
         return proposal->change == CONTROL_CHANGE_LEARN && !same_stores(now, proposal);
     return proposal->change == CONTROL_CHANGE_GIVE_UP ||
@@ -131,6 +145,8 @@ static void code_report(struct replica_codec *c, struct gossip_report *report)
     replica_codec_vector(c, &report->held);
     replica_codec_uint(c, &report->promised, UINT64_MAX);
     replica_codec_uint(c, &report->lacking, UINT64_MAX);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, report->claims_sequencer))
+        replica_codec_bool(c, &report->claims_sequencer);
 }
 
 void gossip_control_report(const struct gossip_control *control, const struct gossip_report *report,
@@ -143,7 +159,7 @@ void gossip_control_report(const struct gossip_control *control, const struct go
 int control_change_message(struct gossip_control *control, const struct gossip_message *message,
                            struct gossip_update *update)
 {
-    struct gossip_report report;
+    struct gossip_report report = {.claims_sequencer = false};
     if (message->from->role != GOSSIP_ROLE_VOTER)
         return REPLICA_E_DENIED;
     if (CONTROL_READ(message, code_report, &report) != 0)

@@ -261,12 +261,45 @@ static void note_report(struct gossip_control *control, struct control_course *c
     course->seats[at] = (struct control_seat){.store = *from, .report = *report, .heard_ms = control->now_ms};
 }
 
+/* Whether the next voters are the present ones, so that the sequencer is being replaced already. */
+static bool is_reordering(const struct gossip_configuration *now)
+{
+    struct gossip_seats seats;
+    gossip_configuration_seats(now, &seats);
+    return now->next_n == now->voters_n && seats.n == now->voters_n;
+}
+
+static void replace_sequencer(struct gossip_control *control, const struct gossip_volume *volume,
+                              const struct replica_id *successor, struct gossip_update *update)
+{
+    const struct gossip_configuration *now = &volume->configuration;
+    struct control_proposal step = {.kind = CONTROL_CHANGE,
+                                    .change = CONTROL_CHANGE_LEARN,
+                                    .volume = volume->id,
+                                    .features = GOSSIP_FEATURE_LIFETIMES,
+                                    .voters = {*successor},
+                                    .voters_n = 1};
+    struct control_course *course;
+    struct replica_id older;
+    if ((now->phase != GOSSIP_PHASE_FINAL && now->phase != GOSSIP_PHASE_LEARNING) || is_reordering(now) ||
+        !gossip_configuration_is_voter(now, successor) || gossip_configuration_is_sequencer(now, successor))
+        return;
+    for (size_t i = 0; i < now->voters_n; i++)
+        if (!replica_id_equal(&now->voters[i], successor))
+            step.voters[step.voters_n++] = now->voters[i];
+    if (control_feature_check(control, &step, &older) == 0 && (course = course_of(control, volume)) != NULL &&
+        course->proposed <= control->registry.index)
+        propose(control, course, volume, &step, update);
+}
+
 void control_drive_report(struct gossip_control *control, const struct replica_id *from,
                           const struct gossip_report *report, struct gossip_update *update)
 {
     const struct gossip_volume *volume = control_registry_find(&control->registry, &report->volume);
     struct control_course *course;
-    if (volume == NULL || volume->configuration.phase == GOSSIP_PHASE_FINAL)
+    if (volume != NULL && report->claims_sequencer && report->epoch == volume->configuration.epoch)
+        replace_sequencer(control, volume, from, update);
+    if (volume == NULL || report->claims_sequencer || volume->configuration.phase == GOSSIP_PHASE_FINAL)
         return;
     course = course_of(control, volume);
     if (course == NULL)

@@ -122,6 +122,8 @@ static int check_voters(const struct gossip_control *control, const struct contr
     const struct gossip_volume *volume = control_registry_find(&control->registry, &proposal->volume);
     if (control->role == CONTROL_LEADING && control_feature_is_pending(control))
         return REPLICA_E_BUSY;
+    if (proposal->features != 0) /* It replaces the sequencer. */
+        return check_set(control, proposal, ret_older);
     return volume == NULL
                ? 0
                : check_stores(control, proposal->voters, proposal->voters_n,

@@ -204,7 +204,8 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
 static bool settings_allowed(const struct control_proposal *proposal)
 {
     if (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_SET)
-        return proposal->features == 0;
+        return proposal->features == 0 ||
+               (proposal->kind == CONTROL_CHANGE && proposal->features == GOSSIP_FEATURE_LIFETIMES);
     return control_record_settings_valid(&proposal->settings) &&
            (control_record_features_needed(proposal) & ~proposal->features) == 0;
 }

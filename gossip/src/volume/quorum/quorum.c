@@ -151,7 +151,7 @@ static bool says_what_voters_say(uint8_t type)
 {
     return type == QUORUM_PREPARED || type == QUORUM_OUTCOME || type == QUORUM_REPLICATE ||
            type == QUORUM_HELD || type == QUORUM_CUT_PART || type == QUORUM_RETURN || type == QUORUM_HEARD ||
-           type == QUORUM_GROUP_NEWS;
+           type == QUORUM_GROUP_NEWS || type == QUORUM_CONFLICT;
 }
 
 static int route_message(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -172,9 +172,12 @@ static int route_message(struct gossip_quorum *quorum, const struct gossip_quoru
     case QUORUM_RETURN:
     case QUORUM_HEARD:
     case QUORUM_GROUP_JOIN:
+    case QUORUM_SEQUENCE:
+    case QUORUM_DEPOSE:
         return quorum_voter_message(quorum, event, update);
     case QUORUM_PREPARED:
     case QUORUM_OUTCOME:
+    case QUORUM_CONFLICT:
         return quorum_writer_message(quorum, event, update);
     case QUORUM_GROUP_NEWS:
         return quorum_group_member_receive(quorum, event, update);

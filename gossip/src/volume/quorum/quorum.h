@@ -2,6 +2,7 @@
  *
  *   quorum_writer.c   a view's commit, from freezing its drafts to its outcome; quorum_writer.h has its parts
  *   quorum_voter.c    a voter's answers: prepare, mint, replicate, ack; quorum_voter.h has its parts
+ *   quorum_sequencer.c   the voter that decides conditional commits
  *   quorum_group.c    commits of several views at once; quorum_group.h has its parts
  *   quorum_reader.c   a reload; quorum_reader_end.c is how it ends
  *   quorum_offer.c    contents on their way to the voters before commit is called
@@ -66,6 +67,9 @@ enum quorum_message {
     QUORUM_GROUP_NEWS,   /* voter → member: struct group_news */
     QUORUM_VOUCH_ASK,    /* voter → voter of another volume: that volume, contents */
     QUORUM_VOUCH,        /* … and back: the volume, those of the contents that it references */
+    QUORUM_SEQUENCE,     /* writer → sequencer: struct quorum_sequence */
+    QUORUM_CONFLICT,     /* sequencer → writer: struct quorum_conflict */
+    QUORUM_DEPOSE,       /* writer → voter: volume, epoch; the sequencer is silent */
 };
 
 enum quorum_verdict {
@@ -257,6 +261,7 @@ struct gossip_quorum_event {
     const struct replica_path *show_after; /* OPEN; not NULL: it is a GOSSIP_PEER_SHOW, which opens no view */
     const struct replica_message *commit_message; /* COMMIT; may be NULL */
     const struct replica_op_list *ops;            /* COMMIT; may be NULL */
+    const struct replica_buffer *conditions;      /* COMMIT; may be NULL */
     const struct gossip_group_call *group;        /* COMMIT; NULL unless it is a group commit */
 };
 int gossip_quorum_step(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,

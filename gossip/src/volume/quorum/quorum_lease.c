@@ -6,23 +6,24 @@
  *
  * A writer stamps in private, so a voter never knows whether a proposal can still be minted:
  * - A plain proposal or a part is released. If its writer returns, MINT is answered STALE and the writer prepares again.
- * - A kept creation of a tag excludes rivals, and a merged commit exists only at the voters. These two end by a verdict of
- *   the control log. The voter proposes to abort. If the verdict is to commit, it drives the commit itself
- *   (quorum_group_attempt.c). */
+ * - A merged commit exists only at the voters, and ends by a verdict of the control log. The voter proposes to abort. If the
+ *   verdict is to commit, it drives the commit itself (quorum_group_attempt.c).
+ * - While the cluster has an older voter, the unconditional creation of a tag is kept, because only that excludes its rivals
+ *   (quorum_tag.c). */
 #include "volume/quorum/quorum_proposals.h"
 
-#include "cluster/control/control.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/quorum/quorum_sequencer.h"
 
 #include <assert.h>
 
 /* Fractions of options.lease_ms; the comments give the defaults. */
 #define ASK_SHARE                                                                                            \
     10 /* 60 s: from the last message of a writer to the question whether it still wants its proposal */
-#define DEAD_SHARE                                                                                           \
-    20 /* 30 s: the lease of a dead writer's proposal that blocks a tag or belongs to a group */
+#define DEAD_SHARE 20  /* 30 s: the lease of a dead writer's proposal that belongs to a group */
+#define TAG_SHARE  30  /* 20 s: the lease of a dead writer's creation of a tag, which older rivals wait for */
 #define SCAN_SHARE 120 /* 5 s: between scans, and the lease of a dead writer under pressure */
 
 #define VERDICTS_PER_SCAN_MAX 16 /* The control log remembers few outcomes, so they are proposed slowly. */
@@ -72,18 +73,6 @@ bool quorum_lease_press(struct gossip_quorum *quorum, struct gossip_update *upda
     return is_freeing;
 }
 
-int quorum_lease_verdict(const struct gossip_quorum *quorum, struct attached_voting *voting,
-                         struct kept *kept, uint64_t *ret_verdict)
-{
-    const int rv = gossip_control_verdict(quorum->control, &kept->commit, kept->base, ret_verdict);
-    if (rv != 0)
-        kept->base = gossip_control_index(quorum->control);
-    /* An abort may have been forgotten. The writer must find a majority again, which checks for rivals. */
-    if (rv == REPLICA_E_EXPIRED && kept->tag.action == REPLICA_TAG_CREATE)
-        quorum_prepare_forget(voting, &kept->commit);
-    return rv;
-}
-
 /* Scanning */
 
 struct scan {
@@ -97,7 +86,7 @@ struct scan {
 /* The proposal of a former voter can never be minted as a merged commit. */
 bool quorum_lease_may_be_merged(const struct gossip_volume *volume, const struct kept *kept)
 {
-    if (kept->has_role)
+    if (kept->has_role || kept->has_conditions || kept->tag.action == REPLICA_TAG_CREATE)
         return kept->role == COMMIT_MERGED;
     return (volume->features & GOSSIP_FEATURE_VERSIONS) != 0 &&
            gossip_configuration_has_seat(&volume->configuration, &kept->writer);
@@ -105,8 +94,7 @@ bool quorum_lease_may_be_merged(const struct gossip_volume *volume, const struct
 
 static bool needs_verdict(const struct gossip_volume *volume, const struct kept *kept)
 {
-    return (kept->tag.action == REPLICA_TAG_CREATE || quorum_lease_may_be_merged(volume, kept)) &&
-           !REPLICA_MUTANT(PROPOSAL_END_WITHOUT_VERDICT);
+    return quorum_lease_may_be_merged(volume, kept) && !REPLICA_MUTANT(PROPOSAL_END_WITHOUT_VERDICT);
 }
 
 /* For how long the writer may be silent. */
@@ -116,31 +104,26 @@ static uint64_t lease_of(const struct gossip_quorum *quorum, const struct kept *
         return quorum->options.lease_ms;
     if (is_pressed)
         return share_ms(quorum, SCAN_SHARE);
-    if (kept->tag.action == REPLICA_TAG_CREATE || kept->role == COMMIT_MERGED ||
-        (kept->role == COMMIT_PART && !REPLICA_MUTANT(GROUP_KEEP_PARTS)))
+    if (kept->tag.action == REPLICA_TAG_CREATE)
+        return share_ms(quorum, TAG_SHARE);
+    if (kept->role == COMMIT_MERGED || (kept->role == COMMIT_PART && !REPLICA_MUTANT(GROUP_KEEP_PARTS)))
         return share_ms(quorum, DEAD_SHARE);
     return quorum->options.lease_ms;
 }
 
-/* A voter of unknown version may be older. */
-static bool do_all_heed_verdicts(const struct gossip_quorum *quorum, const struct gossip_volume *volume)
+static bool guards_tag(const struct scan *scan, const struct kept *kept)
 {
-    struct gossip_seats seats;
-    gossip_configuration_seats(&volume->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (!control_feature_is_supported(quorum->control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES))
-            return false;
-    return true;
+    struct replica_id older;
+    return kept->tag.action == REPLICA_TAG_CREATE && !kept->has_conditions &&
+           quorum_sequencer_find_older(scan->quorum, scan->volume, &older);
 }
 
-/* A voter that lags may not know that the commit has happened, and an older voter mints a tag without a verdict. */
+/* A voter that lags may not know that the commit has happened. */
 static void propose_abort(struct scan *scan, const struct kept *kept)
 {
     const struct replica_volume_state *state = replica_volume_state(scan->attached->volume);
     const struct group_attempt attempt = {.id = kept->commit, .base = kept->base};
-    if (scan->verdicts_n == VERDICTS_PER_SCAN_MAX ||
-        !replica_vector_covers(&state->held, &state->committed) ||
-        (kept->tag.action == REPLICA_TAG_CREATE && !do_all_heed_verdicts(scan->quorum, scan->volume)))
+    if (scan->verdicts_n == VERDICTS_PER_SCAN_MAX || !replica_vector_covers(&state->held, &state->committed))
         return;
     scan->verdicts_n++;
     (void)quorum_group_attempt_recover(scan->quorum, &scan->attached->id, &attempt, scan->update);
@@ -170,8 +153,8 @@ static int check_lease(struct scan *scan, struct kept *kept)
     assert(!kept->releasing);
     if (!kept->has_lease)
         begin_lease(quorum, kept);
-    if (by_verdict)
-        (void)quorum_lease_verdict(quorum, voting, kept, &verdict);
+    if (by_verdict && gossip_control_verdict(quorum->control, &commit, kept->base, &verdict) != 0)
+        kept->base = gossip_control_index(quorum->control);
     silent_ms = quorum->time.now_ms - kept->renewed_ms;
     kept->has_lapsed |=
         silent_ms >= lease_of(quorum, kept, voting->leases.is_pressed) && !REPLICA_MUTANT(PROPOSAL_FOR_EVER);
@@ -183,9 +166,9 @@ static int check_lease(struct scan *scan, struct kept *kept)
     scan->update->reads += 3;
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
-    if (rv == 0 || (kept->has_lapsed && !by_verdict))
+    if (rv == 0 || (kept->has_lapsed && !by_verdict && !guards_tag(scan, kept)))
         return quorum_proposals_release(scan->attached, &commit, scan->update);
-    if (kept->has_lapsed)
+    if (kept->has_lapsed && by_verdict)
         propose_abort(scan, kept);
     if (quorum->time.now_ms >= kept->ask_at_ms)
         ask_writer(scan, kept);

@@ -11,28 +11,36 @@
 #include "replica/history.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_sequencer.h"
 
 #include <assert.h>
 
 #define STAMP_AHEAD_MS ((uint64_t)24 * 3600 * 1000) /* clocks that are wrong by hours are real */
 
-static void send_outcome(const struct attached_volume *attached, const struct replica_id *commit,
-                         const struct replica_id *writer, int code, const struct replica_dot *dot,
+static void send_success(const struct attached_volume *attached, const struct waiter *waiter,
                          struct gossip_update *update)
 {
-    struct quorum_outcome outcome = {.commit = *commit, .code = code};
-    assert((code == 0) == (dot != NULL)); /* what happened has a place in a log, and nothing else has */
-    if (code == 0) {
-        outcome.dot = *dot;
-        quorum_count_all_held(attached, &outcome.held);
-    }
-    QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, code == 0);
+    struct quorum_outcome outcome = {.commit = waiter->commit, .dot = waiter->dot};
+    quorum_count_all_held(attached, &outcome.held);
+    if (waiter->tells_stamp && replica_volume_find_hlc(attached->volume, &waiter->commit, &outcome.hlc) != 0)
+        return; /* The writer asks again. */
+    QUORUM_SEND(update, &waiter->writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, true);
 }
 
-void quorum_mint_tell_aborted(const struct attached_volume *attached, const struct replica_id *commit,
-                              const struct replica_id *writer, struct gossip_update *update)
+void quorum_mint_refuse(const struct attached_volume *attached, const struct replica_id *commit,
+                        const struct replica_id *writer, int code, uint64_t hlc, bool tells_stamp,
+                        struct gossip_update *update)
 {
-    send_outcome(attached, commit, writer, REPLICA_E_EXPIRED, NULL, update);
+    const struct quorum_outcome outcome = {
+        .commit = *commit,
+        .code = code,
+        .may_be_forgotten = code == REPLICA_E_EXPIRED &&
+                            replica_volume_history_is_expired(attached->volume, hlc) &&
+                            replica_volume_history_may_be_forgotten(attached->volume, hlc) &&
+                            !REPLICA_MUTANT(REPEAT_FORGOTTEN_COMMIT),
+        .hlc = tells_stamp ? hlc : 0};
+    assert(code < 0);
+    QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, tells_stamp);
 }
 
 static void replicate(struct gossip_quorum *quorum, const struct attached_volume *attached,
@@ -46,18 +54,17 @@ static void replicate(struct gossip_quorum *quorum, const struct attached_volume
                      &attached->id, quorum_wire_replicate, &message, true);
 }
 
-static void add_waiter(struct attached_voting *voting, const struct replica_id *commit,
-                       const struct replica_id *writer, const struct replica_dot *dot)
+static void add_waiter(struct attached_voting *voting, const struct waiter *waiter)
 {
     for (size_t i = 0; i < voting->waiters_n; i++)
-        if (replica_id_equal(&voting->waiters[i].commit, commit) &&
-            replica_id_equal(&voting->waiters[i].writer, writer))
+        if (replica_id_equal(&voting->waiters[i].commit, &waiter->commit) &&
+            replica_id_equal(&voting->waiters[i].writer, &waiter->writer))
             return;
     if (voting->waiters_n == WAITERS_MAX ||
         replica_grow(&voting->waiters, voting->waiters_n, &voting->waiters_capacity,
                      sizeof *voting->waiters) != 0)
         return;
-    voting->waiters[voting->waiters_n++] = (struct waiter){.commit = *commit, .writer = *writer, .dot = *dot};
+    voting->waiters[voting->waiters_n++] = *waiter;
 }
 
 bool quorum_mint_awaits_majority(const struct attached_volume *attached, const struct replica_id *commit)
@@ -78,7 +85,7 @@ void quorum_mint_tell_waiters(struct attached_volume *attached, struct gossip_up
         const struct waiter *waiter = &voting->waiters[i - 1];
         if (!replica_vector_covers_dot(committed, &waiter->dot))
             continue;
-        send_outcome(attached, &waiter->commit, &waiter->writer, 0, &waiter->dot, update);
+        send_success(attached, waiter, update);
         voting->waiters[i - 1] = voting->waiters[--voting->waiters_n];
     }
 }
@@ -89,9 +96,11 @@ void quorum_mint_tell_ended(struct attached_volume *attached,
     struct attached_voting *voting = attached->voting;
     for (size_t i = voting->waiters_n; i > 0; i--) {
         const struct waiter *waiter = &voting->waiters[i - 1];
+        const struct quorum_outcome stale = {.commit = waiter->commit, .code = REPLICA_E_STALE};
         if (gossip_configuration_admits(configuration, &waiter->dot))
             continue;
-        send_outcome(attached, &waiter->commit, &waiter->writer, REPLICA_E_STALE, NULL, update);
+        QUORUM_SEND(update, &waiter->writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &stale,
+                    false);
         voting->waiters[i - 1] = voting->waiters[--voting->waiters_n];
     }
 }
@@ -120,17 +129,11 @@ static uint64_t stamp_max(const struct replica_volume_state *state, struct gossi
     return base > UINT64_MAX - ahead ? UINT64_MAX : base + ahead;
 }
 
-/* The proposal, if its closure is here. Errors: STALE (prepare again), CORRUPT, IO, NOMEM. */
-static int read_proposal(const struct attached_volume *attached,
-                         const struct gossip_configuration *configuration, const struct replica_id *commit,
-                         struct replica_buffer *proposal, struct replica_delta *ret_delta)
+static struct replica_actor own_actor(const struct replica_id *self,
+                                      const struct gossip_configuration *configuration)
 {
-    int rv = replica_volume_proposal_read(attached->volume, commit, proposal);
-    if (rv == REPLICA_E_NOTFOUND || !quorum_prepare_is_done(attached->voting, configuration->epoch, commit))
-        return REPLICA_E_STALE;
-    if (rv == 0 && replica_delta_decode(proposal->data, proposal->size, ret_delta) != 0)
-        return REPLICA_E_CORRUPT;
-    return rv;
+    return (struct replica_actor){.store = *self,
+                                  .epoch = REPLICA_MUTANT(MINT_AS_BEFORE) ? 1 : configuration->minting};
 }
 
 /* Whether this coordinator could ack it at once. */
@@ -144,70 +147,60 @@ static bool has_causes(const struct attached_volume *attached,
            replica_vector_get(&state->held, actor) == replica_vector_get(&state->stored, actor);
 }
 
-/* Gives a proposal the next dot of this store, unless its closure or what it builds on is not all here. */
-static int mint(struct gossip_quorum *quorum, struct attached_volume *attached,
-                const struct gossip_configuration *configuration, const struct replica_id *writer,
-                const struct quorum_mint *asked, struct gossip_update *update)
+int quorum_mint_read(const struct gossip_quorum *quorum, struct attached_volume *attached,
+                     const struct gossip_configuration *configuration, const struct replica_id *commit,
+                     const struct replica_id *writer, struct replica_buffer *record,
+                     struct replica_delta *ret_proposal, struct gossip_update *update)
 {
-    const struct replica_actor actor = {.store = quorum->table->self,
-                                        .epoch = REPLICA_MUTANT(MINT_AS_BEFORE) ? 1 : configuration->minting};
-    const struct replica_id *commit = &asked->commit;
-    struct replica_buffer proposal, record;
-    struct replica_delta delta;
-    struct replica_dot dot;
-    int rv;
-    assert(!attached->voting->is_checking); /* with amnesia it may have given this dot to another commit */
-    replica_buffer_init(&proposal);
-    replica_buffer_init(&record);
-    rv = read_proposal(attached, configuration, commit, &proposal, &delta);
+    const struct replica_actor actor = own_actor(&quorum->table->self, configuration);
+    const int rv = replica_volume_proposal_read(attached->volume, commit, record);
+    if (rv == REPLICA_E_NOTFOUND || !quorum_prepare_is_done(attached->voting, configuration->epoch, commit))
+        return REPLICA_E_STALE;
+    if (rv != 0)
+        return rv;
+    if (replica_delta_decode(record->data, record->size, ret_proposal) != 0)
+        return REPLICA_E_CORRUPT;
     /* Only its writer has a proposal minted. Several voters may drive one group commit, so this is no error: each prepares it
      * again under its own name, and then asks another coordinator. */
-    if (rv == 0 && !replica_id_equal(&delta.node, writer))
-        rv = REPLICA_E_STALE;
-    if (rv == 0 && !has_causes(attached, configuration, &actor, &delta)) {
-        quorum_count_want(attached, &delta.deps, NULL, update);
-        rv = REPLICA_E_AGAIN;
-    }
-    if (rv == 0 && delta.tag.action == REPLICA_TAG_CREATE)
-        rv = quorum_tag_decide(quorum, attached->voting, asked, update);
-    if (rv == REPLICA_E_STALE || rv == REPLICA_E_AGAIN || rv == REPLICA_E_EXPIRED ||
-        rv == REPLICA_E_REFUSED || rv == REPLICA_E_BUSY) {
-        if (rv != REPLICA_E_BUSY)
-            send_outcome(attached, commit, writer, rv, NULL, update);
-        rv = 0;
-        goto out;
-    }
+    if (!replica_id_equal(&ret_proposal->node, writer))
+        return REPLICA_E_STALE;
+    if (has_causes(attached, configuration, &actor, ret_proposal))
+        return 0;
+    quorum_count_want(attached, &ret_proposal->deps, NULL, update);
+    return REPLICA_E_AGAIN;
+}
+
+int quorum_mint_proposal(struct gossip_quorum *quorum, struct attached_volume *attached,
+                         const struct gossip_configuration *configuration,
+                         const struct replica_buffer *record, const struct replica_delta *proposal,
+                         uint64_t hlc, bool tells_stamp, struct gossip_update *update)
+{
+    const struct replica_actor actor = own_actor(&quorum->table->self, configuration);
+    struct waiter waiter = {.commit = proposal->commit, .writer = proposal->node, .tells_stamp = tells_stamp};
+    struct replica_buffer delta = {0};
+    assert(!attached->voting->is_checking); /* with amnesia it may have given this dot to another commit */
+    int rv = replica_volume_mint(attached->volume, &actor, record->data, record->size, hlc, &update->log,
+                                 &waiter.dot, &delta);
     if (rv == 0)
-        rv = replica_volume_mint(attached->volume, &actor, proposal.data, proposal.size, asked->hlc,
-                                 &update->log, &dot, &record);
-    if (rv == 0)
-        rv = replica_volume_hold(attached->volume, &dot);
-    if (rv != 0)
-        goto out;
-    quorum_proposals_minted(attached->voting, commit);
-    attached_volume_mark(attached, quorum->batch, update);
-    add_waiter(attached->voting, commit, writer, &dot);
-    replicate(quorum, attached, configuration, record.data, record.size, update);
-    gossip_update_note(update, GOSSIP_NOTE_STORED, &attached->id, NULL, NULL);
-out:
-    replica_buffer_close(&proposal);
-    replica_buffer_close(&record);
+        rv = replica_volume_hold(attached->volume, &waiter.dot);
+    if (rv == 0) {
+        quorum_proposals_minted(attached->voting, &waiter.commit);
+        attached_volume_mark(attached, quorum->batch, update);
+        add_waiter(attached->voting, &waiter);
+        replicate(quorum, attached, configuration, delta.data, delta.size, update);
+        gossip_update_note(update, GOSSIP_NOTE_STORED, &attached->id, NULL, NULL);
+    }
+    replica_buffer_close(&delta);
     return rv;
 }
 
-/* Whether a request to mint what has no dot here may go on: 0, or what its writer is told. */
-static int refusal(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                   const struct gossip_configuration *configuration, uint64_t epoch, uint64_t phase,
-                   uint64_t hlc, struct gossip_time time)
+int quorum_mint_refusal(const struct attached_volume *attached,
+                        const struct gossip_configuration *configuration, uint64_t hlc,
+                        struct gossip_time time)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     if (replica_volume_history_is_expired(attached->volume, hlc) && !REPLICA_MUTANT(MINT_BELOW_PROMISE))
-        return REPLICA_E_EXPIRED; /* whatever epoch it names */
-    if (!gossip_configuration_is_voter(configuration, &quorum->table->self) ||
-        configuration->phase == GOSSIP_PHASE_SEALED ||
-        ((epoch != configuration->epoch || phase != (uint64_t)configuration->phase) &&
-         !REPLICA_MUTANT(MINT_AS_PREPARED_BEFORE)))
-        return REPLICA_E_STALE;
+        return REPLICA_E_EXPIRED;
     if (hlc > stamp_max(state, time) && !REPLICA_MUTANT(MINT_ANY_STAMP))
         return REPLICA_E_REFUSED; /* another coordinator may know what it builds on */
     /* Removals up to the promise may be forgotten by now, so that a commit below it could bring removed files
@@ -217,33 +210,69 @@ static int refusal(const struct gossip_quorum *quorum, const struct attached_vol
                : 0;
 }
 
-static int serve(struct gossip_quorum *quorum, struct attached_volume *attached,
-                 const struct gossip_configuration *configuration, const struct replica_id *writer,
-                 const struct quorum_mint *asked, struct gossip_update *update)
+int quorum_mint_resume(struct gossip_quorum *quorum, struct attached_volume *attached,
+                       const struct gossip_configuration *configuration, const struct replica_id *commit,
+                       const struct replica_id *writer, bool tells_stamp, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    struct quorum_outcome refused = {.commit = asked->commit};
-    struct replica_dot dot;
-    int rv = replica_volume_find(attached->volume, &asked->commit,
-                                 REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &dot);
-    if (rv == 0 && !REPLICA_MUTANT(MINT_KNOWN_AGAIN)) { /* known: driven on, never minted again */
-        if (replica_vector_covers_dot(&state->committed, &dot) || REPLICA_MUTANT(OUTCOME_BEFORE_MAJORITY)) {
-            send_outcome(attached, &asked->commit, writer, 0, &dot, update);
-            return 0;
-        }
-        add_waiter(attached->voting, &asked->commit, writer, &dot);
-        return replicate_again(quorum, attached, configuration, &dot, update);
+    struct waiter waiter = {.commit = *commit, .writer = *writer, .tells_stamp = tells_stamp};
+    const int rv =
+        replica_volume_find(attached->volume, commit,
+                            REPLICA_MUTANT(KNOW_WHAT_IS_STORED) ? &state->stored : &state->held, &waiter.dot);
+    if (rv != 0 || REPLICA_MUTANT(MINT_KNOWN_AGAIN))
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    if (replica_vector_covers_dot(&state->committed, &waiter.dot) ||
+        REPLICA_MUTANT(OUTCOME_BEFORE_MAJORITY)) {
+        send_success(attached, &waiter, update);
+        return 0;
     }
-    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
+    add_waiter(attached->voting, &waiter);
+    return replicate_again(quorum, attached, configuration, &waiter.dot, update);
+}
+
+/* Errors: as quorum_mint_read and quorum_mint_proposal; REFUSED. */
+static int mint(struct gossip_quorum *quorum, struct attached_volume *attached,
+                const struct gossip_volume *volume, const struct replica_id *writer,
+                const struct quorum_mint *asked, struct gossip_update *update)
+{
+    const struct gossip_configuration *configuration = &volume->configuration;
+    struct replica_buffer record = {0};
+    struct replica_delta proposal;
+    struct replica_id older;
+    int rv =
+        quorum_mint_read(quorum, attached, configuration, &asked->commit, writer, &record, &proposal, update);
+    if (rv == 0 && proposal.conditions_size > 0)
+        rv = REPLICA_E_REFUSED;
+    else if (rv == 0 && proposal.tag.action == REPLICA_TAG_CREATE &&
+             !quorum_sequencer_find_older(quorum, volume, &older) && !REPLICA_MUTANT(TAG_BESIDE_SEQUENCER))
+        quorum_sequencer_forward(quorum, attached, configuration, writer, asked, update);
+    else if (rv == 0)
+        rv = quorum_mint_proposal(quorum, attached, configuration, &record, &proposal, asked->hlc, false,
+                                  update);
+    replica_buffer_close(&record);
+    return rv;
+}
+
+static int serve(struct gossip_quorum *quorum, struct attached_volume *attached,
+                 const struct gossip_volume *volume, const struct replica_id *writer,
+                 const struct quorum_mint *asked, struct gossip_update *update)
+{
+    const struct gossip_configuration *configuration = &volume->configuration;
+    int rv = quorum_mint_resume(quorum, attached, configuration, &asked->commit, writer, false, update);
+    if (rv != REPLICA_E_NOTFOUND)
         return rv;
-    refused.code =
-        refusal(quorum, attached, configuration, asked->epoch, asked->phase, asked->hlc, quorum->time);
-    if (refused.code == 0)
-        return mint(quorum, attached, configuration, writer, asked, update);
-    refused.may_be_forgotten = refused.code == REPLICA_E_EXPIRED &&
-                               replica_volume_history_may_be_forgotten(attached->volume, asked->hlc) &&
-                               !REPLICA_MUTANT(REPEAT_FORGOTTEN_COMMIT);
-    QUORUM_SEND(update, writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &refused, false);
+    rv = quorum_mint_refusal(attached, configuration, asked->hlc, quorum->time);
+    if (rv != REPLICA_E_EXPIRED && /* which is true whatever epoch the request names */
+        (!gossip_configuration_is_voter(configuration, &quorum->table->self) ||
+         configuration->phase == GOSSIP_PHASE_SEALED ||
+         ((asked->epoch != configuration->epoch || asked->phase != (uint64_t)configuration->phase) &&
+          !REPLICA_MUTANT(MINT_AS_PREPARED_BEFORE))))
+        rv = REPLICA_E_STALE;
+    if (rv == 0)
+        rv = mint(quorum, attached, volume, writer, asked, update);
+    if (rv != REPLICA_E_STALE && rv != REPLICA_E_AGAIN && rv != REPLICA_E_EXPIRED && rv != REPLICA_E_REFUSED)
+        return rv;
+    quorum_mint_refuse(attached, &asked->commit, writer, rv, asked->hlc, false, update);
     return 0;
 }
 
@@ -258,23 +287,7 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
     quorum_lease_renew(quorum, attached->voting, &asked.commit, writer, update);
-    return serve(quorum, attached, &volume->configuration, writer, &asked, update);
-}
-
-int quorum_mint_hear_verdicts(struct gossip_quorum *quorum, struct attached_volume *attached,
-                              const struct gossip_volume *volume, struct gossip_update *update)
-{
-    struct attached_voting *voting = attached->voting;
-    int rv = 0;
-    for (size_t i = voting->kept_n; i > 0 && rv == 0 && !voting->is_checking; i--) {
-        struct kept *kept = &voting->kept[i - 1];
-        const struct quorum_mint asked = kept->mint;
-        const struct replica_id writer = kept->writer; /* Minting removes the entry. */
-        kept->mint.hlc = 0;
-        if (asked.hlc != 0)
-            rv = serve(quorum, attached, &volume->configuration, &writer, &asked, update);
-    }
-    return rv;
+    return serve(quorum, attached, volume, writer, &asked, update);
 }
 
 /* A delta from a coordinator was not stored. Depending on why, its actor is told, the ack is repeated, or

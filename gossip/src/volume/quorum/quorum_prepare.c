@@ -1,7 +1,7 @@
 /* Prepare: a proposal is kept, its closure brought here and counted against the limits; then the writer hears
  * that this voter is ready. From its first look on, a record says of each content that the commit needs
  * it. */
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/quorum_proposals.h"
 
 #include "gossip/access.h"
 #include "gossip/scope.h"
@@ -26,7 +26,7 @@ struct verdict {
     size_t lacking_n;
     struct gossip_space_status space; /* REFUSED for lack of space */
     /* READY: the answer need not wait for a sync, because the whole closure travels in the record. It is false for a merged
-     * group commit and for the creation of a tag, whose proposals must survive a loss of power. */
+     * group commit and for the unconditional creation of a tag, whose proposals must survive a loss of power. */
     bool carried;
 };
 
@@ -49,6 +49,11 @@ static void send_prepared(const struct attached_volume *attached,
                                        .holders = verdict.space.holders};
     assert(verdict.verdict == QUORUM_VERDICT_REFUSED || !attached->voting->is_checking);
     assert(verdict.lacking_n <= QUORUM_LACKING_MAX);
+    if (verdict.verdict == QUORUM_VERDICT_READY) {
+        const struct kept *kept = quorum_proposals_find(attached->voting, commit);
+        prepared.has_held = kept != NULL && kept->has_conditions;
+        prepared.held = replica_volume_state(attached->volume)->held;
+    }
     gossip_space_hide_others(&prepared.holders, &attached->id);
     for (size_t i = 0; i < verdict.lacking_n; i++)
         prepared.lacking[prepared.lacking_n++] = verdict.lacking[i];
@@ -181,6 +186,11 @@ static struct prepare *find_prepare(struct attached_voting *voting, const struct
     return NULL;
 }
 
+bool quorum_prepare_is_running(struct attached_voting *voting, const struct replica_id *commit)
+{
+    return find_prepare(voting, commit) != NULL;
+}
+
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit)
 {
     const struct prepare *prepare = find_prepare(voting, commit);
@@ -292,7 +302,9 @@ static int refusal(const struct gossip_volume *volume, const struct replica_delt
         return REPLICA_E_DELETED;
     if (delta->ops == NULL && delta->ops_content.length > REPLICA_OPS_SIZE_MAX)
         return REPLICA_E_TOOBIG;
-    return 0;
+    return delta->conditions_size > REPLICA_CONDITIONS_SIZE_MAX
+               ? REPLICA_E_TOOBIG
+               : replica_condition_each(delta->conditions, delta->conditions_size, NULL, NULL);
 }
 
 static int start_limit_check(const struct attached_volume *attached, const struct gossip_volume *volume,
@@ -387,7 +399,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         answer_prepare(attached, volume, prepare,
                        (struct verdict){.verdict = QUORUM_VERDICT_READY,
                                         .carried = !prepare->closure.outside && !is_only_copy &&
-                                                   prepare->closure.delta.tag.action != REPLICA_TAG_CREATE},
+                                                   (prepare->closure.delta.tag.action != REPLICA_TAG_CREATE ||
+                                                    prepare->closure.delta.conditions_size > 0)},
                        time, update);
         prepare->done = true;
     } else if (time.now_ms >= prepare->report_at_ms && prepare->no_space) {
@@ -467,11 +480,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         rv = refusal(volume, delta);
         if (rv == 0)
             rv = quorum_cover_refusal(volume, delta, event->message.from, has_stamp, time);
-        if (rv == 0) {
-            rv = quorum_tag_check(quorum, attached, volume, delta, has_stamp, update);
-            if (rv == REPLICA_E_EXPIRED && has_stamp)
-                quorum_mint_tell_aborted(attached, &delta->commit, &delta->node, update);
-        }
+        if (rv == 0)
+            rv = quorum_tag_check(attached, delta, has_stamp, update);
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
         if (rv == 0)

@@ -45,23 +45,17 @@ static int add_kept(struct attached_voting *voting, const struct replica_delta *
 {
     int rv = replica_grow(&voting->kept, voting->kept_n, &voting->kept_capacity, sizeof voting->kept[0]);
     if (rv == 0)
-        voting->kept[voting->kept_n++] =
-            (struct kept){.commit = delta->commit, .writer = delta->node, .bytes = bytes, .tag = delta->tag};
+        voting->kept[voting->kept_n++] = (struct kept){.commit = delta->commit,
+                                                       .writer = delta->node,
+                                                       .bytes = bytes,
+                                                       .tag = delta->tag,
+                                                       .has_conditions = delta->conditions_size > 0};
     return rv;
 }
 
 bool quorum_proposals_is_kept(const struct attached_voting *voting, const struct replica_id *commit)
 {
     return quorum_proposals_find(voting, commit) != NULL;
-}
-
-bool quorum_proposals_has_rival(const struct attached_voting *voting,
-                                const struct replica_tag_change *creation)
-{
-    for (size_t i = 0; i < voting->kept_n; i++)
-        if (!voting->kept[i].releasing && quorum_tag_is_rival(&voting->kept[i].tag, creation))
-            return true;
-    return false;
 }
 
 static uint64_t bytes_of(const struct replica_delta *delta, size_t n)

@@ -9,13 +9,12 @@ struct kept {
     struct replica_id commit, writer;
     uint64_t bytes;
     struct replica_tag_change tag;
-    bool has_role;
+    bool has_conditions, has_role;
     enum commit_role role;
     bool has_lease;
     uint64_t renewed_ms, ask_at_ms;
-    uint64_t base;           /* An index of the control log at which this voter knew no verdict about it. */
-    struct quorum_mint mint; /* A request that waits for the verdict; hlc 0: there is none. */
-    bool has_lapsed;         /* Its lease has ended. */
+    uint64_t base;   /* An index of the control log at which this voter knew no verdict about it. */
+    bool has_lapsed; /* Its lease has ended. */
     bool releasing;
 };
 

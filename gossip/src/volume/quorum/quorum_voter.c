@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/quorum/quorum_sequencer.h"
 #include "volume/replication/activity.h"
 
 #include <assert.h>
@@ -20,6 +21,7 @@ void quorum_voter_close(struct attached_voting *voting)
     for (size_t i = 0; i < voting->aheads_n; i++)
         replica_closure_close(&voting->aheads[i].closure);
     quorum_learn_stop(voting);
+    quorum_sequencer_close(voting);
     quorum_proposals_close(voting);
     free(voting->prepares);
     free(voting->prepared);
@@ -73,6 +75,8 @@ static int take_seat(const struct gossip_quorum *quorum, struct attached_volume 
     if (may_have_forgotten(attached->voting, volume, &quorum->table->self))
         quorum_amnesia_check(attached->voting);
     attached->voting->counts = gossip_configuration_counts(&volume->configuration, &quorum->table->self);
+    if (attached->voting->minting != 0 && attached->voting->minting != volume->configuration.minting)
+        attached->voting->minting_since_ms = quorum->time.now_ms;
     attached->voting->minting = volume->configuration.minting;
     return 0;
 }
@@ -139,8 +143,10 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     const struct gossip_volume *volume;
     struct attached_volume *attached;
     struct replica_id id;
-    const size_t fields_min =
-        event->message.type == QUORUM_ABANDON || event->message.type == QUORUM_RETURN ? 2 : 4;
+    const size_t fields_min = event->message.type == QUORUM_ABANDON || event->message.type == QUORUM_RETURN ||
+                                      event->message.type == QUORUM_DEPOSE
+                                  ? 2
+                                  : 4;
     int rv;
     if (volume_message_open(&event->message, fields_min, QUORUM_FIELDS_MAX, &reader, &id) != 0)
         return REPLICA_E_MALFORMED;
@@ -171,6 +177,10 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
         return quorum_prepare_receive(quorum, event, &reader, attached, volume, update);
     case QUORUM_MINT:
         return quorum_mint_receive(quorum, event, &reader, attached, volume, update);
+    case QUORUM_SEQUENCE:
+        return quorum_sequencer_receive(quorum, event, &reader, attached, volume, update);
+    case QUORUM_DEPOSE:
+        return quorum_sequencer_receive_depose(quorum, event, &reader, attached, volume, update);
     case QUORUM_REPLICATE:
         return quorum_mint_receive_replicate(quorum, event, &reader, attached, volume, update);
     case QUORUM_ABANDON:
@@ -247,7 +257,7 @@ static bool concerns_all(enum gossip_quorum_event_kind kind)
     return kind == GOSSIP_QUORUM_EVENT_TIMER || kind == GOSSIP_QUORUM_EVENT_START ||
            kind == GOSSIP_QUORUM_EVENT_SYNCED || kind == GOSSIP_QUORUM_EVENT_HAVE ||
            kind == GOSSIP_QUORUM_EVENT_PIECE || kind == GOSSIP_QUORUM_EVENT_NO_SPACE ||
-           kind == GOSSIP_QUORUM_EVENT_DAMAGED || kind == GOSSIP_QUORUM_EVENT_VERDICT;
+           kind == GOSSIP_QUORUM_EVENT_DAMAGED;
 }
 
 /* Such a volume must not miss the arrival of a content. */
@@ -279,6 +289,8 @@ static int go_on(struct gossip_quorum *quorum, struct attached_volume *attached,
         rv = quorum_learn(quorum, attached, event->time, event->batch, update);
     if (rv == 0)
         rv = quorum_hold_more(quorum, attached, volume, event->batch, update);
+    if (rv == 0)
+        rv = quorum_sequencer_continue(quorum, attached, &volume->configuration, update);
     if (rv == 0 && timer && !silent)
         rv = quorum_lease_scan(quorum, attached, volume, update);
     if (rv != 0)
@@ -305,8 +317,6 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
         return 0;
     case GOSSIP_QUORUM_EVENT_DAMAGED:
         return quorum_prepare_lose(attached, &event->content, update);
-    case GOSSIP_QUORUM_EVENT_VERDICT:
-        return quorum_mint_hear_verdicts(quorum, attached, volume, update);
     case GOSSIP_QUORUM_EVENT_SYNCED:
         return quorum_count(quorum, attached, volume, update);
     case GOSSIP_QUORUM_EVENT_COMMITTED:

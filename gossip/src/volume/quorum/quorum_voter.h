@@ -4,6 +4,7 @@
  *   quorum_lease.c     how long it is kept
  *   quorum_prepare.c   proposals whose closures are being brought here
  *   quorum_mint.c      minting, replicating, outcomes
+ *   quorum_sequencer.c deciding conditional commits
  *   quorum_learn.c     a new voter brings the contents of what there is
  *   quorum_amnesia.c   whether it still has what it had, after a start and when its seat begins to count
  *   quorum_report.c    what the control log's members are told
@@ -68,6 +69,7 @@ struct ahead {
 struct waiter {
     struct replica_id commit, writer;
     struct replica_dot dot;
+    bool tells_stamp; /* The commit is conditional. */
 };
 
 /* A reader, or another voter, that is told once this voter holds all of `target`. */
@@ -77,9 +79,10 @@ struct follower {
     struct replica_vector target;
 };
 
-struct kept;     /* quorum_proposals.h */
-struct release;  /* quorum_proposals.c */
-struct learning; /* quorum_learn.c */
+struct kept;      /* quorum_proposals.h */
+struct release;   /* quorum_proposals.c */
+struct learning;  /* quorum_learn.c */
+struct sequencer; /* quorum_sequencer.c */
 
 /* The periodic scan of the leases: quorum_lease.c. */
 struct voting_leases {
@@ -138,6 +141,9 @@ struct attached_voting {
 
     struct cover cover;
 
+    struct sequencer *sequencer; /* NULL unless a conditional commit came under this configuration */
+    uint64_t minting_since_ms;   /* when this voter learnt of the present sequencer; 0: before its start */
+
     struct gossip_report reported; /* last, to the control log's members */
     uint64_t report_at_ms;
     uint64_t announce_at_ms; /* tells other voters what is held but not known to be committed */
@@ -164,9 +170,6 @@ int quorum_proposals_keep_again(struct attached_voting *voting, const uint8_t *p
 /* The id has a dot here. The proposal is not kept any more, and what it needed stays for the delta. */
 void quorum_proposals_minted(struct attached_voting *voting, const struct replica_id *commit);
 bool quorum_proposals_is_kept(const struct attached_voting *voting, const struct replica_id *commit);
-/* Whether quorum_tag_is_rival holds for a proposal that its writer has not given up. */
-bool quorum_proposals_has_rival(const struct attached_voting *voting,
-                                const struct replica_tag_change *creation);
 int quorum_proposals_load(struct attached_volume *attached);
 void quorum_proposals_close(struct attached_voting *voting);
 int quorum_proposals_receive_abandon(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -184,19 +187,13 @@ void quorum_lease_renew(const struct gossip_quorum *quorum, struct attached_voti
 /* Ends the leases that are due, and asks silent writers. Errors: CORRUPT, IO, NOMEM. */
 int quorum_lease_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
                       const struct gossip_volume *volume, struct gossip_update *update);
-/* As gossip_control_verdict, from the proposal's base, which it advances. */
-int quorum_lease_verdict(const struct gossip_quorum *quorum, struct attached_voting *voting,
-                         struct kept *kept, uint64_t *ret_verdict);
-/* quorum_tag.c: whether a proposal may create its tag. Errors: EXISTS (it may not), EXPIRED (a verdict has aborted it),
- * BUSY (this voter cannot tell yet), IO, CORRUPT, NOMEM. */
-int quorum_tag_check(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                     const struct gossip_volume *volume, const struct replica_delta *proposal, bool has_stamp,
-                     struct gossip_update *update);
-/* Whether the creation of a tag may be minted now. Errors: BUSY (the request waits for the verdict), EXPIRED (aborted),
- * REFUSED (the verdict has another stamp), STALE (it must be prepared again). */
-int quorum_tag_decide(const struct gossip_quorum *quorum, struct attached_voting *voting,
-                      const struct quorum_mint *asked, struct gossip_update *update);
-bool quorum_tag_is_rival(const struct replica_tag_change *kept, const struct replica_tag_change *creation);
+/* quorum_tag.c: whether a proposal may create its tag. Errors: EXISTS (it may not), BUSY (this voter cannot tell yet), IO,
+ * CORRUPT, NOMEM. */
+int quorum_tag_check(const struct attached_volume *attached, const struct replica_delta *proposal,
+                     bool has_stamp, struct gossip_update *update);
+/* Errors: EXISTS (the map has a pointer above the creation's base, or with counts_removal a tombstone), IO, CORRUPT, NOMEM. */
+int quorum_tag_check_pointer(const struct replica_volume *volume, const struct replica_tag_change *creation,
+                             bool counts_removal);
 /* quorum_prepare.c */
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,
@@ -219,6 +216,8 @@ void quorum_prepare_tell_writer(struct attached_volume *attached, const struct g
                                 bool wants_renewal, struct gossip_time time, struct gossip_update *update);
 /* The commit must be prepared again before it is minted here. */
 void quorum_prepare_forget(struct attached_voting *voting, const struct replica_id *commit);
+/* Whether the closure of that commit is being fetched or checked. */
+bool quorum_prepare_is_running(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether a prepare of that commit is in the middle of its op list, and goes on in the next step. */
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether the closure of that commit was complete here in that epoch. */
@@ -236,12 +235,30 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
 int quorum_mint_receive_replicate(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                   struct replica_pack_reader *reader, struct attached_volume *attached,
                                   const struct gossip_volume *volume, struct gossip_update *update);
-/* Serves the requests to mint that have waited for a verdict. */
-int quorum_mint_hear_verdicts(struct gossip_quorum *quorum, struct attached_volume *attached,
-                              const struct gossip_volume *volume, struct gossip_update *update);
-/* Tells a writer that its stamped commit will never be minted. */
-void quorum_mint_tell_aborted(const struct attached_volume *attached, const struct replica_id *commit,
-                              const struct replica_id *writer, struct gossip_update *update);
+/* The steps of minting, which the sequencer shares. With tells_stamp, the OUTCOME has an hlc.
+ * Drives a commit that has a dot here, and answers its writer. Errors: NOTFOUND (it has none), CORRUPT, IO, NOMEM. */
+int quorum_mint_resume(struct gossip_quorum *quorum, struct attached_volume *attached,
+                       const struct gossip_configuration *configuration, const struct replica_id *commit,
+                       const struct replica_id *writer, bool tells_stamp, struct gossip_update *update);
+/* Whether this voter may mint an unknown commit with that hlc: 0, EXPIRED or REFUSED. */
+int quorum_mint_refusal(const struct attached_volume *attached,
+                        const struct gossip_configuration *configuration, uint64_t hlc,
+                        struct gossip_time time);
+/* Sends an OUTCOME with an error. */
+void quorum_mint_refuse(const struct attached_volume *attached, const struct replica_id *commit,
+                        const struct replica_id *writer, int code, uint64_t hlc, bool tells_stamp,
+                        struct gossip_update *update);
+/* Reads a proposal that this voter could ack at once. ret_proposal borrows from `record`. Errors: STALE (the writer must
+ * prepare it again), AGAIN (its dependencies are being pulled), CORRUPT, IO, NOMEM. */
+int quorum_mint_read(const struct gossip_quorum *quorum, struct attached_volume *attached,
+                     const struct gossip_configuration *configuration, const struct replica_id *commit,
+                     const struct replica_id *writer, struct replica_buffer *record,
+                     struct replica_delta *ret_proposal, struct gossip_update *update);
+/* Gives that proposal the next dot of this store, and replicates it. Errors: as replica_volume_mint. */
+int quorum_mint_proposal(struct gossip_quorum *quorum, struct attached_volume *attached,
+                         const struct gossip_configuration *configuration,
+                         const struct replica_buffer *record, const struct replica_delta *proposal,
+                         uint64_t hlc, bool tells_stamp, struct gossip_update *update);
 /* Tells writers whose dots a change of voters has cut off. They prepare again under the same commit id. */
 void quorum_mint_tell_ended(struct attached_volume *attached,
                             const struct gossip_configuration *configuration, struct gossip_update *update);

@@ -60,6 +60,10 @@ void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepa
         replica_codec_uint(c, &prepared->history_bytes, UINT64_MAX);
     if (replica_codec_has_more(c, true))
         gossip_space_code_holders(c, &prepared->holders);
+    if (replica_codec_is_decoding(c))
+        prepared->has_held = record_has_field_of(c, REPLICA_PACK_ARRAY, true);
+    if (prepared->has_held)
+        replica_codec_vector(c, &prepared->held);
 }
 
 void quorum_wire_mint(struct replica_codec *c, struct quorum_mint *mint)
@@ -81,6 +85,37 @@ void quorum_wire_outcome(struct replica_codec *c, struct quorum_outcome *outcome
         replica_codec_vector(c, &outcome->held);
     if (record_has_field_of(c, REPLICA_PACK_BOOL, outcome->may_be_forgotten))
         replica_codec_bool(c, &outcome->may_be_forgotten);
+    if (record_has_field_of(c, REPLICA_PACK_INT, outcome->hlc != 0))
+        replica_codec_uint(c, &outcome->hlc, UINT64_MAX);
+}
+
+void quorum_wire_sequence(struct replica_codec *c, struct quorum_sequence *sequence)
+{
+    replica_codec_id(c, &sequence->commit);
+    replica_codec_uint(c, &sequence->epoch, UINT64_MAX);
+    replica_codec_uint(c, &sequence->phase, UINT32_MAX);
+    replica_codec_uint(c, &sequence->ticket, UINT64_MAX);
+    replica_codec_require(c, sequence->ticket != 0);
+    replica_codec_vector(c, &sequence->seen);
+    replica_codec_bool(c, &sequence->is_probe);
+    replica_codec_id(c, &sequence->writer);
+}
+
+void quorum_wire_conflict(struct replica_codec *c, struct quorum_conflict *conflict)
+{
+    replica_codec_id(c, &conflict->commit);
+    replica_codec_uint(c, &conflict->epoch, UINT64_MAX);
+    replica_codec_uint(c, &conflict->ticket, UINT64_MAX);
+    replica_codec_uint(c, &conflict->void_hlc, UINT64_MAX - 1);
+    replica_codec_require(c, conflict->void_hlc == 0 || conflict->void_hlc >= conflict->ticket);
+    replica_codec_vector(c, &conflict->applied);
+    replica_codec_uint(c, &conflict->conflict.index, UINT64_MAX);
+    replica_codec_text(c, conflict->conflict.path, sizeof conflict->conflict.path);
+}
+
+void quorum_wire_depose(struct replica_codec *c, struct quorum_depose *depose)
+{
+    replica_codec_uint(c, &depose->epoch, UINT64_MAX);
 }
 
 void quorum_wire_replicate(struct replica_codec *c, struct quorum_replicate *replicate)

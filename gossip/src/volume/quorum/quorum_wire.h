@@ -3,6 +3,7 @@
 #ifndef GOSSIP_SRC_QUORUM_WIRE_H
 #define GOSSIP_SRC_QUORUM_WIRE_H
 
+#include "replica/condition.h"
 #include "replica/cut.h"
 #include "volume/quorum/quorum.h"
 #include "volume/replication/replication_wire.h"
@@ -40,6 +41,8 @@ struct quorum_prepared {
     struct replica_content_id lacking[QUORUM_LACKING_MAX];
     size_t lacking_n;
     struct gossip_space_holders holders;
+    bool has_held; /* The voter is ready for a conditional commit. */
+    struct replica_vector held;
 };
 void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepared);
 
@@ -55,8 +58,32 @@ struct quorum_outcome {
     struct replica_dot dot;
     struct replica_vector held;
     bool may_be_forgotten; /* With EXPIRED: the voter may have known the id, and forgotten it. */
+    uint64_t hlc; /* Of a conditional commit: its stamp, or the ticket that is refused. Otherwise 0. */
 };
 void quorum_wire_outcome(struct replica_codec *c, struct quorum_outcome *outcome);
+
+struct quorum_sequence {
+    struct replica_id commit;
+    uint64_t epoch, phase, ticket;
+    struct replica_vector seen; /* what the ready voters held */
+    bool is_probe;              /* It only asks whether the commit has a dot, or has expired. */
+    struct replica_id writer;   /* Zero, unless a voter forwards the MINT of that older writer. */
+};
+void quorum_wire_sequence(struct replica_codec *c, struct quorum_sequence *sequence);
+
+struct quorum_conflict {
+    struct replica_id commit;
+    uint64_t epoch, ticket;
+    uint64_t void_hlc;             /* Not 0: nothing was checked, and the writer needs a ticket above this. */
+    struct replica_vector applied; /* the state in which the condition does not hold */
+    struct replica_conflict conflict;
+};
+void quorum_wire_conflict(struct replica_codec *c, struct quorum_conflict *conflict);
+
+struct quorum_depose {
+    uint64_t epoch;
+};
+void quorum_wire_depose(struct replica_codec *c, struct quorum_depose *depose);
 
 struct quorum_replicate {
     uint64_t epoch, phase;

@@ -10,13 +10,14 @@
  *   MINTING     one voter, the coordinator, is asked to give it a dot, again and again
  *   APPLYING    it is committed, and its answer waits until this node shows it
  *
+ * A conditional commit can also end in LOSING (quorum_writer_sequence.c).
  * The parts and the merged commit of a group (quorum_group.h) pause after PREPARING, in AWAITING.
  *
  * Before the stamp nobody was asked to mint. So a failure, or a caller who withdraws the commit, thaws the
  * drafts, and the answer that nothing happened leaves once that is durable. The stamp is fixed once and
  * journalled, and the first request to mint waits until it is synced.
  *
- * Invariant: a commit with a stamp is never thawed, unless a voter says that it has expired, or the voters
+ * Invariant: a commit with a stamp is never thawed, unless a voter says that it has expired, the sequencer refuses it, or the voters
  * have lost what it depends on. It is driven under the same id and stamp until its fate is known, whatever
  * its callers were told, and across restarts. When the voters change it goes back from MINTING to
  * PREPARING. */
@@ -60,6 +61,8 @@ void quorum_writer_free(struct commit *commit)
     replica_buffer_close(&commit->proposal);
     replica_buffer_close(&commit->done.lost);
     replica_buffer_close(&commit->origin_contents);
+    replica_buffer_close(&commit->conditions);
+    replica_buffer_close(&commit->later_conditions);
     quorum_writer_store_forget(commit);
     free(commit->upload.failure);
     free(commit->callers);
@@ -142,6 +145,9 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
         commit->callers_n = commit->later_n;
         commit->later_n = 0;
         commit->message = commit->later_message;
+        replica_buffer_close(&commit->conditions);
+        commit->conditions = commit->later_conditions;
+        replica_buffer_init(&commit->later_conditions);
         replica_buffer_close(&commit->done.lost);
         memset(&commit->done, 0, sizeof commit->done);
     }
@@ -151,6 +157,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->ops_content.length = 0;
     commit->listed = false;
     commit->lacking_n = 0;
+    commit->sequence = (struct commit_sequence){.doublings = 0};
     replica_vector_clear(&commit->deps);
     quorum_writer_store_forget(commit);
     replica_buffer_close(&commit->position);
@@ -254,7 +261,7 @@ int quorum_writer_message(struct gossip_quorum *quorum, const struct gossip_quor
     struct replica_id volume_id, id;
     struct commit *commit;
     int rv = volume_message_open(&event->message, 5, QUORUM_FIELDS_MAX, &reader, &volume_id);
-    ahead = reader; /* Both messages begin with the commit. */
+    ahead = reader; /* All three messages begin with the commit. */
     if (rv != 0 || replica_pack_read_id(&ahead, &id) != 0)
         return REPLICA_E_MALFORMED;
     commit = find_commit_id(quorum, &id);
@@ -269,6 +276,8 @@ int quorum_writer_message(struct gossip_quorum *quorum, const struct gossip_quor
     }
     if (commit == NULL || volume == NULL || commit->again || !replica_id_equal(&commit->volume, &volume_id))
         return 0;
+    if (event->message.type == QUORUM_CONFLICT)
+        return quorum_writer_sequence_receive(quorum, event, &reader, commit, volume, update);
     rv = event->message.type == QUORUM_PREPARED
              ? quorum_writer_prepare_receive(quorum, event, &reader, commit, volume, update)
              : quorum_writer_mint_receive_outcome(quorum, event, &reader, commit, volume, update);
@@ -288,12 +297,15 @@ static int retry(struct gossip_quorum *quorum, struct commit *commit, const stru
     if (volume == NULL) /* it was deleted so long ago that nobody can undelete it any more */
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_DELETED, "the volume was deleted", update);
     if (commit->phase == COMMIT_PREPARING) {
-        if (!quorum_writer_prepare_is_current(commit, volume))
+        char reason[REST_MAX];
+        if (!quorum_writer_prepare_is_current(commit, volume) ||
+            quorum_writer_sequence_is_refused(quorum, commit, volume, reason, sizeof reason))
             return quorum_writer_prepare_start(quorum, commit, event, update);
         quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
         quorum_writer_mint_ask_whether_expired(quorum, commit, &volume->configuration, update);
     } else if (commit->phase == COMMIT_MINTING) {
-        if (quorum_writer_mint_choose(quorum, commit, &volume->configuration))
+        if (quorum_writer_mint_choose(quorum, commit, &volume->configuration) &&
+            (commit->conditions.size == 0 || commit->sequence.has_majority))
             quorum_writer_mint_send(quorum, commit, update);
         else
             return quorum_writer_prepare_start(quorum, commit, event, update);
@@ -321,7 +333,7 @@ static int follow_rewind(struct gossip_quorum *quorum, struct commit *commit, st
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     struct replica_delta delta;
     if (view == NULL || commit->again || commit->phase == COMMIT_SETTLING ||
-        commit->phase == COMMIT_AWAITING || commit->phase == COMMIT_APPLYING)
+        commit->phase == COMMIT_AWAITING || commit->phase >= COMMIT_APPLYING)
         return 0;
     if (commit->role == COMMIT_PART)
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN,
@@ -404,6 +416,8 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
         return 0;
     }
     expire_later(commit, event->time, update);
+    if (commit->phase == COMMIT_LOSING)
+        return quorum_writer_sequence_lose(quorum, commit, deadline_ms, update);
     if (commit->phase == COMMIT_AWAITING) {
         remind_voters(quorum, commit, event->time, update);
         return 0;
@@ -420,6 +434,8 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
         if (rv != 0)
             return rv;
     }
+    if (!commit->again)
+        quorum_writer_sequence_watch(quorum, commit, update);
     gossip_update_wake(update, commit->retry_at_ms);
     if (commit->callers_n > 0)
         gossip_update_wake(update, deadline_ms);
@@ -479,16 +495,29 @@ static struct commit_caller caller_of(const struct gossip_quorum *quorum,
                                                                       : quorum->options.deadline_ms};
 }
 
+/* Errors: TOOBIG, NOMEM. */
+static int add_conditions(struct replica_buffer *list, const struct replica_buffer *added)
+{
+    if (added == NULL || added->size == 0)
+        return 0;
+    return list->size + added->size > REPLICA_CONDITIONS_SIZE_MAX
+               ? REPLICA_E_TOOBIG
+               : replica_buffer_append(list, added->data, added->size);
+}
+
 /* A commit begins when its drafts are frozen: who comes while one is under way gets the next. */
 static void wait_for_next(struct gossip_quorum *quorum, struct commit *commit,
                           const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    if (commit->later_n == 0)
+        replica_buffer_close(&commit->later_conditions);
     if (REPLICA_MUTANT(JOIN_COMMIT_UNDER_WAY) && commit->callers_n < CALLERS_MAX)
         commit->callers[commit->callers_n++] = caller_of(quorum, event);
     else if (volume != NULL && volume->deleted) /* the one under way stays open: it can be undeleted */
         quorum_answer_code(update, event->token, REPLICA_E_DELETED, "the volume was deleted", false);
-    else if (commit->later_n == CALLERS_MAX)
+    else if (commit->later_n == CALLERS_MAX ||
+             add_conditions(&commit->later_conditions, event->conditions) != 0)
         quorum_answer_code(update, event->token, REPLICA_E_BUSY,
                            "too many callers wait for this view's commit", false);
     else {
@@ -522,6 +551,11 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
         quorum_answer_code(update, event->token, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true);
         return 0;
     }
+    if (event->group != NULL && event->conditions != NULL && event->conditions->size > 0) {
+        quorum_answer_code(update, event->token, REPLICA_E_INVALID, "a group commit cannot have conditions",
+                           false);
+        return 0;
+    }
     if (event->group != NULL)
         return quorum_group_member_request(quorum, event, update);
     if (quorum_group_member_is_waiting(quorum, &event->view) && !REPLICA_MUTANT(GROUP_COMMIT_ALONE)) {
@@ -545,7 +579,9 @@ static int request_commit(struct gossip_quorum *quorum, const struct gossip_quor
     }
     replica_delta_merge_message(&commit->message, event->commit_message);
     commit->callers[commit->callers_n++] = caller_of(quorum, event);
-    return begin_commit(quorum, commit, event, update);
+    const int rv = add_conditions(&commit->conditions, event->conditions);
+    assert(rv != REPLICA_E_TOOBIG); /* replica_condition_add has made the list. */
+    return rv != 0 ? rv : begin_commit(quorum, commit, event, update);
 }
 
 /* What this store proposed under an earlier identity (quorum_amnesia.c) goes on as its own: voters take a
@@ -569,6 +605,9 @@ int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
     struct replica_delta delta;
     if (replica_delta_decode(commit->proposal.data, commit->proposal.size, &delta) != 0)
         return REPLICA_E_CORRUPT;
+    if (delta.conditions_size > 0 &&
+        replica_buffer_append(&commit->conditions, delta.conditions, delta.conditions_size) != 0)
+        return REPLICA_E_NOMEM;
     commit->stamp = *stamp;
     commit->op_count = delta.op_count;
     commit->byte_count = delta.byte_count;
@@ -688,6 +727,9 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
         else if (event->kind == GOSSIP_QUORUM_EVENT_APPLIED && commit->phase == COMMIT_APPLYING &&
                  !commit->again)
             quorum_writer_end_finish(quorum, commit, event->time, update);
+        else if (event->kind == GOSSIP_QUORUM_EVENT_APPLIED && commit->phase == COMMIT_LOSING &&
+                 !commit->again)
+            rv = quorum_writer_sequence_lose(quorum, commit, deadline_of(commit), update);
     }
     return rv;
 }

@@ -7,6 +7,7 @@
  *   quorum_writer_prepare.c   voters are asked to hold the closure
  *   quorum_writer_gone.c      files whose bytes nobody has any more
  *   quorum_writer_mint.c      the stamp, and who is asked to mint
+ *   quorum_writer_sequence.c  conditional commits
  *   quorum_writer_end.c       thawed, or committed and shown
  *   quorum_writer_beside.c    others' commits that may have written the same names */
 #ifndef GOSSIP_SRC_QUORUM_WRITER_H
@@ -25,6 +26,7 @@ enum commit_phase {
     COMMIT_AWAITING,  /* It is prepared, and waits for the outcome or the verdict of its group. */
     COMMIT_MINTING,   /* a request to mint may have been sent */
     COMMIT_APPLYING,  /* committed; shown here soon */
+    COMMIT_LOSING,    /* A condition has failed. The answer waits until this node has applied the rival. */
 };
 
 /* What a seat last said of the proposal. */
@@ -75,6 +77,16 @@ struct commit_upload {
     bool is_repeating;                 /* The commit has ended, and that attempt follows. */
 };
 
+/* What a conditional commit remembers of the sequencer. */
+struct commit_sequence {
+    struct replica_vector seen;       /* the join of what the ready voters held */
+    bool has_majority;                /* They decide, under the configuration that was asked. */
+    struct replica_vector refused_at; /* LOSING: what the sequencer had applied */
+    uint64_t depose_at_ms;
+    uint64_t deposed_minting; /* of the sequencer that it last complained about; 0: none */
+    unsigned doublings;       /* of its timeout for a sequencer */
+};
+
 /* One view's commit in flight. */
 struct commit {
     struct replica_id view, volume, id;
@@ -83,8 +95,12 @@ struct commit {
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
     struct replica_message message, later_message; /* of this commit, and of the next one */
-    struct replica_tag_change tag;                 /* of a given op list */
-    bool withdrawn;                                /* its callers do not want it any more */
+    /* replica/condition.h; of this commit, and of the next one. More may be added until the proposal is made. */
+    struct replica_buffer conditions, later_conditions;
+    struct commit_sequence sequence;
+    struct replica_conflict conflict; /* when it fails with CONFLICT */
+    struct replica_tag_change tag;    /* of a given op list */
+    bool withdrawn;                   /* its callers do not want it any more */
     bool again; /* it has ended: the next step begins the commit that `later` waits for, or frees this */
     struct replica_dot dot; /* once committed */
     /* APPLYING: commits of others that went on beside this one, at most one of each actor. The answer waits
@@ -262,6 +278,24 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
  * node, whose answer will also say which commits it met. */
 int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit *commit, bool patient,
                                     struct gossip_time time, struct gossip_update *update);
+
+/* quorum_writer_sequence.c: puts the conditions into a proposal, with the one that the creation of a tag implies. Errors: NOMEM. */
+int quorum_writer_sequence_propose(const struct gossip_quorum *quorum, struct commit *commit,
+                                   struct replica_delta *proposal);
+/* Whether the commit has conditions and no stamp, and a node is too old for it. The reason names that node. */
+bool quorum_writer_sequence_is_refused(const struct gossip_quorum *quorum, const struct commit *commit,
+                                       const struct gossip_volume *volume, char *ret_reason, size_t size);
+void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struct commit *commit,
+                                 const struct replica_id *voter, bool is_probe, struct gossip_update *update);
+/* Has the sequencer replaced if only its silence holds the commit up. */
+void quorum_writer_sequence_watch(struct gossip_quorum *quorum, struct commit *commit,
+                                  struct gossip_update *update);
+int quorum_writer_sequence_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                   struct replica_pack_reader *reader, struct commit *commit,
+                                   const struct gossip_volume *volume, struct gossip_update *update);
+/* Ends a commit in phase LOSING once the rival is applied here, or at the deadline. */
+int quorum_writer_sequence_lose(struct gossip_quorum *quorum, struct commit *commit, uint64_t deadline_ms,
+                                struct gossip_update *update);
 
 /* quorum_writer_end.c: it certainly did not happen. */
 int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, int code, const char *reason,

@@ -207,6 +207,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
         delta->ops_content = commit->ops_content;
     }
     if (rv == 0)
+        rv = quorum_writer_sequence_propose(quorum, commit, delta);
+    if (rv == 0)
         rv = pack_proposal(quorum, commit, delta);
     free(delta);
     if (rv == REPLICA_E_TOOBIG)
@@ -262,7 +264,8 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
                                          &commit->op_count);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
-    if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) && commit->role != COMMIT_PLAIN)
+    if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) &&
+        (commit->role != COMMIT_PLAIN || commit->conditions.size > 0))
         rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, update);
     else if (commit->ops.size > REPLICA_OPS_SIZE_MAX)
         rv = begin_parts(quorum, commit, view, update);

@@ -19,9 +19,9 @@ int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, 
     int rv = 0;
     assert(commit->phase != COMMIT_APPLYING);
     /* With a stamp somebody may have minted it. That nobody ever will is known only once it has expired, or
-     * once its volume is gone for good. A merged commit has no view to thaw, and its group finds out its fate. */
+     * once its volume is gone for good, or the sequencer has refused it. A merged commit has no view to thaw, and its group finds out its fate. */
     assert(replica_stamp_is_zero(&commit->stamp) || code == REPLICA_E_EXPIRED || code == REPLICA_E_DELETED ||
-           commit->role == COMMIT_MERGED);
+           commit->role == COMMIT_MERGED || commit->phase == COMMIT_LOSING);
     if (view != NULL && replica_view_info(view)->commit != REPLICA_COMMIT_NONE) /* A part may be empty. */
         rv = replica_view_commit_thaw(view, &update->log);
     if (rv != 0)

@@ -74,6 +74,8 @@ int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossi
     commit->callers[commit->callers_n++] = (struct commit_caller){
         .token = event->token, .came_ms = event->time.now_ms, .timeout_ms = quorum->options.deadline_ms};
     rv = copy_list(commit, event->ops);
+    if (rv == 0 && event->conditions != NULL)
+        rv = replica_buffer_append(&commit->conditions, event->conditions->data, event->conditions->size);
     commit->byte_count = 0;
     update->again = true;
     return rv;

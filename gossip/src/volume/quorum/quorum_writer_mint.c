@@ -26,11 +26,15 @@ void quorum_writer_mint_send(const struct gossip_quorum *quorum, struct commit *
     bool own = replica_id_equal(&commit->coordinator, &quorum->table->self);
     assert(commit->phase == COMMIT_MINTING);
     assert(!replica_stamp_is_zero(&commit->stamp));
-    send_mint(commit, &commit->coordinator, commit->epoch, !own, update);
+    if (commit->conditions.size > 0)
+        quorum_writer_sequence_send(quorum, commit, &commit->coordinator, !commit->sequence.has_majority,
+                                    update);
+    else
+        send_mint(commit, &commit->coordinator, commit->epoch, !own, update);
 }
 
 /* Only voters mint. This store if it may, else a prepared voter that seems alive, else any prepared one;
- * never the one that did not answer if there is another. */
+ * never the one that did not answer if there is another. Only the sequencer mints a conditional commit. */
 bool quorum_writer_mint_choose(struct gossip_quorum *quorum, struct commit *commit,
                                const struct gossip_configuration *configuration)
 {
@@ -41,7 +45,8 @@ bool quorum_writer_mint_choose(struct gossip_quorum *quorum, struct commit *comm
         size_t i = (start + k) % configuration->voters_n;
         const struct replica_id *voter = &configuration->voters[i];
         int score;
-        if (!commit->answers[i].ready)
+        if (!commit->answers[i].ready ||
+            (commit->conditions.size > 0 && !gossip_configuration_is_sequencer(configuration, voter)))
             continue;
         score = (replica_id_equal(voter, &before) ? 0 : 4) +
                 (gossip_member_is_alive(quorum->member, voter) ? 2 : 0) +
@@ -61,7 +66,13 @@ void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const 
                                             struct gossip_update *update)
 {
     size_t any = (size_t)gossip_random_below(&quorum->random, configuration->voters_n);
-    if (!replica_stamp_is_zero(&commit->stamp))
+    if (replica_stamp_is_zero(&commit->stamp))
+        return;
+    if (commit->conditions.size >
+        0) /* Its real stamp may be above the floor, which only the sequencer knows. */
+        quorum_writer_sequence_send(quorum, commit, gossip_configuration_sequencer(configuration), true,
+                                    update);
+    else
         send_mint(commit, &configuration->voters[any], NO_EPOCH, true, update);
 }
 
@@ -155,6 +166,12 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
     if (commit->phase != COMMIT_MINTING &&
         (commit->phase != COMMIT_PREPARING || outcome.code != REPLICA_E_EXPIRED))
         return 0;
+    if (commit->conditions.size > 0 && outcome.code == 0 && outcome.hlc == 0)
+        return REPLICA_E_MALFORMED;
+    if (commit->conditions.size > 0 && outcome.code == REPLICA_E_EXPIRED && outcome.hlc != commit->stamp.hlc)
+        return 0;
+    if (commit->conditions.size > 0 && outcome.code == 0)
+        commit->stamp.hlc = outcome.hlc;
     if (outcome.code == 0)
         return quorum_writer_end_succeed(quorum, commit, &outcome.dot, &outcome.held, event->time, update);
     if (outcome.code == REPLICA_E_STALE)
@@ -185,6 +202,8 @@ int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit 
     rv = replica_volume_find(attached->volume, &commit->id,
                              &replica_volume_state(attached->volume)->committed, &dot);
     update->reads++;
+    if (rv == 0 && commit->conditions.size > 0)
+        rv = replica_volume_find_hlc(attached->volume, &commit->id, &commit->stamp.hlc);
     if (rv == REPLICA_E_NOTFOUND)
         return 0;
     return rv != 0 ? rv : quorum_writer_end_succeed(quorum, commit, &dot, &unknown, time, update);

@@ -79,6 +79,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                 const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    char older[REASON_MAX];
     const char *reason;
     assert(!commit->again);
     assert(commit->phase >= COMMIT_BUILDING);
@@ -91,6 +92,8 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     }
     if (replica_stamp_is_zero(&commit->stamp) && quorum_writer_upload_refusal(volume, &reason) != 0)
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_READONLY, reason, update);
+    if (quorum_writer_sequence_is_refused(quorum, commit, volume, older, sizeof older))
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_REFUSED, older, update);
     if (commit->role == COMMIT_MERGED && commit->minting != volume->configuration.minting &&
         !REPLICA_MUTANT(GROUP_MINT_BY_NEW_VOTERS))
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
@@ -103,6 +106,8 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     commit->config_phase = volume->configuration.phase;
     memset(commit->answers, 0, sizeof commit->answers);
     commit->lacking_n = 0;
+    replica_vector_clear(&commit->sequence.seen);
+    commit->sequence.has_majority = false;
     quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
     quorum_writer_set_retry(quorum, commit, event->time, update);
     if (commit->is_given && !replica_id_is_zero(&commit->origin) && commit->retry_ms > NEW_VOLUME_RETRY_MS) {
@@ -241,7 +246,12 @@ static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
     assert(commit->phase == COMMIT_PREPARING);
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
         ready |= (gossip_seat_set)commit->answers[i].ready << i;
-    if (quorum_decides(quorum, configuration, ready) || (REPLICA_MUTANT(MINT_BY_MINORITY) && ready > 0))
+    commit->sequence.has_majority = quorum_decides(quorum, configuration, ready);
+    if (commit->conditions.size > 0 && commit->sequence.has_majority && !commit->answers[0].ready) {
+        quorum_writer_sequence_watch(quorum, commit, update); /* The first seat is the sequencer's. */
+        return 0;
+    }
+    if (commit->sequence.has_majority || (REPLICA_MUTANT(MINT_BY_MINORITY) && ready > 0))
         return quorum_writer_mint(quorum, commit, configuration, event, update);
     refusing = collect_codes(commit, true, &code);
     if (code ==
@@ -265,7 +275,11 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
         return rv;
     if (volume != NULL && gossip_configuration_blocked(&volume->configuration, refuse))
         return fail_refused(quorum, commit, volume, code, update);
-    snprintf(reason, sizeof reason, "no majority of the volume's voters was ready in time; %s%s%s",
+    snprintf(reason, sizeof reason, "%s; %s%s%s",
+             commit->sequence.has_majority
+                 ? "the voter that decides conditional commits was not ready in time, and replacing it needs "
+                   "a majority of the control log's members (see `remora cluster status`)"
+                 : "no majority of the volume's voters was ready in time",
              quorum_writer_prepare_describe_outcome(quorum, commit),
              refuse != 0 ? "; some voters report: " : "", refuse != 0 ? replica_error_text(code) : "");
     return quorum_writer_end_fail(quorum, commit, REPLICA_E_UNAVAILABLE, reason, update);
@@ -343,6 +357,11 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
             (int64_t)event->time.wall_ms - (int64_t)prepared.clock_ms;
     if (prepared.epoch != commit->epoch || prepared.phase != (uint64_t)commit->config_phase)
         return 0;
+    if (commit->conditions.size > 0 && prepared.verdict == QUORUM_VERDICT_READY &&
+        (!prepared.has_held || !gossip_configuration_take(&volume->configuration, &prepared.held) ||
+         (commit->phase == COMMIT_PREPARING &&
+          replica_vector_join(&commit->sequence.seen, &prepared.held) != 0)))
+        return 0; /* An older voter does not say what it holds, so it does not count. */
     if ((commit->phase == COMMIT_MINTING || commit->phase == COMMIT_AWAITING) &&
         prepared.verdict == QUORUM_VERDICT_READY)
         commit->answers[seat].ready = true; /* one more that can mint it */

@@ -232,7 +232,9 @@ static void commit_list(struct api_call *call)
             API_AWAIT(call, catch_up(call));
             API_AWAIT(call, back_off(call));
         }
-        if (call->code == 0 && has_pointer)
+        if (call->code == REPLICA_E_CONFLICT)
+            fail_edit(call, REPLICA_E_EXISTS);
+        else if (call->code == 0 && has_pointer)
             API_AWAIT(call, api_task_call(call, confirm_pointer));
         else if (call->code == 0)
             tagging->has_parts |= tagging->action != REPLICA_TAG_PART;

@@ -315,6 +315,14 @@ int replica_volume_mint(struct replica_volume *volume, const struct replica_acto
     return rv;
 }
 
+void replica_volume_raise_hlc(struct replica_volume *volume, uint64_t hlc, struct replica_kv_batch *log)
+{
+    if (hlc <= volume->state.hlc_high)
+        return;
+    volume->state.hlc_high = hlc;
+    replica_volume_write_head(volume, log);
+}
+
 int replica_volume_read(const struct replica_volume *volume, const struct replica_dot *dot,
                         struct replica_buffer *ret_record)
 {

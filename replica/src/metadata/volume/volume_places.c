@@ -88,7 +88,7 @@ void volume_places_keep_summary(struct replica_volume *volume, uint64_t seq, str
     if (seq <= volume->places.start_seq)
         return;
     delta->ops = (const uint8_t *)"";
-    delta->ops_size = delta->carried_n = 0;
+    delta->ops_size = delta->carried_n = delta->conditions_size = 0;
     replica_vector_clear(&delta->deps);
     replica_buffer_init(&record);
     replica_delta_pack(&record, delta);

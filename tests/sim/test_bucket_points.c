@@ -59,6 +59,27 @@ static void an_idle_volume_has_a_point_and_makes_no_commits(void **state)
     test_bucket_end(&test);
 }
 
+/* Each round commits a mark before it finds the bucket full, so the pauses between rounds double, up to a limit. */
+static void a_full_bucket_causes_few_marks(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin_with_files(&test, 10 /* files */);
+    struct world *world = test.three.world;
+    const uint64_t seq = applied_seq(&test), pause_max_ms = 32 * TEST_BUCKET_ARCHIVE_MS;
+    world_bucket_faults(test.bucket)->is_full = true;
+    test_put_text(world, 3, &test.three.views[3], "late", "inline");
+    assert_int_equal(world_view_commit(world, 3, &test.three.views[3]), 0);
+    world_run_for(world, 4 * pause_max_ms);
+    /* Without the backoff there are 128. The cleaning of old points adds two rounds in each grace period. */
+    assert_in_range(applied_seq(&test) - seq, 8, 10 + 4 * pause_max_ms / (TEST_BUCKET_GRACE_MS / 2));
+
+    world_bucket_faults(test.bucket)->is_full = false;
+    world_run_for(world, pause_max_ms + TEST_BUCKET_ARCHIVE_MS);
+    assert_true(test_point_has(&test, "late"));
+    test_bucket_end(&test);
+}
+
 /* A point is written last: while the data is on its way, the commit counts as lag, and FLUSH waits. */
 static void a_point_waits_for_its_data(void **state)
 {
@@ -370,6 +391,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_volume_has_a_point_and_makes_no_commits),
+        cmocka_unit_test(a_full_bucket_causes_few_marks),
         cmocka_unit_test(a_point_waits_for_its_data),
         cmocka_unit_test(a_late_commit_within_the_cut_has_its_data),
         cmocka_unit_test(a_point_with_done_has_the_shards),

@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define PAUSE_DOUBLINGS_MAX                                                                                  \
+    5 /* 160 s by default, which is how late a point may be after the bucket has space again */
+
 struct point_waiter {
     struct bucket_job job;
     struct bucket_points *points;
@@ -131,13 +134,21 @@ int bucket_point_flush(struct gossip_bucket *bucket, struct bucket_volume *volum
 
 /* The schedule */
 
+/* A bucket that is full or refuses writes fails a round only after its mark, which every replica has to store and apply. */
+static uint64_t pause_after_failure_ms(const struct gossip_bucket *bucket, const struct bucket_points *points)
+{
+    const uint64_t doublings = points->marks_n == 0 ? 0 : points->marks_n - 1;
+    return (uint64_t)bucket->options.archive_ms
+           << (doublings < PAUSE_DOUBLINGS_MAX ? doublings : PAUSE_DOUBLINGS_MAX);
+}
+
 static int on_round(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct bucket_points *points = context;
     points->round = NULL;
     snprintf(points->error, sizeof points->error, "%s", answer->code == 0 ? "" : answer->reason);
     if (answer->code != 0)
-        points->round_at_ms = bucket->time.now_ms + bucket->options.archive_ms;
+        points->round_at_ms = bucket->time.now_ms + pause_after_failure_ms(bucket, points);
     bucket->update->again = true;
     return tell_waiters(bucket, points, answer);
 }

@@ -358,6 +358,7 @@ static int run_round(struct gossip_bucket *bucket, void *job, const struct bucke
             return bucket_job_succeed(bucket, job, NULL);
         BUCKET_AWAIT(job, drain(bucket, round));
         BUCKET_AWAIT(job, commit_mark(bucket, round));
+        points->marks_n++;
         round->cut.commit = GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).commit;
         if (!REPLICA_MUTANT(POINT_WITHOUT_RELOAD))
             BUCKET_AWAIT(job, bucket_job_reload(bucket, job, bucket_job_resume));
@@ -377,6 +378,7 @@ static int run_round(struct gossip_bucket *bucket, void *job, const struct bucke
                 BUCKET_AWAIT(job, drain(bucket, round));
         } while (round->is_stale);
         BUCKET_AWAIT(job, put_point(bucket, round));
+        points->marks_n = 0;
         points->needs_base &= !round->is_base;
         bucket_point_set_last(bucket, points, &round->point);
         if (!REPLICA_MUTANT(POINT_WITHOUT_CHECK))

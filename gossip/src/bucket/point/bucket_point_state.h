@@ -36,6 +36,7 @@ struct bucket_points {
     bool is_cleaning;
     uint64_t verified_ms; /* the latest modification of a part that was read back, by the server's clock */
     uint64_t rounds;      /* that have begun */
+    uint64_t marks_n;     /* committed since the last point was written */
     uint64_t round_at_ms, clean_at_ms;
     char error[BUCKET_REASON_MAX],
         clean_error[BUCKET_REASON_MAX]; /* of the last round, and the last cleaning */

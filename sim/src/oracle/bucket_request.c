@@ -66,12 +66,15 @@ static void check_written_once(struct world_bucket *bucket, const char *path, co
         oracle_bucket_request_fail(bucket, "an object is written with a second body: %s", path);
 }
 
-/* Even without faults, a commit can time out while the voters change. Its repetition uploads the data again. */
-static bool has_failed_commit(const struct world_bucket *bucket)
+/* Even without faults, a commit can time out while the voters change. The node's next commit uploads the data again. */
+static bool has_failed_commit(const struct world *world, size_t node, uint64_t since_ms)
 {
-    for (size_t i = 0; i < bucket->worlds_n; i++)
-        if (bucket->worlds[i]->oracle->marks[WORLD_MARK_COMMIT_UNAVAILABLE] > 0)
+    for (size_t i = 0; i < world->calls_n; i++) {
+        const struct world_call *call = world->calls[i];
+        if (call->kind == CALL_COMMIT && call->node == node && call->code == REPLICA_E_UNAVAILABLE &&
+            call->oracle.answered_ms >= since_ms)
             return true;
+    }
     return false;
 }
 
@@ -89,7 +92,7 @@ static void count_duplicate(struct world_bucket *bucket, const struct request *r
     if (last_ms != NULL)
         mark_all(bucket, WORLD_MARK_BUCKET_DUPLICATE);
     if (last_ms != NULL && bucket->now_ms < *last_ms + bucket->oracle->unique_ms &&
-        !has_failed_commit(bucket))
+        !has_failed_commit(bucket->worlds[0], request->node, *last_ms))
         oracle_bucket_request_fail(bucket,
                                    "a node uploads the same object twice, although nothing has failed");
     *(uint64_t *)hash_table_put(&bucket->oracle->uploads, &key) = bucket->now_ms;

@@ -34,7 +34,6 @@ struct oracle_groups {
     struct attempt_seen **attempts;
     size_t attempts_n, attempts_capacity;
     struct member_seen **members; /* by node */
-    bool has_long_list;           /* The op list of some part was a content. */
 };
 
 static void *allocate(size_t n, size_t size)
@@ -290,7 +289,6 @@ static void look_at_member(struct world *world, size_t node, const struct group_
         seen = note_start(world, node, member);
     if (member->part == NULL)
         return;
-    world->oracle->groups->has_long_list |= member->part->ops_content.length > 0;
     if (hash_table_get(&world->oracle->groups->ids, &member->part->id) == NULL) {
         (void)hash_table_put(&world->oracle->groups->ids, &member->part->id);
         ledger_refuse(world, node, &member->part->id);
@@ -396,9 +394,6 @@ static bool has_stray_need(const struct world *world, size_t node, size_t volume
     const uint8_t *key;
     bool found = false;
     size_t n;
-    /* A voter finds a proposal's need records through its op list. A list that is a content can be lost in a crash. */
-    if (world->oracle->groups->has_long_list && world->nodes[node].life > 1)
-        return false;
     if (replica_kv_cursor_open(world->nodes[node].disk.log, &cursor) != 0)
         return false;
     replica_buffer_init(&proposal);

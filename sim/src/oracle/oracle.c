@@ -195,6 +195,7 @@ void oracle_call_started(struct world *world, struct world_call *call)
 void oracle_call_answered(struct world *world, struct world_call *call)
 {
     call->oracle.calls_at_answer = world->calls_n;
+    call->oracle.answered_ms = world->now_ms;
     if (call->volume == SIZE_MAX || world->oracle->history_lost)
         return;
     if (call->kind == CALL_COMMIT)

@@ -26,6 +26,7 @@ struct oracle_call {
     struct replica_id commit;    /* its own, once seen; of one in several parts the first … */
     struct replica_id part;      /* … and the newest */
     size_t calls_at_answer;      /* how many calls had begun when it was answered */
+    uint64_t answered_ms;
     const struct world_call *waiting; /* of a plain commit: a rank that waited on its view when it began */
     struct replica_stamp claimed;     /* of a claim: the version or removal that it saw */
     bool superseded;                  /* of an edit: no later commit has to publish it */

@@ -13,13 +13,9 @@ failed=0
 
 # Memory, strings, sorting, formatting into memory, assertions; hashing, and whether the processor has instructions for it.
 cat >"$work/allowed" <<'END'
-EVP_Digest
-EVP_DigestFinal_ex
-EVP_DigestInit_ex2
-EVP_DigestUpdate
-EVP_MD_CTX_free
-EVP_MD_CTX_new
-EVP_sha256
+SHA256_Final
+SHA256_Init
+SHA256_Update
 _GLOBAL_OFFSET_TABLE_
 __assert_fail
 __memcpy_chk
@@ -81,7 +77,7 @@ errno.h
 immintrin.h
 inttypes.h
 msgpack.h
-openssl/evp.h
+openssl/sha.h
 stdarg.h
 stdbool.h
 stddef.h

@@ -190,7 +190,7 @@ static void trace_all(struct world *world)
 static bool come_upon_damage(struct world *world)
 {
     bool found = false;
-    for (size_t i = 0; i < world->options.nodes; i++)
+    for (size_t i = 0; i < world->options.nodes && world->has_damaged_map; i++)
         for (size_t v = 0; v < world->oracle->volumes_n && rest_counts(world, i); v++) {
             const struct replica_volume *volume = oracle_replica(world, i, v);
             uint8_t hash[REPLICA_HASH_SIZE];

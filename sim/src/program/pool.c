@@ -2,8 +2,6 @@
  * share and its last words in a file without a name. Both are there from the pool's beginning to its end. */
 #include "program/pool.h"
 
-#include "replica/merkle.h"
-
 #include <assert.h>
 #include <limits.h>
 #include <malloc.h>
@@ -63,7 +61,6 @@ struct pool *pool_new(uint64_t jobs)
     struct pool *pool = calloc(1, sizeof *pool + n * sizeof pool->slots[0]);
     if (pool == NULL)
         abort();
-    replica_merkle_hash_bytes("", 0, &(struct replica_hash){{0}}); /* Else each run initializes libcrypto. */
     pool->n = n;
     pool->limit_s = RUN_S_MAX;
     for (size_t i = 0; i < n; i++)

@@ -205,6 +205,7 @@ bool world_disk_damage(struct world *world, size_t at, enum world_damage damage,
     case WORLD_DAMAGE_MISDIRECT:
         return replica_disk_memory_misdirect(node->disk.files, draw);
     case WORLD_DAMAGE_MAP:
+        world->has_damaged_map = true;
         return replica_kv_memory_damage(node->disk.map, draw);
     case WORLD_DAMAGE_LOG:
         return replica_kv_memory_damage(node->disk.log, draw);

@@ -299,7 +299,8 @@ struct world {
     uint64_t hash;
     bool failed;
     char failure[FAILURE_MAX];
-    bool lies; /* a test has spoken as somebody: from then on nodes may be accused */
+    bool has_damaged_map; /* on any node, at any time */
+    bool lies;            /* a test has spoken as somebody: from then on nodes may be accused */
 };
 
 /* Of a node that whoever runs the world names: there has to be one. */

@@ -438,11 +438,13 @@ static void describe_expect(struct gossip_control *control)
 void control_begin_describe(struct gossip_control *control)
 {
     char name[GOSSIP_NAME_MAX + 1], told[CONTROL_WAITING_MAX];
-    const char *text = "";
+    const char *text;
     bool others = gossip_member_count(control->member) > 1;
-    if (control->visible)
-        text = "";
-    else if (!is_fresh(control) || control->init_token != 0)
+    if (control->visible) { /* the usual case, in every step */
+        control->waiting[0] = '\0';
+        return;
+    }
+    if (!is_fresh(control) || control->init_token != 0)
         text = "bootstrapping a cluster";
     else if (control_told_describe(control, told))
         text = told;

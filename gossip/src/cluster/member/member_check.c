@@ -1,12 +1,12 @@
 /* What must hold between any two steps of membership. Looks through the whole table. */
 #include "cluster/member/member.h"
-#include "gossip/group.h"
 
 #include <assert.h>
 #include <string.h>
 
 void member_check_invariants(const struct gossip_member *member)
 {
+    const char *group = member->entries[member->self].about->group;
     uint32_t known = 0, telling = 0, suspects = 0, grouped = 0;
     uint64_t sums[MEMBER_SUMS] = {0};
     for (uint32_t slot = 0; slot < member->entries_n; slot++) {
@@ -15,8 +15,8 @@ void member_check_invariants(const struct gossip_member *member)
             continue;
         assert(entry->about->slot == slot);
         known += slot != member->self;
-        grouped += slot == member->self ? entry->about->group[0] != '\0'
-                                        : gossip_group_has(member, &entry->about->store);
+        grouped += group[0] != '\0' &&
+                   (slot == member->self || (member_is_up(entry) && strcmp(entry->about->group, group) == 0));
         telling += entry->left > 0;
         if (member_is_up(entry))
             sums[member_sum_of(&entry->about->store)] +=

@@ -1,50 +1,46 @@
 /* The Merkle tree of RFC 9162 over leaves of 64 KiB. Chunks and pages are subtrees of it that are full, but
  * for the last one, so that their ids are inner nodes of the same tree: whoever has these needs no bytes to
  * check those above. */
+
+/* Most inputs are a few dozen bytes. The EVP interface takes locks and allocates for each, which costs more than the hash. */
+#define OPENSSL_API_COMPAT 10101
+
 #include "data/merkle/merkle_pair.h"
 #include "data/merkle/merkle_wide.h"
 
 #include <assert.h>
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define LEAVES_PER_CHUNK 16
 _Static_assert(LEAVES_PER_CHUNK == MERKLE_WIDE_LEAVES, "a full chunk is hashed in one pass");
 
-static void digest(EVP_MD_CTX *context, uint8_t prefix, const void *a, size_t a_n, const void *b, size_t b_n,
+static void digest(uint8_t prefix, const void *a, size_t a_n, const void *b, size_t b_n,
                    struct replica_hash *ret_hash)
 {
-    int ok = EVP_DigestInit_ex2(context, EVP_sha256(), NULL) && EVP_DigestUpdate(context, &prefix, 1) &&
-             EVP_DigestUpdate(context, a, a_n) && (b_n == 0 || EVP_DigestUpdate(context, b, b_n)) &&
-             EVP_DigestFinal_ex(context, ret_hash->bytes, NULL);
-    if (!ok)
-        abort(); /* libcrypto without SHA-256 or memory: nothing can be trusted any more */
-}
-
-static EVP_MD_CTX *context_new(void)
-{
-    EVP_MD_CTX *context = EVP_MD_CTX_new();
-    if (context == NULL)
+    SHA256_CTX context;
+    if (!SHA256_Init(&context) || !SHA256_Update(&context, &prefix, 1) || !SHA256_Update(&context, a, a_n) ||
+        !SHA256_Update(&context, b, b_n) || !SHA256_Final(ret_hash->bytes, &context))
         abort();
-    return context;
 }
 
 void replica_merkle_hash_bytes(const void *data, size_t n, struct replica_hash *ret_hash)
 {
-    if (!EVP_Digest(data, n, ret_hash->bytes, NULL, EVP_sha256(), NULL))
+    SHA256_CTX context;
+    if (!SHA256_Init(&context) || !SHA256_Update(&context, data, n) ||
+        !SHA256_Final(ret_hash->bytes, &context))
         abort();
 }
 
 /* RFC 9162 §2.1.1 over subtree ids: pairing neighbours level by level and carrying an odd one up splits at
  * the same places. */
-static void fold_in_place(EVP_MD_CTX *context, struct replica_hash *ids, size_t n)
+static void fold_in_place(struct replica_hash *ids, size_t n)
 {
     while (n > 1) {
         size_t half = 0;
         for (size_t i = 0; i + 1 < n; i += 2)
-            digest(context, 1, ids[i].bytes, REPLICA_HASH_SIZE, ids[i + 1].bytes, REPLICA_HASH_SIZE,
-                   &ids[half++]);
+            digest(1, ids[i].bytes, REPLICA_HASH_SIZE, ids[i + 1].bytes, REPLICA_HASH_SIZE, &ids[half++]);
         if (n % 2 == 1)
             ids[half++] = ids[n - 1];
         n = half;
@@ -69,7 +65,6 @@ static size_t hash_together(const uint8_t *bytes, size_t n, struct replica_hash 
 void replica_merkle_chunk(const void *data, size_t n, struct replica_hash *ret_hash)
 {
     struct replica_hash leaves[LEAVES_PER_CHUNK];
-    EVP_MD_CTX *context = context_new();
     const uint8_t *bytes = data;
     size_t count;
     assert(n >= 1);
@@ -77,17 +72,15 @@ void replica_merkle_chunk(const void *data, size_t n, struct replica_hash *ret_h
     count = hash_together(bytes, n, leaves);
     for (size_t at = count * REPLICA_LEAF_SIZE; at < n; at += REPLICA_LEAF_SIZE) {
         size_t size = n - at < REPLICA_LEAF_SIZE ? n - at : REPLICA_LEAF_SIZE;
-        digest(context, 0, bytes + at, size, NULL, 0, &leaves[count++]);
+        digest(0, bytes + at, size, NULL, 0, &leaves[count++]);
     }
-    fold_in_place(context, leaves, count);
-    EVP_MD_CTX_free(context);
+    fold_in_place(leaves, count);
     *ret_hash = leaves[0];
 }
 
 void replica_merkle_fold(const struct replica_hash *ids, size_t n, struct replica_hash *ret_hash)
 {
     struct replica_hash few[64], *work = few;
-    EVP_MD_CTX *context;
     assert(n >= 1);
     if (n == 1) {
         *ret_hash = ids[0];
@@ -99,9 +92,7 @@ void replica_merkle_fold(const struct replica_hash *ids, size_t n, struct replic
             abort();
     }
     memcpy(work, ids, n * sizeof *work);
-    context = context_new();
-    fold_in_place(context, work, n);
-    EVP_MD_CTX_free(context);
+    fold_in_place(work, n);
     *ret_hash = work[0];
     if (work != few)
         free(work);
@@ -116,7 +107,6 @@ void replica_merkle_zero_chunk(size_t n, struct replica_hash *ret_hash)
 {
     static const uint8_t zeros[REPLICA_LEAF_SIZE];
     struct replica_hash leaves[LEAVES_PER_CHUNK], full;
-    EVP_MD_CTX *context;
     size_t count = 0, rest = n % REPLICA_LEAF_SIZE;
     assert(n >= 1);
     assert(n <= REPLICA_CHUNK_SIZE);
@@ -124,15 +114,13 @@ void replica_merkle_zero_chunk(size_t n, struct replica_hash *ret_hash)
         *ret_hash = ZERO_CHUNK;
         return;
     }
-    context = context_new();
     if (n >= REPLICA_LEAF_SIZE)
-        digest(context, 0, zeros, sizeof zeros, NULL, 0, &full);
+        digest(0, zeros, sizeof zeros, NULL, 0, &full);
     while (count < n / REPLICA_LEAF_SIZE)
         leaves[count++] = full;
     if (rest > 0)
-        digest(context, 0, zeros, rest, NULL, 0, &leaves[count++]);
-    fold_in_place(context, leaves, count);
-    EVP_MD_CTX_free(context);
+        digest(0, zeros, rest, NULL, 0, &leaves[count++]);
+    fold_in_place(leaves, count);
     *ret_hash = leaves[0];
 }
 

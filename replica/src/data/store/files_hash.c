@@ -117,7 +117,9 @@ static int hash_chunk(const struct part *part)
 static void hash_some(struct run *run, int (*progress)(void *context, uint64_t bytes))
 {
     const struct replica_file_reading *reading = run->reading;
-    struct part part = {.run = run, .chunk = malloc(REPLICA_CHUNK_SIZE)};
+    struct part part = {
+        .run = run,
+        .chunk = malloc(reading->length < REPLICA_CHUNK_SIZE ? reading->length + 1 : REPLICA_CHUNK_SIZE)};
     int rv = part.chunk == NULL ? REPLICA_E_NOMEM : 0, none = 0;
     while (rv == 0 && atomic_load(&run->code) == 0 && (rv = read_next(&part)) == 0 &&
            part.index < run->chunks) {

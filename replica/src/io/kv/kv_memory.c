@@ -3,6 +3,7 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/ids.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -16,9 +17,20 @@ static uint8_t *copy(const uint8_t *data, size_t n)
     return bytes;
 }
 
+/* Keys are short, so comparing words in place is faster than a call of memcmp. */
 static int compare_key(const struct node *node, const uint8_t *key, size_t n)
 {
-    return replica_bytes_compare(node->key, node->key_n, key, n);
+    const size_t common = node->key_n < n ? node->key_n : n;
+    size_t at = 0;
+    for (; at + sizeof(uint64_t) <= common; at += sizeof(uint64_t)) {
+        const uint64_t a = replica_u64_decode(node->key + at), b = replica_u64_decode(key + at);
+        if (a != b)
+            return a < b ? -1 : 1;
+    }
+    for (; at < common; at++)
+        if (node->key[at] != key[at])
+            return node->key[at] < key[at] ? -1 : 1;
+    return (node->key_n > n) - (node->key_n < n);
 }
 
 /* The node before the first one at or after key, on each level that is in use. */

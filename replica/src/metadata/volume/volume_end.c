@@ -114,7 +114,10 @@ void replica_volume_settle(struct replica_volume *volume)
 
 void replica_volume_stored(const struct replica_volume *volume, struct replica_vector *ret_stored)
 {
-    *ret_stored = volume->state.stored;
+    const struct replica_vector *stored = &volume->state.stored;
+    /* Nearly every step gets here, and most of a vector is unused. */
+    memcpy(ret_stored, stored,
+           offsetof(struct replica_vector, entries) + stored->n * sizeof stored->entries[0]);
     replica_vector_cut(ret_stored, volume->ended.since, &volume->ended.cut);
 }
 

@@ -20,24 +20,16 @@ arguments = parser.parse_args()
 
 
 @functools.lru_cache(maxsize=1)
-def load(checkpoint: Path) -> torch.nn.Module:
+def load(release: Path) -> tuple[str, torch.nn.Module]:
+    checkpoint = max(release.glob("step-*"))
     model = torch.nn.Linear(4, 1)
     dcp.load({"model": model.state_dict()}, checkpoint_id=checkpoint, no_dist=True)
-    return model
-
-
-def latest() -> Path:
-    return max(arguments.directory.glob("step-*"))
+    return checkpoint.name, model
 
 
 def current_model() -> tuple[str, torch.nn.Module]:
-    while True:
-        checkpoint = latest()
-        try:
-            return checkpoint.name, load(checkpoint)
-        except (OSError, dcp.CheckpointException):
-            if latest() == checkpoint:  # Otherwise the tag has moved during the load.
-                raise
+    """The resolved path keeps its version, even if the tag moves during the load."""
+    return load((arguments.directory / "@current").resolve())
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

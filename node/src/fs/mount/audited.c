@@ -1,4 +1,5 @@
 #include "fs/mount/audited.h"
+#include "fs/mount/versions.h"
 
 #include "daemon/audit/audit.h"
 
@@ -32,7 +33,7 @@ static void add_path(struct audit_record *record, struct node_mount *mount, cons
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
     if (mount_inodes_path(&mount->inodes, inode, name, text, &path) == 0)
-        audit_record_path(record, key, mount->options.sub, path);
+        audit_record_path(record, key, mount->options.sub, mount_versions_strip(mount, path));
 }
 
 int mount_audited_inode(fuse_req_t req, const struct mount_inode *inode, const char *event,

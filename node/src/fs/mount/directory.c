@@ -11,6 +11,7 @@
 #include "fs/mount/operations.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shown.h"
+#include "fs/mount/versions.h"
 
 #include "replica/error.h"
 
@@ -151,7 +152,6 @@ static int fill(struct node_mount *mount, struct listing *listing)
 {
     struct page page = {.mount = mount, .listing = listing};
     struct mount_reader reader;
-    size_t reads = 0;
     int rv = mount_picture_read_at(mount, listing->inode, NULL, false, &reader);
     if (rv != 0)
         return rv;
@@ -159,8 +159,8 @@ static int fill(struct node_mount *mount, struct listing *listing)
     listing->n = 0;
     replica_buffer_clear(&listing->names);
     listing->picture = reader.picture->number;
-    rv = replica_view_list(reader.view, page.dir, (struct replica_path){listing->after, listing->after_n},
-                           PAGE_MAX, &reads, &listing->more, add, &page);
+    rv = mount_versions_list(&reader, (struct replica_path){listing->after, listing->after_n}, PAGE_MAX,
+                             &listing->more, add, &page);
     mount_picture_read_end(&reader);
     save_position(mount, listing);
     return rv;

@@ -4,6 +4,7 @@
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
+#include "fs/mount/versions.h"
 
 #include "fs/files/file_source.h"
 #include "platform/process/log.h"
@@ -173,6 +174,7 @@ int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode
     pthread_mutex_lock(&mount->inodes.lock);
     unused.is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     rv = add_handle(mount, id, inode, is_writer);
+    mount_versions_note_use(mount, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     if (rv != 0)
         release_inode(mount, &unused);

@@ -45,6 +45,7 @@
 struct mount_picture {
     atomic_uint users;
     struct replica_view_picture *of;
+    struct mount_trees *trees; /* versions.h; NULL unless the view shows a tag */
     _Atomic(struct replica_view *) idle[MOUNT_READERS_IDLE]; /* readers between two uses */
     uint64_t taken_ms;
     uint64_t number; /* of this mount's pictures, from 1 on */
@@ -87,6 +88,12 @@ struct mount_shared {
     uint64_t swept_ms;               /* when changes that belong to no open file were last published */
     uint64_t failed_ms;              /* when a failed refresh was last logged */
     bool is_sweeping;
+};
+
+/* The state of versions.c. */
+struct mount_versions {
+    atomic_bool is_used;        /* A program has looked up one of its paths. */
+    struct replica_buffer kept; /* when each earlier tree was last used; under the lock of inodes */
 };
 
 /* A rename by an app, during its step (edited.c). The directories are held. */
@@ -173,6 +180,7 @@ struct node_mount {
     struct mount_renaming renaming;
     struct mount_follow follow;
     struct mount_shared shared;
+    struct mount_versions versions;
     struct replica_list tails;     /* grow.c; under the lock of inodes */
     struct mount_growth *growth;   /* grow.c; loop only */
     struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */

@@ -3,6 +3,7 @@
 #include "fs/mount/operations.h"
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
+#include "fs/mount/versions.h"
 
 #include "replica/error.h"
 
@@ -24,7 +25,7 @@ static int look_up(struct node_mount *mount, const struct mount_inode *inode, co
     replica_version_init(&own);
     if (version == NULL)
         version = &own;
-    rv = replica_view_lookup(ret_at->view, ret_at->path, version);
+    rv = mount_versions_lookup(mount, ret_at, version);
     if (rv == 0)
         mount_attributes_of_version(mount, ret_at->path, version, ret_found);
     ret_found->seen = ret_at->picture->number;

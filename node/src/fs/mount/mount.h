@@ -16,6 +16,7 @@
  *   reload      how programs come to see a new snapshot at one instant
  *   follow, follow_warm                mounts that reload by themselves
  *   shared, shared_…                   mounts with close-to-open consistency
+ *   versions    paths that keep their version when a tag moves
  *   grow        open files to which other nodes append
  *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
  *   session     the descriptor, its threads, what was agreed on with the kernel

@@ -11,6 +11,7 @@
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
+#include "fs/mount/versions.h"
 
 #include "fs/files/files.h"
 #include "fs/mountd/client.h"
@@ -63,6 +64,7 @@ void mounts_let_go(struct node_mount *mount)
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
     replica_buffer_close(&mount->anchors);
+    replica_buffer_close(&mount->versions.kept);
     replica_buffer_close(&mount->unclosed);
     mount_inodes_close(&mount->inodes);
     mount_locks_close(&mount->locks);
@@ -353,6 +355,7 @@ static void on_tick(void *context)
         mount_wanted_look(mounts->wanted);
         if (!mount_wanted_is_looking(mounts->wanted)) {
             close_idle_view(mounts);
+            mount_versions_expire(mounts);
             if (!mounts->has_forgotten)
                 mount_remembered_forget(mounts);
             mounts->has_forgotten = true;

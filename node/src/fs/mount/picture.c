@@ -3,6 +3,7 @@
 #include "fs/mount/cache.h"
 #include "fs/mount/grow.h"
 #include "fs/mount/shown.h"
+#include "fs/mount/versions.h"
 
 #include "replica/error.h"
 
@@ -24,6 +25,7 @@ static void let_go(struct mount_picture *picture)
             replica_view_reader_destroy(&reader);
     }
     replica_view_picture_destroy(&picture->of);
+    mount_versions_release(&picture->trees);
     free(picture);
 }
 
@@ -51,7 +53,8 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
 }
 
 /* NULL: no memory. */
-static struct mount_picture *new_picture(const struct replica_view *view, uint64_t number)
+static struct mount_picture *new_picture(struct node_mount *mount, const struct replica_view *view,
+                                         uint64_t number)
 {
     struct mount_picture *picture = calloc(1, sizeof *picture);
     if (picture == NULL || replica_view_picture_new(view, &picture->of) != 0) {
@@ -61,7 +64,10 @@ static struct mount_picture *new_picture(const struct replica_view *view, uint64
     picture->taken_ms = node_now_ms();
     picture->number = number;
     atomic_init(&picture->users, 1);
-    return picture;
+    if (mount_versions_take(mount, view, &picture->trees) == 0)
+        return picture;
+    let_go(picture);
+    return NULL;
 }
 
 int mount_picture_publish(struct node_mount *mount)
@@ -72,13 +78,13 @@ int mount_picture_publish(struct node_mount *mount)
     assert(mounts_is_on_loop(mount));
     if (view == NULL)
         return REPLICA_E_NOTFOUND;
-    picture = new_picture(view, mount->pictures + 1);
+    picture = new_picture(mount, view, mount->pictures + 1);
     if (picture == NULL)
         return REPLICA_E_NOMEM;
     mount->pictures++;
     mount->undone = replica_view_reader_undone(view);
     if (mount_reload_is_prepared(mount))
-        ahead = new_picture(view, mount->pictures);
+        ahead = new_picture(mount, view, mount->pictures);
     if (ahead != NULL)
         mount_reload_advance(mount, ahead->of);
     exchange(mount, picture, ahead, replica_view_info(view)->options.snapshot);

@@ -16,6 +16,7 @@
 #include "fs/mount/follow.h"
 #include "fs/mount/grow.h"
 #include "fs/mount/shown.h"
+#include "fs/mount/versions.h"
 
 #include "replica/error.h"
 #include "replica/list.h"
@@ -256,6 +257,25 @@ static void move_view(void *context)
         end_reload(reload, REPLICA_E_CANCELLED, NULL, 0);
 }
 
+static void on_kept(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_reload *reload = context;
+    if (final && code != 0 && atomic_load(&reload->mount->versions.is_used))
+        end_reload(reload, code, result, n);
+    else if (final)
+        move_view(reload);
+}
+
+/* The tree that a tag has named so far stays readable (versions.h). */
+static void keep_and_move(void *context)
+{
+    struct mount_reload *reload = context;
+    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG && reload->is_everything && is_wanted(reload))
+        mount_versions_keep(reload->mount, on_kept, reload);
+    else
+        move_view(reload);
+}
+
 static bool is_cut(const struct node_mount *mount)
 {
     const struct replica_view *view =
@@ -267,9 +287,9 @@ static void invalidate_ahead(void *context)
 {
     struct mount_reload *reload = context;
     if ((!reload->is_everything && reload->numbers.size == 0) ||
-        mount_invalidate(reload->mount, reload->is_everything ? NULL : &reload->numbers, true, move_view,
+        mount_invalidate(reload->mount, reload->is_everything ? NULL : &reload->numbers, true, keep_and_move,
                          reload) != 0)
-        move_view(reload);
+        keep_and_move(reload);
 }
 
 /* If another reload has passed the given target, the view stays where it is. */

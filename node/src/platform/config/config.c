@@ -59,6 +59,7 @@ int node_config_init(struct node_config *config)
     config->shutdown_timeout_s = 25; /* container managers kill after 30 */
     config->background_commit_s = 5;
     config->mount_timeout_s = 600; /* Kubernetes delays the restart of a container by up to 300 s. */
+    config->deploy_grace_s = 600;
     config->audit_file_size = AUDIT_FILE_DEFAULT;
     config->history_days = 7;
     config->history_percent = 10;
@@ -217,6 +218,9 @@ static const struct setting SETTINGS[] = {
      "on SIGTERM, leave the mounts to the next node instead of unmounting them; SIGINT still unmounts"},
     {"mount-timeout", SECONDS, AT(mount_timeout_s), 0, SECONDS_MAX, "S",
      "seconds that programs in a mount wait for the node to restart, before their calls fail with EIO "
+     "(default 600)"},
+    {"deploy-grace", SECONDS, AT(deploy_grace_s), 0, SECONDS_MAX, "S",
+     "seconds for which the mount of a tag keeps an earlier target of its @current link after the last use "
      "(default 600)"},
     {"capacity", BYTES, AT(capacity), 0, 0, "SIZE",
      "maximum file data on a storage node; further writes fail with exit 5 (default 0: the whole disk)"},

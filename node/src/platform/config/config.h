@@ -59,6 +59,7 @@ struct node_config {
     uint32_t replace_after_s;
     uint32_t shutdown_timeout_s;
     uint32_t mount_timeout_s;
+    uint32_t deploy_grace_s;
     uint32_t background_commit_s; /* of AUTO views; 5 */
     bool vote;
     bool ephemeral;

@@ -60,6 +60,8 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 pkg_check_modules(FUSE IMPORTED_TARGET fuse3) # optional: the mount
+pkg_check_modules(GRPC IMPORTED_TARGET libnghttp2 libprotobuf-c) # optional, with protoc-c: the CSI driver
+find_program(PROTOC_C protoc-c)
 find_path(MSGPACK_INCLUDE_DIR msgpack.h REQUIRED)
 find_library(MSGPACK_LIBRARY NAMES msgpackc msgpack-c REQUIRED)
 find_path(LEVELDB_INCLUDE_DIR leveldb/c.h REQUIRED)

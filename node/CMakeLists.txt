@@ -2,7 +2,9 @@ file(GLOB_RECURSE NODE_SOURCES CONFIGURE_DEPENDS src/*.c)
 file(GLOB_RECURSE CLIENT_SOURCES CONFIGURE_DEPENDS src/client/*.c)
 file(GLOB_RECURSE CLI_SOURCES CONFIGURE_DEPENDS src/tools/cli/*.c)
 file(GLOB_RECURSE MANUAL_SOURCES CONFIGURE_DEPENDS src/tools/manual/*.c)
-list(REMOVE_ITEM NODE_SOURCES ${CLIENT_SOURCES} ${CLI_SOURCES} ${MANUAL_SOURCES} ${CMAKE_CURRENT_SOURCE_DIR}/src/main.c
+file(GLOB CSI_SOURCES CONFIGURE_DEPENDS src/tools/csi/*.c)
+list(REMOVE_ITEM NODE_SOURCES ${CLIENT_SOURCES} ${CLI_SOURCES} ${MANUAL_SOURCES} ${CSI_SOURCES}
+     ${CMAKE_CURRENT_SOURCE_DIR}/src/main.c ${CMAKE_CURRENT_SOURCE_DIR}/src/main_csi.c
      ${CMAKE_CURRENT_SOURCE_DIR}/src/main_node.c ${CMAKE_CURRENT_SOURCE_DIR}/src/main_mountd.c)
 
 # Without libfuse3 all but mounting works.
@@ -54,6 +56,27 @@ add_executable(remora-mountd src/main_mountd.c ${MOUNTD_SOURCES})
 target_include_directories(remora-mountd PRIVATE src)
 target_link_libraries(remora-mountd PRIVATE Threads::Threads)
 add_dependencies(remora remora-node remora-mountd)
+
+# The CSI driver. Its messages are generated while configuring, so that the linters find the header without a build.
+if(GRPC_FOUND AND PROTOC_C)
+  set(PROTO ${CMAKE_CURRENT_SOURCE_DIR}/src/tools/csi/csi.proto)
+  set(MESSAGES ${CMAKE_CURRENT_BINARY_DIR}/csi)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROTO})
+  if(${PROTO} IS_NEWER_THAN ${MESSAGES}/csi.pb-c.c)
+    file(MAKE_DIRECTORY ${MESSAGES})
+    execute_process(COMMAND ${PROTOC_C} --c_out=${MESSAGES} csi.proto WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/src/tools/csi
+                    COMMAND_ERROR_IS_FATAL ANY)
+  endif()
+  add_library(remora_csi STATIC ${CSI_SOURCES} ${MESSAGES}/csi.pb-c.c)
+  target_include_directories(remora_csi SYSTEM PUBLIC ${MESSAGES})
+  target_link_libraries(remora_csi PUBLIC remora_cli PkgConfig::GRPC)
+  add_executable(remora-csi src/main_csi.c)
+  target_link_libraries(remora-csi PRIVATE remora_csi)
+  target_link_options(remora-csi PRIVATE LINKER:--as-needed)
+  install(TARGETS remora-csi COMPONENT remora)
+else()
+  message(STATUS "remora-csi is not built: it needs libnghttp2, libprotobuf-c and protoc-c")
+endif()
 
 # The manual page and the shell's completion, from the tables that --help prints.
 add_executable(remora-manual ${MANUAL_SOURCES})

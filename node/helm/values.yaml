@@ -6,7 +6,8 @@ imagePullSecrets: []
 voters:
   enabled: true
   replicas: 3 # 1, 3 or 5. The number is fixed by the first installation.
-  keySecret: remora-key # A Secret with the entry cluster.key.
+  # A Secret with the entry cluster.key. By default it is remora-key, which `helm install` creates if it is missing.
+  keySecret: ""
   storage: 100Gi
   storageClass: "" # The default class.
   serviceAccount: "" # For example, one with an IAM role for the bucket.
@@ -28,6 +29,33 @@ mountd:
     requests: { cpu: 10m, memory: 32Mi }
   nodeSelector: { kubernetes.io/os: linux }
   tolerations: [{ operator: Exists }] # GPU machines are usually tainted.
+
+# The CSI driver, and a cache node on each machine. Both have the helper's priorityClass, nodeSelector and tolerations.
+csi:
+  enabled: true
+  driver: "" # The name of the CSIDriver. The default is RELEASE.csi.
+  storageClass:
+    enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.
+    name: "" # The name of the release.
+    reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day.
+    parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "true".
+  # The volumes that the pods of a namespace may mount inline without a Secret. "*" matches all. For example:
+  #   serving: ["weights:ro"]
+  namespaces: {}
+  join: "" # The voters of this release.
+  keySecret: "" # For the cache nodes; the voters' key by default. Prefer a credential with the role cache.
+  directory: /var/lib/remora-csi # On each machine. It holds the cache and all uncommitted data.
+  cacheSize: 40Gi
+  settings: {} # Further flags of the cache nodes.
+  cacheResources:
+    requests: { cpu: 100m, memory: 256Mi }
+    limits: { memory: 2Gi }
+  driverResources:
+    requests: { cpu: 10m, memory: 16Mi }
+    limits: { memory: 128Mi }
+  provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+  provisionerResources:
+    requests: { cpu: 10m, memory: 64Mi }
 
 # The patch that adds a node and its mounts to your workload.
 sidecar:
@@ -55,11 +83,11 @@ bucket:
   secret: "" # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Only the voters get it.
   keySecret: "" # A Secret with the entry bucket.key, for volumes created with --encrypt. Only the voters get it.
 
-# Voters and sidecars encrypt their disks (docs/guides/encryption.md). Set this at the first installation. Their storage classes must
-# format disks as ext4 with the feature `encrypt`.
+# Voters, sidecars and cache nodes encrypt their disks (docs/guides/encryption.md). Set this at the first installation. Their storage
+# classes and csi.directory must use ext4 with the feature `encrypt`.
 encryption:
   secret: "" # A Secret with the entry disk.key, from `remora keygen --encryption disk.key`.
-  sidecarSecret: "" # A separate key for the sidecars. By default they use `secret`.
+  sidecarSecret: "" # A separate key for the sidecars and cache nodes. By default they use `secret`.
 
 # Each sidecar serves the Hugging Face Hub's protocol on its pod's loopback, and your container gets HF_ENDPOINT.
 hub:
@@ -69,7 +97,7 @@ hub:
   upstream: https://huggingface.co
   size: 50G # This must fit into voters.storage.
 
-# Voters and sidecars serve Prometheus metrics without authentication, and get the prometheus.io annotations.
+# Voters, sidecars and cache nodes serve Prometheus metrics without authentication, and get the prometheus.io annotations.
 metrics:
   enabled: false
   port: 7414

@@ -25,12 +25,17 @@ def guide(language):
         return "".join(re.findall(rf"```{language}\n(.*?)```", page.read(), re.DOTALL))
 
 
+def name_of(one):
+    """An object's kind. "DaemonSet" is the helper, so the two others go by their names."""
+    return one["metadata"]["name"] if one["metadata"]["name"] in ("remora-cache", "remora-csi") else one["kind"]
+
+
 def render(*values):
     """The chart's objects by their kinds, and a Job with its sidecar."""
     def output(*command, given):
         return subprocess.run([*command, "--kubeconfig=/dev/null"], input=given, stdout=subprocess.PIPE, text=True, check=True).stdout
 
     text = output("helm", "template", "remora", CHART, "-f", "-", *(f"--set={value}" for value in values), given=guide("yaml"))
-    objects = {one["kind"]: one for one in yaml.safe_load_all(text) if one}
+    objects = {name_of(one): one for one in yaml.safe_load_all(text) if one}
     job = output("kubectl", "patch", "--local", "-f", "-", "-o", "yaml", "--patch", objects["ConfigMap"]["data"]["patch"], given=JOB)
     return {**objects, "Job": yaml.safe_load(job)}

@@ -26,7 +26,8 @@ state = "{directory}/run"
   stream_server_address = "127.0.0.1"
   restrict_oom_score_adj = true
   [plugins."io.containerd.grpc.v1.cri".cni]
-    conf_dir = "{directory}/none"
+    bin_dir = "/usr/lib/cni"
+    conf_dir = "{directory}/network"
   [plugins."io.containerd.grpc.v1.cri".registry]
     config_path = "{directory}/registries"
 """

@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 . ./node/packages.sh
-install_packages containerd debootstrap openssl podman runc
+install_packages containerd containernetworking-plugins debootstrap iproute2 openssl podman runc
 if ! command -v micromamba >/dev/null; then
     echo "$0: micromamba is missing; https://mamba.readthedocs.io tells how to install it" >&2
     exit 1
@@ -16,7 +16,17 @@ others=$PWD/build/ecosystem
         pytorch-cpu transformers datasets safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test and the abstract suite need the newest fsspec, also in an environment from an earlier run.
-"$others/bin/python" -m pip install -q --upgrade botocore fsspec zarr
+"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio zarr
+
+# The CSI conformance tests and the provisioner are published only as Go modules and images.
+build_go() { # PROGRAM MODULE@VERSION
+    [ ! -x "$others/bin/$1" ] || return 0
+    [ -x "$others/bin/go" ] || micromamba install -y -q -p "$others" -c conda-forge go-nocgo
+    module=$("$others/bin/go" mod download -json "$2" | sed -n 's/.*"Dir": "\(.*\)".*/\1/p')
+    CGO_ENABLED=0 "$others/bin/go" build -C "$module" -mod=readonly -buildvcs=false -ldflags=-s -o "$others/bin/$1" "./cmd/$1"
+}
+build_go csi-sanity github.com/kubernetes-csi/csi-test/v5@v5.6.0
+build_go csi-provisioner github.com/kubernetes-csi/external-provisioner/v6@v6.3.0
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin" REMORA_TEST_LONG=1
 for tests in python ecosystem; do

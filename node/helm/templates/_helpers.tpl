@@ -62,3 +62,30 @@ resources: { requests: { storage: {{ quote .storage }} } }
 storageClassName: {{ quote . }}
 {{- end }}
 {{- end }}
+
+{{- define "remora.keySecret" -}}
+{{ default "remora-key" .Values.voters.keySecret }}
+{{- end }}
+
+{{/* Is empty if the release has no CSI driver. After `helm upgrade --reuse-values` from 0.2, there are no such values. */}}
+{{- define "remora.hasCsi" -}}
+{{ if and (.Values.csi).enabled (or .Values.voters.enabled (.Values.csi).join) }}true{{ end }}
+{{- end }}
+
+{{- define "remora.driver" -}}
+{{ default (print .Release.Name ".csi") .Values.csi.driver }}
+{{- end }}
+
+{{- define "remora.csiJoin" -}}
+{{ default (printf "tcp://%s:7410" (include "remora.service" .)) .Values.csi.join }}
+{{- end }}
+
+{{/* The cache node and the driver run wherever the helper does. */}}
+{{- define "remora.csiPlacement" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+priorityClassName: {{ quote .Values.mountd.priorityClass }}
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.mountd.nodeSelector }}
+tolerations: {{ toJson .Values.mountd.tolerations }}
+{{- end }}

@@ -7,6 +7,9 @@ metadata:
   name: {{ .Release.Name }}-mountd
   labels: {{ $labels }}
 spec:
+  {{- if (.Values.csi).enabled }}
+  updateStrategy: { type: OnDelete } # Mounts die if the helper and the cache node of a machine restart together.
+  {{- end }}
   selector:
     matchLabels: {{ $labels }}
   template:
@@ -24,7 +27,9 @@ spec:
           command:
             - remora-mountd
             - --pods=/pods
-            {{- range prepend $mountd.users .Values.sidecar.user }}
+            {{- /* The CSI driver is root, and its cache node is 7410. */}}
+            {{- $csiUsers := ternary (list 0 7410) list (not (empty (.Values.csi).enabled)) }}
+            {{- range concat (list .Values.sidecar.user) $mountd.users $csiUsers | toJson | fromJsonArray | uniq }}
             - --user={{ int . }}
             {{- end }}
           resources: {{ toJson $mountd.resources }}

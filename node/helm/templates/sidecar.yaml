@@ -83,7 +83,7 @@ data:
             - { name: remora-mountd, hostPath: { path: /run/remora-pods, type: Directory } }
             {{- end }}
             - name: remora-key
-              secret: { secretName: {{ default .Values.voters.keySecret $sidecar.keySecret | quote }}, defaultMode: 0440 }
+              secret: { secretName: {{ default (include "remora.keySecret" .) $sidecar.keySecret | quote }}, defaultMode: 0440 }
             {{- with $diskSecret }}
             - { name: remora-disk-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
             {{- end }}

@@ -109,7 +109,7 @@ spec:
             {{- end }}
       volumes:
         - { name: socket, emptyDir: { medium: Memory } }
-        - { name: key, secret: { secretName: {{ quote $voters.keySecret }}, defaultMode: 0440 } }
+        - { name: key, secret: { secretName: {{ include "remora.keySecret" . | quote }}, defaultMode: 0440 } }
         {{- with .Values.bucket.keySecret }}
         - { name: bucket-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}

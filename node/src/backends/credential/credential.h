@@ -50,6 +50,8 @@ struct node_keyring; /* every key in the key file; the first signs, all are acce
 /* Errors: NOTFOUND, DENIED (others may read it), MALFORMED; ret_message (malloc'ed, returned to the caller)
  * names the file and says what to do. path NULL: the loopback keyring. */
 int node_keyring_load(const char *path, struct node_keyring **ret_keyring, char **ret_message);
+/* The same for the text of a key file (borrowed), in a process that has loaded a keyring. */
+int node_keyring_parse(const char *text, size_t n, struct node_keyring **ret_keyring, char **ret_message);
 void node_keyring_destroy(struct node_keyring **keyring);
 bool node_keyring_is_loopback(const struct node_keyring *keyring);
 /* The role, volumes and expiry of our own (first) key. */

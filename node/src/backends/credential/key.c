@@ -6,9 +6,12 @@
  * hash. The hash is not for security: without it a key that lost a letter while being copied would silently
  * be another cluster's.
  *   remora-cluster-key-1   the seed
- *   remora-credential-1    MessagePack [cluster public key, gate seed, own seed, chain] */
+ *   remora-credential-1    MessagePack [cluster public key, gate seed, own seed, chain]
+ * Helm has no BLAKE2b, so its templates write a cluster key in hex:
+ *   remora-cluster-key-2   the seed, then four bytes of the SHA-256 of the seed's hex digits */
 
 #define CLUSTER_WORD     "remora-cluster-key-1"
+#define HEX_WORD         "remora-cluster-key-2"
 #define CREDENTIAL_WORD  "remora-credential-1"
 #define GATE_PURPOSE     "remora gate 1"
 #define CHECK_SIZE       4
@@ -118,12 +121,27 @@ static bool begins_with(const char *line, size_t n, const char *word, size_t *re
     return *ret_at > size && *ret_at < n && memcmp(line, word, size) == 0;
 }
 
+static int parse_hex(const char *text, size_t n, struct node_key *ret_key, const char **ret_reason)
+{
+    uint8_t payload[NODE_SEED_SIZE + CHECK_SIZE], hash[crypto_hash_sha256_BYTES];
+    int code = REPLICA_E_MALFORMED;
+    *ret_reason = "the key was truncated or modified";
+    if (n == 2 * sizeof payload && sodium_hex2bin(payload, sizeof payload, text, n, NULL, NULL, NULL) == 0 &&
+        crypto_hash_sha256(hash, (const uint8_t *)text, n - 2 * (size_t)CHECK_SIZE) == 0 &&
+        memcmp(hash, payload + NODE_SEED_SIZE, CHECK_SIZE) == 0)
+        code = node_key_from_seed(payload, ret_key);
+    sodium_memzero(payload, sizeof payload);
+    return code;
+}
+
 int node_key_parse(const char *line, size_t n, struct node_key *ret_key, const char **ret_reason)
 {
     uint8_t payload[PAYLOAD_SIZE_MAX], check[CHECK_SIZE];
     bool cluster = false;
     size_t at, size;
     int code = REPLICA_E_MALFORMED;
+    if (begins_with(line, n, HEX_WORD, &at))
+        return parse_hex(line + at, n - at, ret_key, ret_reason);
     if (begins_with(line, n, CLUSTER_WORD, &at))
         cluster = true;
     else if (!begins_with(line, n, CREDENTIAL_WORD, &at)) {

@@ -17,10 +17,15 @@ static int add_key(void *context, const char *line, const char **ret_reason)
     return code;
 }
 
+static struct node_secret_parser parser_for(struct node_keyring *keyring)
+{
+    return (struct node_secret_parser){
+        .secrets_max = NODE_KEYS_MAX, .command = "remora keygen FILE", .parse = add_key, .context = keyring};
+}
+
 static int load_lines(struct node_keyring *keyring, const char *path, char **ret_message)
 {
-    const struct node_secret_parser parser = {
-        .secrets_max = NODE_KEYS_MAX, .command = "remora keygen FILE", .parse = add_key, .context = keyring};
+    const struct node_secret_parser parser = parser_for(keyring);
     return node_secret_file_read(path, &parser, ret_message);
 }
 
@@ -47,6 +52,25 @@ int node_keyring_load(const char *path, struct node_keyring **ret_keyring, char 
     if (keyring == NULL)
         return REPLICA_E_NOMEM;
     code = path == NULL ? draw_key(keyring) : load_lines(keyring, path, ret_message);
+    if (code != 0)
+        node_keyring_destroy(&keyring);
+    else
+        *ret_keyring = keyring;
+    return code;
+}
+
+int node_keyring_parse(const char *text, size_t n, struct node_keyring **ret_keyring, char **ret_message)
+{
+    struct node_keyring *keyring = calloc(1, sizeof *keyring);
+    const struct node_secret_parser parser = parser_for(keyring);
+    char *copy = calloc(1, n + 1);
+    int code = REPLICA_E_NOMEM;
+    *ret_message = NULL;
+    if (keyring != NULL && copy != NULL) {
+        code = node_secret_file_parse("the given text", memcpy(copy, text, n), n, &parser, ret_message);
+        sodium_memzero(copy, n);
+    }
+    free(copy);
     if (code != 0)
         node_keyring_destroy(&keyring);
     else

@@ -82,16 +82,22 @@ static int parse_lines(const char *path, char *text, const struct node_secret_pa
     return 0;
 }
 
+int node_secret_file_parse(const char *name, char *text, size_t n, const struct node_secret_parser *parser,
+                           char **ret_message)
+{
+    const char *problem = node_text_check(text, n);
+    if (problem != NULL)
+        return node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" %s", name, problem);
+    return parse_lines(name, text, parser, ret_message);
+}
+
 int node_secret_file_read(const char *path, const struct node_secret_parser *parser, char **ret_message)
 {
     char *text = malloc(NODE_SECRET_FILE_MAX + 1);
     size_t n = 0;
     int code = text == NULL ? REPLICA_E_NOMEM : read_file(path, text, &n, ret_message);
-    const char *problem = code == 0 ? node_text_check(text, n) : NULL;
-    if (problem != NULL)
-        code = node_complain(REPLICA_E_MALFORMED, ret_message, "key: \"%s\" %s", path, problem);
     if (code == 0)
-        code = parse_lines(path, text, parser, ret_message);
+        code = node_secret_file_parse(path, text, n, parser, ret_message);
     if (text != NULL)
         sodium_memzero(text, NODE_SECRET_FILE_MAX + 1);
     free(text);

@@ -18,6 +18,9 @@ struct node_secret_parser {
 /* Errors: NOTFOUND, DENIED (also if every user may read the file), MALFORMED (also if it holds no secret), NOMEM, and those
  * of the parser. */
 int node_secret_file_read(const char *path, const struct node_secret_parser *parser, char **ret_message);
+/* The same for the text of such a file, which has a zero after its n bytes and is changed. name: for messages. */
+int node_secret_file_parse(const char *name, char *text, size_t n, const struct node_secret_parser *parser,
+                           char **ret_message);
 /* Creates a durable file with mode 0600. Errors: EXISTS, IO. */
 int node_secret_file_create(const char *path, const void *text, size_t n, char **ret_message);
 

@@ -1,5 +1,6 @@
 /* The hooks through which the shell reaches the mounts. */
 #include "daemon/shell/node_service.h"
+#include "fs/mount/life.h"
 #include "fs/mount/mount.h"
 #include "fs/mount/writers.h"
 
@@ -68,7 +69,22 @@ static void on_write_back(void *mounts, void (*done)(void *context), void *conte
     node_mounts_write_back(mounts, done, context);
 }
 
+static void on_write_metrics(void *mounts, struct replica_buffer *page)
+{
+    struct replica_views *views = mounts_views(mounts);
+    uint64_t n = 0;
+    uint32_t uid, gid;
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        n += !mounts_view_is_idle(info) && mount_begin_read_label(info->options.label, &uid, &gid) != NULL &&
+             node_mounts_path(mounts, &info->options.id) == NULL;
+    }
+    node_metrics_gauge(page, "remora_unmounted_uncommitted_views",
+                       "Mounts that have ended, and whose changes exist only on this node.", n);
+}
+
 const struct node_service NODE_MOUNTS_SERVICE = {
+    .write_metrics = on_write_metrics,
     .before_write = on_before_write,
     .after_write = on_after_write,
     .take_writer = on_take_writer,

@@ -27,7 +27,7 @@ enum mountd_kind {
      * closed only when the node's process is ending. */
     MOUNTD_HELLO,   /* value: seconds to wait for the next node [data directory, mount namespace, lifeline] */
     MOUNTD_MOUNT,   /* text: path; volume; value: 1 if read-only [parent directory]. Returns [FUSE]. */
-    MOUNTD_UNMOUNT, /* text: path [parent directory] */
+    MOUNTD_UNMOUNT, /* text: path; value: 1 also aborts the FUSE connection [parent directory] */
     MOUNTD_TUNE,    /* text: path [parent directory]. Raises the mount's read-ahead. */
     MOUNTD_NOTIFIER, /* A notifier takes over the connection, and returns the version of its protocol. */
 

@@ -10,6 +10,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,10 @@
 
 #define VOLUMES "volumes/kubernetes.io~empty-dir/remora-volumes"
 #define WITNESS "../remora-socket"
+
+/* With FNM_PERIOD, a wildcard does not match "..". */
+#define CSI_TARGET       "/?*/volumes/kubernetes.io~csi/?*/mount"
+#define CSI_TARGET_DEPTH 5
 
 /* Opens the emptyDir for mounts of the next pod that has one. Returns -1 after the last pod. */
 static int open_next_pod(DIR *pods)
@@ -47,6 +52,24 @@ int mountd_pods_open(const char *pods, int directory)
     while ((fd = open_next_pod(all)) >= 0 && (!mountd_kernel_is_same_file(fd, directory) || is_deleted(fd)))
         close(fd);
     closedir(all);
+    return fd;
+}
+
+int mountd_pods_open_csi(const char *pods, const char *path)
+{
+    const char *pod = path + strlen(path);
+    char above[PATH_MAX];
+    int all, fd;
+    for (int slashes = 0; pod > path && slashes < CSI_TARGET_DEPTH;)
+        slashes += *--pod == '/';
+    if (fnmatch(CSI_TARGET, pod, FNM_PATHNAME | FNM_PERIOD) != 0)
+        return -1;
+    snprintf(above, sizeof above, ".%.*s", (int)(strrchr(pod, '/') - pod), pod);
+    all = open(pods, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (all < 0)
+        return -1;
+    fd = mountd_kernel_open(all, above, O_PATH | O_DIRECTORY, 0);
+    close(all);
     return fd;
 }
 

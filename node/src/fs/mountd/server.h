@@ -43,6 +43,9 @@ void mountd_target_serve(const struct mountd_options *options, int socket,
 /* If `directory` is the volume in which a running pod may mount, opens it in this process's mount namespace. Otherwise
  * returns -1. */
 int mountd_pods_open(const char *pods, int directory);
+/* If `path` ends like a pod's CSI target, opens the directory above that target in this process's mount namespace. Otherwise
+ * returns -1. Only the driver, which is root, may mount there. */
+int mountd_pods_open_csi(const char *pods, const char *path);
 /* Ends the mounts of deleted pods. */
 void mountd_pods_sweep(const char *pods);
 

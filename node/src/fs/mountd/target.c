@@ -24,7 +24,7 @@ struct target {
 };
 
 /* Opens the request's directory in this process's mount namespace, or returns -1. */
-static int open_target(const struct mountd_options *options, const struct mountd_message *request)
+static int open_target(const struct mountd_options *options, uid_t user, const struct mountd_message *request)
 {
     const char *path = request->packet.text, *name = basename(path);
     char above[sizeof request->packet.text];
@@ -32,8 +32,10 @@ static int open_target(const struct mountd_options *options, const struct mountd
     if (path[0] != '/' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         return -1;
     snprintf(above, sizeof above, "%.*s", (int)(name - path), path);
-    parent = options->pods != NULL ? mountd_pods_open(options->pods, request->fds[0])
-                                   : mountd_kernel_open(AT_FDCWD, above, O_PATH | O_DIRECTORY, 0);
+    if (options->pods == NULL)
+        parent = mountd_kernel_open(AT_FDCWD, above, O_PATH | O_DIRECTORY, 0);
+    else if (user != 0 || (parent = mountd_pods_open_csi(options->pods, path)) < 0)
+        parent = mountd_pods_open(options->pods, request->fds[0]);
     if (parent < 0)
         return -1;
     if (mountd_kernel_is_same_file(parent, request->fds[0]))
@@ -93,28 +95,35 @@ static bool is_own_mount(const struct target *target)
     return is_own && target->status.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
-static void change_mount(int socket, const struct target *target, uint32_t kind)
+static void change_mount(int socket, const struct target *target, const struct mountd_packet *request)
 {
+    const int flags = MNT_DETACH | (request->value == 1 ? MNT_FORCE : 0);
     const dev_t device = makedev(target->status.stx_dev_major, target->status.stx_dev_minor);
     if (!is_own_mount(target))
         mountd_message_refuse(socket, EACCES, "no volume is mounted there for the node's user");
-    else if ((kind == MOUNTD_TUNE ? mountd_kernel_tune(device) : umount2(target->path, MNT_DETACH)) != 0)
+    else if ((request->kind == MOUNTD_TUNE ? mountd_kernel_tune(device) : umount2(target->path, flags)) != 0)
         mountd_message_refuse(socket, errno, strerror(errno));
     else
         mountd_message_reply(socket, 0);
 }
 
+static const char *describe_targets(const struct mountd_options *options, uid_t user)
+{
+    if (options->pods == NULL)
+        return "the path must lead to the same directory for the node and the helper, without symbolic links";
+    if (user == 0)
+        return "the directory must be a pod's CSI target, POD/volumes/kubernetes.io~csi/NAME/mount";
+    return "the directory must be directly in the pod's emptyDir remora-volumes, and the pod must have an "
+           "emptyDir remora-socket";
+}
+
 void mountd_target_serve(const struct mountd_options *options, int socket,
                          const struct mountd_message *request)
 {
-    struct target target = {.fd = open_target(options, request), .user = mountd_message_peer(socket)};
+    const uid_t user = mountd_message_peer(socket);
+    struct target target = {.fd = open_target(options, user, request), .user = user};
     if (target.fd < 0) {
-        mountd_message_refuse(socket, ENOENT,
-                              options->pods != NULL
-                                  ? "the directory must be directly in the pod's emptyDir remora-volumes, "
-                                    "and the pod must have an emptyDir remora-socket"
-                                  : "the path must lead to the same directory for the node and the helper, "
-                                    "without symbolic links");
+        mountd_message_refuse(socket, ENOENT, describe_targets(options, user));
         return;
     }
     snprintf(target.path, sizeof target.path, "/proc/self/fd/%d", target.fd);
@@ -126,6 +135,6 @@ void mountd_target_serve(const struct mountd_options *options, int socket,
     else if (request->packet.kind == MOUNTD_MOUNT)
         mount_target(socket, &target, &request->packet);
     else
-        change_mount(socket, &target, request->packet.kind);
+        change_mount(socket, &target, &request->packet);
     close(target.fd);
 }

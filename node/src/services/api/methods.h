@@ -22,7 +22,8 @@ void api_cluster_leave(struct api_call *call);
 void api_volume_voters(struct api_call *call);
 void api_volume_voters_progress(struct api_call *call);
 
-/* key_list.c, key_revoke.c */
+/* key_check.c, key_list.c, key_revoke.c */
+void api_key_check(struct api_call *call);
 void api_key_list(struct api_call *call);
 void api_key_revoke(struct api_call *call);
 

@@ -19,9 +19,13 @@
 void api_view_close(struct api_call *call)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE, .view = call->view_id};
+    const struct gossip_peer_request withdrawal = {.kind = GOSSIP_PEER_WITHDRAW, .view = call->view_id};
     const struct replica_view *view = api_call_view(call);
     const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &request.view);
+    bool cancels = false;
     API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("cancel", &cancels)) != 0)
+            return;
         if (path != NULL) {
             api_call_fail(call, REPLICA_E_BUSY, "the view is mounted at %s; unmount that first", path);
             return;
@@ -34,6 +38,8 @@ void api_view_close(struct api_call *call)
             api_call_reply_nil(call);
             return;
         }
+        if (cancels) /* If the commit is already being decided, the view stays BUSY. */
+            API_AWAIT(call, api_request_await(call, &withdrawal));
         API_AWAIT(call, api_request_await(call, &request));
         if (call->code == 0)
             api_view_owner_drop(call, &call->view_id);

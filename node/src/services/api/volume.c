@@ -405,7 +405,14 @@ static void on_bucket_status(struct api_call *call, void *context, int code, con
 void api_volume_info(struct api_call *call)
 {
     const struct gossip_volume *volume = api_call_volume(call);
+    bool reloads = true;
     API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("reload", &reloads)) != 0)
+            return;
+        if (!reloads) {
+            reply_info(call, 0, NULL, 0);
+            return;
+        }
         API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
         if (call->code != 0) {
             reply_info(call, call->code, NULL, 0);

@@ -1,4 +1,5 @@
 /* remora commit, reload, hold and discard: what is done to a view that some program works in. */
+#include "fs/mount/mount.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/mount/choice.h"
 #include "tools/cli/mount/drafts.h"
@@ -88,7 +89,10 @@ int cli_views_discard(struct cli *cli)
     code = cli_confirm(cli, "Discard the uncommitted changes in", shown);
     if (code != 0)
         return code;
-    error = remora_view_close(cli->remora, &cli->view);
+    /* Without a quorum, the node commits a former mount again and again. Any other commit has a caller that waits. */
+    const bool is_of_mount = strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0;
+    error = cli_call_try(cli, "view.close",
+                         FIELDS(field_id("view", cli->view.id), field_bool("cancel", is_of_mount)), NULL);
     if (error != 0)
         return cli_call_fail(cli, error, volume);
     cli_print_json(cli, FIELDS(field_text("volume", volume), field_text("label", label)));

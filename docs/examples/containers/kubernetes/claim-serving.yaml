@@ -1,0 +1,47 @@
+# Model servers in the namespace "serving" that follow the tag weights@production. See docs/guides/claims.md.
+apiVersion: v1
+kind: PersistentVolume
+metadata:
+  name: weights-production
+spec:
+  accessModes: [ReadOnlyMany]
+  capacity: { storage: 1Ti } # Kubernetes requires it, and Remora ignores it.
+  claimRef: { namespace: serving, name: model } # No other claim can bind this volume.
+  persistentVolumeReclaimPolicy: Retain
+  csi:
+    driver: remora.csi
+    volumeHandle: weights-production # Any text that no other PersistentVolume has.
+    volumeAttributes: { volume: weights, tag: production, follow: warm, timeout: 10m }
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: model
+spec:
+  storageClassName: ""
+  volumeName: weights-production
+  accessModes: [ReadOnlyMany]
+  resources: { requests: { storage: 1Ti } }
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: server
+spec:
+  replicas: 2
+  selector:
+    matchLabels: { app: server }
+  template:
+    metadata:
+      labels: { app: server }
+    spec:
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+      containers:
+        - name: server
+          image: registry.example/server
+          command: [python3, serve.py, /model] # It must load the model again when the files change.
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+          volumeMounts:
+            - { name: model, mountPath: /model, readOnly: true }
+      volumes:
+        - { name: model, persistentVolumeClaim: { claimName: model } }

@@ -1,0 +1,47 @@
+# Training on two machines, with checkpoints in a ReadWriteMany claim. See docs/guides/claims.md.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: runs
+spec:
+  storageClassName: remora
+  accessModes: [ReadWriteMany]
+  resources: { requests: { storage: 100Gi } }
+---
+apiVersion: v1
+kind: Service # It gives rank 0 the name train-0.train.
+metadata:
+  name: train
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { batch.kubernetes.io/job-name: train }
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: train
+spec:
+  completionMode: Indexed
+  completions: 2
+  parallelism: 2
+  template:
+    spec:
+      subdomain: train
+      restartPolicy: OnFailure
+      securityContext: { runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
+      containers:
+        - name: trainer
+          image: registry.example/trainer
+          command:
+            - sh
+            - -ec
+            # A Job completes before its volumes are unpublished. With `sync`, it succeeds only if its data is committed.
+            - |
+              torchrun --nnodes 2 --node-rank $JOB_COMPLETION_INDEX --master-addr train-0.train train.py /runs
+              sync /runs
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
+          volumeMounts:
+            - { name: runs, mountPath: /runs }
+      volumes:
+        - { name: runs, persistentVolumeClaim: { claimName: runs } }

@@ -1,0 +1,170 @@
+/* Dynamic provisioning. A claim gets a volume of its own, whose name is the CSI volume id. */
+#include "tools/csi/methods.h"
+
+#include "platform/process/log.h"
+#include "remora/remora.h"
+#include "replica/merkle.h"
+#include "tools/csi/attributes.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NAME_PREFIX "pvc-" /* as Kubernetes names a claim's volume. The driver deletes no other volume. */
+#define CAPACITY_XATTR                                                                                       \
+    "trusted.remora.capacity" /* on the root, in decimal; unprivileged pods cannot change it */
+#define ROOT_MODE      0777   /* The driver does not know the users of the pods. */
+#define PARAMETERS_MAX 32     /* more than there are attributes */
+
+static bool is_provisioned_name(const char *name)
+{
+    return strncmp(name, NAME_PREFIX, strlen(NAME_PREFIX)) == 0 &&
+           gossip_volume_name_valid(name, strlen(name));
+}
+
+static void derive_name(const char *wanted, char ret_name[GOSSIP_VOLUME_NAME_MAX + 1])
+{
+    struct replica_hash hash;
+    struct replica_id id;
+    if (is_provisioned_name(wanted)) {
+        strcpy(ret_name, wanted);
+        return;
+    }
+    replica_merkle_hash_bytes(wanted, strlen(wanted), &hash);
+    memcpy(id.bytes, hash.bytes, sizeof id.bytes);
+    replica_id_format(&id, stpcpy(ret_name, NAME_PREFIX));
+}
+
+static enum csi_status check_accesses(struct csi_call *call, Csi__Access *const *accesses, size_t n)
+{
+    enum csi_status status = n > 0 ? CSI_OK : csi_attributes_check_access(call, NULL);
+    for (size_t i = 0; status == CSI_OK && i < n; i++)
+        status = csi_attributes_check_access(call, accesses[i]);
+    return status;
+}
+
+static enum csi_status check_creation(struct csi_call *call, const Csi__CreateRequest *request,
+                                      const Csi__Capacity *range)
+{
+    if (request->name[0] == '\0')
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request has no name");
+    if (request->source != NULL)
+        return csi_call_fail(
+            call, CSI_INVALID_ARGUMENT,
+            "a claim cannot have a dataSource; use `remora volume clone` and a PersistentVolume");
+    if (range->required < 0 || range->limit < 0 || (range->limit > 0 && range->limit < range->required))
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the capacity range is empty");
+    if (request->n_parameters > PARAMETERS_MAX)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the StorageClass has more than %d parameters",
+                             PARAMETERS_MAX);
+    if (check_accesses(call, request->accesses, request->n_accesses) != CSI_OK)
+        return CSI_INVALID_ARGUMENT;
+    return csi_attributes_check_class(call, request->parameters, request->n_parameters);
+}
+
+/* Opens the root to all users and records *capacity, unless an earlier call has done so: then it returns that call's capacity. */
+static enum csi_status prepare_root(struct csi_call *call, const char *name, int64_t *capacity)
+{
+    enum csi_status status = csi_call_node(call, "view.open", FIELDS(field_text("volume", name)));
+    const struct replica_id id = cli_value_id(call->answer, "view");
+    const struct field root = field_group(FIELDS(field_id("view", id.bytes), field_text("path", "")));
+    const struct cli_value *recorded;
+    char text[32];
+    if (status == CSI_OK)
+        status = csi_call_node(call, "fs.stat", FIELDS(root));
+    if (status != CSI_OK)
+        return status;
+    recorded = cli_value_get(cli_value_get(call->answer, "xattrs"), CAPACITY_XATTR);
+    if (recorded != NULL && recorded->text != NULL) {
+        *capacity = strtoll(recorded->text, NULL, 10);
+        return CSI_OK;
+    }
+    snprintf(text, sizeof text, "%lld", (long long)*capacity);
+    status =
+        csi_call_node(call, "fs.set",
+                      FIELDS(root, field_uint("mode", ROOT_MODE),
+                             field_map("xattrs", FIELDS(field_bytes(CAPACITY_XATTR, text, strlen(text))))));
+    return status == CSI_OK ? csi_call_node(call, "view.commit", FIELDS(field_id("view", id.bytes))) : status;
+}
+
+static enum csi_status respond_created(struct csi_call *call, const Csi__CreateRequest *request, char *name,
+                                       int64_t capacity)
+{
+    Csi__Pair naming = CSI__PAIR__INIT, *attributes[1 + PARAMETERS_MAX] = {&naming};
+    Csi__Created response = CSI__CREATED__INIT;
+    Csi__Volume volume = CSI__VOLUME__INIT;
+    naming.key = CSI_ATTRIBUTES_VOLUME;
+    naming.value = volume.id = name;
+    volume.capacity = capacity;
+    volume.attributes = attributes;
+    volume.n_attributes = 1;
+    for (size_t i = 0; i < request->n_parameters; i++)
+        if (!csi_attributes_is_reserved(request->parameters[i]->key))
+            attributes[volume.n_attributes++] = request->parameters[i];
+    response.volume = &volume;
+    return csi_call_respond(call, &response.base);
+}
+
+enum csi_status csi_controller_create(struct csi_call *call, const void *message)
+{
+    static const Csi__Capacity ANY = CSI__CAPACITY__INIT;
+    const Csi__CreateRequest *request = message;
+    const Csi__Capacity *range = request->capacity != NULL ? request->capacity : &ANY;
+    int64_t capacity = range->required;
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    enum csi_status status = check_creation(call, request, range);
+    if (status != CSI_OK)
+        return status;
+    derive_name(request->name, name);
+    status = csi_call_node(call, "volume.create",
+                           FIELDS(field_text("name", name), field_bool("if_missing", true)));
+    if (status != CSI_OK)
+        return status;
+    if (prepare_root(call, name, &capacity) != CSI_OK)
+        return CSI_UNAVAILABLE; /* After any other status, the provisioner would assume that no volume exists. */
+    if (capacity < range->required || (range->limit > 0 && capacity > range->limit))
+        return csi_call_fail(call, CSI_ALREADY_EXISTS, "the volume %s exists with a capacity of %lld bytes",
+                             name, (long long)capacity);
+    node_log(NODE_LOG_INFO, "csi_created", "volume=%s", name);
+    return respond_created(call, request, name, capacity);
+}
+
+enum csi_status csi_controller_delete(struct csi_call *call, const void *message)
+{
+    const Csi__DeleteRequest *request = message;
+    enum csi_status status;
+    if (request->id[0] == '\0')
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request has no volume id");
+    if (!is_provisioned_name(request->id))
+        return CSI_OK;
+    status = csi_call_node(call, "volume.delete", FIELDS(field_text("name", request->id)));
+    if (status == CSI_OK)
+        node_log(NODE_LOG_INFO, "csi_deleted", "volume=%s", request->id);
+    return status == CSI_NOT_FOUND ? CSI_OK : status;
+}
+
+enum csi_status csi_controller_validate(struct csi_call *call, const void *message)
+{
+    const Csi__ValidateRequest *request = message;
+    const char *named =
+        csi_attributes_find(request->attributes, request->n_attributes, CSI_ATTRIBUTES_VOLUME);
+    const char *name = named != NULL ? named : request->id;
+    Csi__Validation response = CSI__VALIDATION__INIT;
+    Csi__Confirmation confirmation = CSI__CONFIRMATION__INIT;
+    enum csi_status status;
+    if (request->id[0] == '\0' || request->n_accesses == 0)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request needs a volume id and capabilities");
+    if (!gossip_volume_name_valid(name, strlen(name)))
+        return csi_call_fail(call, CSI_NOT_FOUND, "there is no volume \"%.200s\"", name);
+    status = csi_call_node(call, "volume.voters", FIELDS(field_text("name", name)));
+    if (status != CSI_OK)
+        return status;
+    confirmation.attributes = request->attributes;
+    confirmation.n_attributes = request->n_attributes;
+    confirmation.accesses = request->accesses;
+    confirmation.n_accesses = request->n_accesses;
+    if (check_accesses(call, request->accesses, request->n_accesses) == CSI_OK)
+        response.confirmed = &confirmation;
+    else
+        response.message = call->text;
+    return csi_call_respond(call, &response.base);
+}

@@ -1,0 +1,128 @@
+/* NodePublishVolume. No NodeUnpublishVolume follows a failure, so a failed call removes what it has made. */
+#include "tools/csi/methods.h"
+
+#include "fs/mount/mount.h"
+#include "platform/process/log.h"
+#include "tools/csi/grant.h"
+#include "tools/csi/target.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
+                                        const struct csi_attributes *attributes, int fuse)
+{
+    char word[VERSION_WORD_MAX + 1];
+    version_word_format(attributes->word.volume, &attributes->word.version, word);
+    return csi_call_node_with(
+        call, "mount.create",
+        FIELDS(field_text("volume", word), field_text("path", path), field_uint("fd", 0),
+               field_text("sub", attributes->sub), field_bool("read_only", attributes->read_only),
+               field_text("commit", attributes->manual ? "manual" : "auto"),
+               field_text("follow", mount_words_follow_name(attributes->follow)),
+               field_bool("shared", attributes->shared), field_bool("verify", attributes->verifies),
+               field_uint("read_timeout_ms", attributes->timeout_ms),
+               field_if(attributes->uid != CSI_OWNER_ANY, field_uint("uid", attributes->uid)),
+               field_if(attributes->gid != CSI_OWNER_ANY, field_uint("gid", attributes->gid))),
+        fuse);
+}
+
+static enum csi_status mount_and_serve(struct csi_call *call, const struct csi_target *target,
+                                       const struct csi_attributes *attributes)
+{
+    int fuse = -1;
+    enum csi_status status =
+        csi_target_mount(call, target, attributes->word.volume, attributes->read_only, &fuse);
+    if (status != CSI_OK)
+        return status;
+    status = serve_descriptor(call, target->path, attributes, fuse);
+    close(fuse);
+    if (status == CSI_OK)
+        (void)csi_target_tune(call, target);
+    return status;
+}
+
+static enum csi_status make_mount(struct csi_call *call, const struct csi_target *target,
+                                  const struct csi_attributes *attributes)
+{
+    const bool is_made = mkdir(target->path, 0750) == 0;
+    struct csi_call cleanup = {.options = call->options};
+    enum csi_status status;
+    if (!is_made && errno != EEXIST)
+        return csi_call_fail(call, CSI_FAILED_PRECONDITION, "cannot create %s: %s", target->path,
+                             strerror(errno));
+    status = mount_and_serve(call, target, attributes);
+    if (status == CSI_OK) {
+        node_log(NODE_LOG_INFO, "csi_published", "path=\"%s\" volume=%s", target->path,
+                 attributes->word.volume);
+        return CSI_OK;
+    }
+    if (csi_target_unmount(&cleanup, target) != CSI_OK)
+        return CSI_UNAVAILABLE; /* With this status, the kubelet does unpublish. */
+    if (is_made)
+        (void)rmdir(target->path);
+    return status;
+}
+
+static enum csi_status compare_mount(struct csi_call *call, const struct cli_value *mount,
+                                     const struct csi_attributes *attributes)
+{
+    if (strcmp(cli_value_text(mount, "volume"), attributes->word.volume) == 0 &&
+        strcmp(cli_value_text(mount, "at"), attributes->word.version.text) == 0 &&
+        cli_value_bool(mount, "read_only") == attributes->read_only)
+        return CSI_OK;
+    return csi_call_fail(call, CSI_ALREADY_EXISTS,
+                         "the volume %s is mounted at the target with other options",
+                         cli_value_text(mount, "volume"));
+}
+
+/* If only the kernel or only the node has a mount, an earlier call was interrupted, or the mount has died. The new mount continues
+ * with the uncommitted changes of the old one. */
+static enum csi_status publish_locked(struct csi_call *call, const struct csi_target *target,
+                                      const struct csi_attributes *attributes)
+{
+    const struct cli_value *mount;
+    enum csi_target_state state = CSI_TARGET_UNMOUNTED;
+    enum csi_status status = csi_call_find_mount(call, target->path, &mount);
+    if (status == CSI_OK)
+        status = csi_target_inspect(call, target, &state);
+    if (status != CSI_OK)
+        return status;
+    if (mount != NULL && state != CSI_TARGET_UNMOUNTED)
+        return compare_mount(call, mount, attributes);
+    if (attributes->shared && !cli_value_bool(call->answer, "can_share"))
+        return csi_call_fail(call, CSI_FAILED_PRECONDITION,
+                             "the cache node of %s is too old for shared mounts; upgrade it",
+                             call->options->machine);
+    if (mount != NULL)
+        status = csi_call_node(call, "mount.remove", FIELDS(field_text("path", target->path)));
+    else if (state != CSI_TARGET_UNMOUNTED)
+        status = csi_target_unmount(call, target);
+    return status == CSI_OK ? make_mount(call, target, attributes) : status;
+}
+
+enum csi_status csi_publish_volume(struct csi_call *call, const void *message)
+{
+    const Csi__PublishRequest *request = message;
+    struct csi_attributes attributes;
+    struct csi_target target;
+    enum csi_status status;
+    if (request->id[0] == '\0')
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request has no volume id");
+    if (strlen(request->target) > NODE_MOUNT_PATH_MAX)
+        return csi_call_fail(
+            call, CSI_INVALID_ARGUMENT,
+            "the target path has more than %d bytes; give the PersistentVolume a shorter name",
+            NODE_MOUNT_PATH_MAX);
+    status = csi_attributes_read(call, request, &attributes);
+    if (status == CSI_OK)
+        status = csi_grant_check(call, request, &attributes);
+    if (status == CSI_OK)
+        status = csi_target_lock(call, &target, request->target);
+    if (status != CSI_OK)
+        return status;
+    status = publish_locked(call, &target, &attributes);
+    csi_target_unlock(&target);
+    return status;
+}

@@ -1,0 +1,162 @@
+/* NodeUnpublishVolume: ends the mount, commits its view, and removes the target, in that order. The call succeeds only if no change is
+ * left on this machine. The mount table cannot tell that, so every retry looks for the view by its label, which contains the path. */
+#include "tools/csi/methods.h"
+
+#include "csi.pb-c.h"
+#include "fs/mount/mount.h"
+#include "platform/config/version_word.h"
+#include "platform/process/log.h"
+#include "remora/remora.h"
+#include "tools/csi/target.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define ROUNDS_MAX 8 /* Each commits one view. A target has several only if its volume was replaced. */
+
+struct leftover {
+    bool exists, has_changes;
+    struct replica_id id;
+    char volume[VERSION_WORD_MAX + 1], label[REPLICA_VIEW_LABEL_MAX + 1];
+};
+
+static bool is_view_of(const struct cli_value *view, const char *path)
+{
+    const char *label = cli_value_text(view, "label"), *slash = strchr(label, '/');
+    return strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0 && slash != NULL &&
+           strcmp(slash, path) == 0;
+}
+
+static void describe_leftover(const struct cli_value *view, struct leftover *leftover)
+{
+    leftover->exists = true;
+    leftover->has_changes = cli_value_number(view, "dirty") > 0 || cli_value_bool(view, "pending");
+    snprintf(leftover->volume, sizeof leftover->volume, "%s", cli_value_text(view, "volume"));
+    snprintf(leftover->label, sizeof leftover->label, "%s", cli_value_text(view, "label"));
+}
+
+/* Prefers a view with changes. */
+static enum csi_status find_leftover(struct csi_call *call, const char *path, struct leftover *ret_leftover)
+{
+    struct replica_id after = {{0}};
+    *ret_leftover = (struct leftover){.exists = false};
+    do {
+        const enum csi_status status = csi_call_node(
+            call, "view.list", FIELDS(field_if(!replica_id_is_zero(&after), field_id("after", after.bytes))));
+        if (status != CSI_OK)
+            return status;
+        CLI_EACH (view, call->answer, "views") {
+            after = cli_value_id(view, "view");
+            if (!is_view_of(view, path) || ret_leftover->has_changes)
+                continue;
+            ret_leftover->id = after;
+            describe_leftover(view, ret_leftover);
+        }
+    } while (cli_value_bool(call->answer, "more"));
+    return CSI_OK;
+}
+
+static enum csi_status fail_uncommitted(struct csi_call *call, const struct leftover *leftover,
+                                        const char *reason)
+{
+    return csi_call_fail(
+        call, CSI_UNAVAILABLE,
+        "the pod's changes to the volume %s are not committed, and exist only on %s: %s. The kubelet keeps "
+        "retrying. To "
+        "discard the changes, run `remora discard %s --label %s` in the cache node of that machine",
+        leftover->volume, call->options->machine, reason, leftover->volume, leftover->label);
+}
+
+/* failure: why the mount's last commit has just failed, or "". */
+static enum csi_status settle_views(struct csi_call *call, const char *path, const char *failure)
+{
+    for (int round = 0; round < ROUNDS_MAX; round++) {
+        struct leftover leftover;
+        const enum csi_status status = find_leftover(call, path, &leftover);
+        const struct field *view = FIELDS(field_id("view", leftover.id.bytes));
+        if (status != CSI_OK || !leftover.exists)
+            return status;
+        if (!leftover.has_changes) {
+            (void)csi_call_node(call, "view.close", view); /* The node closes such a view by itself too. */
+            return CSI_OK;
+        }
+        if (failure[0] != '\0')
+            return fail_uncommitted(call, &leftover, failure);
+        if (csi_call_node(call, "view.commit", view) != CSI_OK && call->error != REMORA_E_NOTFOUND)
+            return fail_uncommitted(call, &leftover, call->text);
+    }
+    return csi_call_fail(call, CSI_UNAVAILABLE, "the pod's view still has changes after its commit");
+}
+
+static enum csi_status remove_directory(struct csi_call *call, const char *path)
+{
+    if (rmdir(path) != 0 && errno != ENOENT)
+        return csi_call_fail(call, CSI_INTERNAL, "cannot remove %s: %s", path, strerror(errno));
+    node_log(NODE_LOG_INFO, "csi_unpublished", "path=\"%s\"", path);
+    return CSI_OK;
+}
+
+/* The pod can end without the node if it cannot have written anything, or if an earlier call has finished. */
+static enum csi_status unpublish_without_node(struct csi_call *call, const struct csi_target *target)
+{
+    struct csi_call helper = {.options = call->options};
+    enum csi_target_state state;
+    struct stat status;
+    if (csi_target_inspect(&helper, target, &state) == CSI_OK && state == CSI_TARGET_UNMOUNTED &&
+        lstat(target->path, &status) != 0 && errno == ENOENT)
+        return CSI_OK;
+    if (state == CSI_TARGET_READ_ONLY && csi_target_unmount(&helper, target) == CSI_OK)
+        return remove_directory(call, target->path);
+    return csi_call_fail(call, CSI_UNAVAILABLE, "the pod may have uncommitted changes, because %s",
+                         call->text);
+}
+
+/* A failed commit also ends the mount. `failure` then gets the reason. */
+static enum csi_status end_session(struct csi_call *call, const char *path, char failure[CSI_TEXT_MAX])
+{
+    const struct cli_value *mount;
+    enum csi_status status = csi_call_node(call, "mount.remove", FIELDS(field_text("path", path)));
+    if (status == CSI_OK || call->error == REMORA_E_NOTFOUND)
+        return CSI_OK;
+    if (call->error == REMORA_E_BUSY)
+        return status;
+    strcpy(failure, call->text);
+    status = csi_call_find_mount(call, path, &mount);
+    return mount == NULL ? status : csi_call_fail(call, CSI_UNAVAILABLE, "%s", failure);
+}
+
+static enum csi_status unpublish_locked(struct csi_call *call, const struct csi_target *target)
+{
+    char failure[CSI_TEXT_MAX] = "";
+    enum csi_status status;
+    if (csi_call_node(call, "node.info", NULL) != CSI_OK)
+        return unpublish_without_node(call, target);
+    status = end_session(call, target->path, failure);
+    if (status == CSI_OK)
+        status = csi_target_unmount(call, target);
+    if (status == CSI_OK)
+        status = settle_views(call, target->path, failure);
+    if (status == CSI_OK &&
+        failure[0] != '\0') /* for example a refused write to a mapped file, which is reported once */
+        status = csi_call_fail(call, CSI_INTERNAL, "%s", failure);
+    return status == CSI_OK ? remove_directory(call, target->path) : status;
+}
+
+enum csi_status csi_unpublish_volume(struct csi_call *call, const void *message)
+{
+    const Csi__TargetRequest *request = message;
+    struct csi_target target;
+    enum csi_status status;
+    if (request->id[0] == '\0')
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request has no volume id");
+    if (strlen(request->target) > NODE_MOUNT_PATH_MAX) /* It was never published. */
+        return CSI_OK;
+    status = csi_target_lock(call, &target, request->target);
+    if (status != CSI_OK)
+        return status;
+    status = unpublish_locked(call, &target);
+    csi_target_unlock(&target);
+    return status;
+}

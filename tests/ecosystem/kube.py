@@ -1,0 +1,208 @@
+"""A Kubernetes cluster of one machine: etcd, the API server, the controllers, the scheduler, and a kubelet with containerd. It has its own
+network, mount and PID namespaces, so its pods have addresses, the chart's default paths are free, and nothing outlives it."""
+import contextlib
+import ctypes
+import glob
+import http.client
+import json
+import os
+import shutil
+import socket
+import ssl
+import struct
+import subprocess
+import time
+import urllib.parse
+
+import kubelet
+import nodes
+import yaml
+
+API, MACHINE, DNS = "10.96.0.1", "10.96.0.2", "10.96.0.10"
+PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "containerd", "podman", "helm", "/usr/lib/cni/bridge")
+CONTROLLERS = ("daemonset,deployment,replicaset,statefulset,job,endpoint,garbagecollector,serviceaccount,root-ca-cert-publisher,"
+               "persistentvolume-binder,pvc-protection,pv-protection")
+WAIT_S = 5 * nodes.READY_S
+# The kubelet would set these for the whole kernel.
+SYSCTLS = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1, "kernel/keys/root_maxkeys": 1000000,
+           "kernel/keys/root_maxbytes": 25000000}
+SETUP = f"""
+# These copies would keep the mounts of other tests alive.
+for path in $(awk '$3 == "fuse.remora" {{ print $2 }}' /proc/self/mounts); do umount --lazy --no-canonicalize $path || true; done
+mkdir lib log
+mount --bind lib /var/lib
+mount --bind log /var/log
+mount -t tmpfs none /run
+for setting in {' '.join(f'{name}={value}' for name, value in SYSCTLS.items())}; do
+    file=$(mktemp -p /run) && echo ${{setting#*=}} > $file && mount --bind $file /proc/sys/${{setting%=*}}
+done
+mount --make-rshared /
+ip link set lo up
+for address in {API} {MACHINE} {DNS}; do ip address add $address/32 dev lo; done
+echo ready
+while :; do sleep 1d & wait; done
+"""
+NETWORK = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "isDefaultGateway": True, "ipam": {"type": "host-local", "subnet": "10.88.0.0/16"}}
+
+
+def is_available():
+    return os.geteuid() == 0 and os.path.exists("/dev/fuse") and all(map(shutil.which, PROGRAMS))
+
+
+class Cluster:
+    def __init__(self, directory, holder):
+        self.directory, self.holder = directory, holder
+        self.context = ssl.create_default_context()
+        self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE  # It has made its certificate itself.
+        self.environment = {"PATH": os.environ["PATH"], "HOME": directory, "KUBECONFIG": f"{directory}/config"}
+
+    def inside(self, *command):
+        return ["nsenter", f"--target={self.holder}", "--net", "--mount", f"--pid=/proc/{self.holder}/ns/pid_for_children", *command]
+
+    def run(self, *command, **options):
+        done = subprocess.run(self.inside(*command), env=self.environment, capture_output=True, text=True, check=False, timeout=WAIT_S, **options)
+        assert done.returncode == 0, f"{' '.join(command)}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def ctr(self, *words):
+        return self.run("ctr", "--address", f"{self.directory}/containerd.sock", "--namespace", "k8s.io", *words)
+
+    def request(self, method, path, body=None):
+        with contextlib.closing(http.client.HTTPSConnection(API, context=self.context, timeout=60)) as connection:
+            kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
+            connection.request(method, path, body and json.dumps(body), {"Authorization": "Bearer token", "Content-Type": kind})
+            response = connection.getresponse()
+            text = response.read().decode()
+        assert response.status < 300, text
+        return json.loads(text) if response.getheader("Content-Type") == "application/json" else text
+
+    def apply(self, namespace, *objects):
+        self.run("kubectl", "create", "--namespace", namespace, "-f", "-", input=yaml.safe_dump_all(objects))
+
+    def items(self, namespace, kind, selector=""):
+        return self.request("GET", f"/api/v1/namespaces/{namespace}/{kind}?labelSelector={urllib.parse.quote(selector)}")["items"]
+
+    def events(self, namespace):
+        return "\n".join(f"{one['involvedObject']['name']}: {one['message']}" for one in self.items(namespace, "events"))
+
+    def logs(self, namespace, name):
+        return self.request("GET", f"/api/v1/namespaces/{namespace}/pods/{name}/log")
+
+    def wait_for(self, namespace, condition):
+        """It asks less often than nodes.wait_for, because each request costs the API server CPU time."""
+        def ask():
+            time.sleep(0.5)
+            return condition()
+
+        return nodes.wait_for(lambda: self.events(namespace)[-6000:], ask, WAIT_S)
+
+    def signal(self, pod, number):
+        """To the pod's first container."""
+        self.ctr("tasks", "kill", f"--signal={int(number)}", pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://"))
+
+    def resolve(self, name):
+        """The addresses of [HOST.]SERVICE.NAMESPACE.svc.cluster.local."""
+        *labels, namespace = name.removesuffix(".svc.cluster.local").split(".")
+        with contextlib.suppress(AssertionError, IndexError, OSError):
+            subsets = self.request("GET", f"/api/v1/namespaces/{namespace}/endpoints/{labels[-1]}").get("subsets", [])
+            return [one["ip"] for subset in subsets for one in subset.get("addresses", []) if labels[:-1] in ([], [one.get("hostname")])]
+        return []
+
+    def serve_dns(self, stop):
+        with socket.socket(type=socket.SOCK_DGRAM) as server:
+            server.bind((DNS, 53))
+            server.settimeout(0.5)
+            while not stop.is_set():
+                with contextlib.suppress(TimeoutError):
+                    query, client = server.recvfrom(512)
+                    server.sendto(self.answer_dns(query), client)
+
+    def answer_dns(self, query):
+        labels, at = [], 12
+        while query[at] > 0:
+            labels.append(query[at + 1 : at + 1 + query[at]].decode())
+            at += 1 + query[at]
+        is_wanted = query[at + 1 : at + 3] == b"\0\1" and labels[-3:] == ["svc", "cluster", "local"] and labels.count("svc") == 1
+        addresses = self.resolve(".".join(labels)) if is_wanted else []
+        records = b"".join(struct.pack(">HHHIH", 0xC00C, 1, 1, 0, 4) + socket.inet_aton(address) for address in addresses)
+        return query[:2] + struct.pack(">5H", 0x8580, 1, len(addresses), 0, 0) + query[12 : at + 5] + records
+
+
+def write_settings(directory):
+    machine = kubelet.kubelet_settings(directory, 10250)
+    del machine["staticPodPath"]
+    machine.update(address=MACHINE, clusterDNS=[DNS], clusterDomain="cluster.local", resolvConf="", syncFrequency="10s", volumeStatsAggPeriod="10s",
+                   makeIPTablesUtilChains=False, imageGCHighThresholdPercent=100, crashLoopBackOff={"maxContainerRestartPeriod": "2s"},
+                   featureGates={"KubeletCrashLoopBackOffMax": True}, volumePluginDir=f"{directory}/plugins")
+    client = {"apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": {"token": "token"}}],
+              "clusters": [{"name": "test", "cluster": {"server": f"https://{API}", "insecure-skip-tls-verify": True}}],
+              "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}
+    files = {"kubelet.yaml": yaml.safe_dump(machine), "config": yaml.safe_dump(client), "tokens": "token,admin,1,system:masters\n",
+             "containerd.toml": kubelet.containerd_settings(directory), "network/pods.conf": json.dumps(NETWORK),
+             "registries/_default/hosts.toml": f'server = "{kubelet.NOWHERE}"\n[host."{kubelet.NOWHERE}"]\n'}
+    for name, text in files.items():
+        os.makedirs(os.path.dirname(f"{directory}/{name}"), exist_ok=True)
+        with open(f"{directory}/{name}", "w", encoding="utf-8") as file:
+            file.write(text)
+    subprocess.run(["openssl", "genrsa", "-out", f"{directory}/key", "2048"], check=True, stderr=subprocess.DEVNULL)
+
+
+@contextlib.contextmanager
+def in_network_of(pid):
+    """For this thread, and the threads that it starts."""
+    def enter(file):
+        assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0
+
+    with open("/proc/thread-self/ns/net", "rb") as own, open(f"/proc/{pid}/ns/net", "rb") as other:
+        enter(other)
+        try:
+            yield
+        finally:
+            enter(own)
+
+
+def remove_control_groups(directory):
+    for task in glob.glob(f"{directory}/run/io.containerd.runtime.v2.task/k8s.io/*"):
+        for group in glob.glob(f"/sys/fs/cgroup/**/k8s.io/{os.path.basename(task)}", recursive=True):
+            nodes.wait_for(f"{group} is in use", lambda: not os.path.exists(group) or os.rmdir(group))
+
+
+@contextlib.contextmanager
+def cluster(podman, images):
+    """podman has the images."""
+    with nodes.scratch() as directory, contextlib.ExitStack() as stack:
+        write_settings(directory)
+        kubelet.make_pause(podman, directory)
+        stack.callback(remove_control_groups, directory)
+        holder = stack.enter_context(subprocess.Popen(["unshare", "--net", "--mount-proc", "--pid", "--kill-child", "sh", "-ec", SETUP], cwd=directory,
+                                                      stdout=subprocess.PIPE))
+        stack.callback(holder.kill)
+        assert holder.stdout.readline() == b"ready\n"
+        stack.enter_context(in_network_of(holder.pid))
+        one = Cluster(directory, holder.pid)
+
+        def start(*command):
+            with open(f"{directory}/{command[0]}.log", "wb") as log:
+                subprocess.Popen(one.inside(*command), env=one.environment, stdout=log, stderr=log)
+
+        start("etcd", f"--data-dir={directory}/etcd", "--unsafe-no-fsync", "--heartbeat-interval=500", "--election-timeout=2500")
+        start("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", f"--bind-address={API}", "--secure-port=443", f"--advertise-address={MACHINE}",
+              "--endpoint-reconciler-type=none", f"--cert-dir={directory}/certificates", f"--token-auth-file={directory}/tokens",
+              "--service-account-issuer=https://localhost", f"--service-account-key-file={directory}/key", "--authorization-mode=RBAC",
+              f"--service-account-signing-key-file={directory}/key", "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged",
+              "--kubelet-preferred-address-types=InternalIP", "--disable-admission-plugins=TaintNodesByCondition")
+        start("containerd", "--config", f"{directory}/containerd.toml")
+        nodes.wait_for("containerd does not answer", lambda: one.ctr("version"))
+        for image in (kubelet.PAUSE, *images):
+            podman("save", "--quiet", "--output", f"{directory}/image.tar", image)
+            one.ctr("images", "import", f"{directory}/image.tar")
+            os.remove(f"{directory}/image.tar")
+        nodes.wait_for("the API server is not ready", lambda: one.request("GET", "/readyz") == "ok", WAIT_S)
+        client = f"--kubeconfig={directory}/config"
+        start("kube-controller-manager", client, "--secure-port=0", "--leader-elect=false", f"--controllers={CONTROLLERS}",
+              f"--root-ca-file={directory}/certificates/apiserver.crt")
+        start("kube-scheduler", client, "--secure-port=0", "--leader-elect=false")
+        start("kubelet", client, f"--config={directory}/kubelet.yaml", "--hostname-override=here", f"--node-ip={MACHINE}")
+        stack.enter_context(nodes.Threads(one.serve_dns))
+        one.wait_for("default", lambda: one.request("GET", "/apis/storage.k8s.io/v1/csinodes/here") and one.items("default", "serviceaccounts"))
+        yield one

@@ -65,6 +65,20 @@ enum gossip_peer_request_kind {
     GOSSIP_PEER_FOLLOW,
     GOSSIP_PEER_TAKE_OVER, /* dry_run: gossip/takeover.h */
     GOSSIP_PEER_BUCKET,    /* volume, bucket: gossip/bucket.h */
+    /* The last three are for views with REPLICA_VIEW_SHARED (docs/internals/protocol-shared.md), whose snapshots they move.
+     * They take timeout_ms. A COMMIT of such a view is a PUBLISH of everything, and a RELOAD is a REFRESH.
+     *
+     * view, path (empty: all files), appends → commit result, once the writes of that file are committed. Other files stay out.
+     * The writes are merged with those of other nodes; the result lists the paths at which that was not possible. After
+     * an error the data is kept. Errors beyond those of a commit: CONFLICT (with `appends`: the data has changed, and the
+     * snapshot shows that), STALE (it is committed, but its directory was renamed or removed), EXPIRED (the fence) */
+    GOSSIP_PEER_PUBLISH,
+    /* view, edit → commit result, or the edit's error. The edit runs tentatively (replica/view_shared.h), and again after
+     * each conflict, so it must have no other lasting effect, and must not name a new draft. After any error but
+     * INDETERMINATE it has been undone */
+    GOSSIP_PEER_CHANGE,
+    /* view → reload result without paths, after a quorum round that began after the request */
+    GOSSIP_PEER_REFRESH,
 };
 
 struct gossip_peer_request {
@@ -103,11 +117,12 @@ struct gossip_peer_request {
     const struct replica_content_id
         *offered; /* OFFER, RELEASE (at most GOSSIP_RELEASE_MAX): borrowed for the step */
     size_t offered_n;
-    struct replica_path path; /* PIN, UNPIN: borrowed for the step */
+    struct replica_path path; /* PIN, UNPIN, PUBLISH: borrowed for the step */
     /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
     const struct replica_path_set *targets;
     const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
     bool held, updates;
+    bool appends; /* PUBLISH: the caller can repeat the writes on top of newer data. */
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context; /* borrowed until the final answer */
     /* EDIT: the answer waits until what was written is synced, contents that are filled included */

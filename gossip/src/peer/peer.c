@@ -281,6 +281,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
     peer->edits.quorum = &peer->quorum;
+    shared_init(&peer->shared, &peer->quorum, &peer->edits, &peer->running);
     peer->replication.readers = &peer->readers;
     peer->quorum.rpc = &peer->rpc;
     peer->readiness.quorum = &peer->quorum;
@@ -350,6 +351,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     attached_volume_table_close(&(*peer)->table, quorum_voter_close);
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
+    shared_close(&(*peer)->shared);
     view_edits_close(&(*peer)->edits);
     quorum_readiness_close(&(*peer)->readiness);
     gossip_revocation_close(&(*peer)->revocation);

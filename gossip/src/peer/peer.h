@@ -13,6 +13,7 @@
 #include "volume/quorum/quorum_readiness.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
+#include "volume/shared/shared.h"
 
 /* What was kept last of where the control log's members are. */
 struct peer_addresses {
@@ -42,6 +43,7 @@ struct gossip_peer {
     struct gossip_quorum quorum;
     struct gossip_random random;
     struct view_edits edits;
+    struct gossip_shared shared;
     uint64_t malformed;
     bool ended; /* its store has lost what it had synced, and has said so */
     struct gossip_retention retention;

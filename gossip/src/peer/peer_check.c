@@ -34,6 +34,7 @@ void gossip_peer_check_invariants(const struct gossip_peer *peer)
     control_check_invariants(peer->control);
     readers_table_check_invariants(&peer->readers);
     quorum_check_invariants(&peer->quorum);
+    shared_check_invariants(&peer->shared);
     replica_view_check_invariants(peer->views);
     retention_check_invariants(&peer->retention);
     swarm_check_invariants(peer->swarm);

@@ -32,6 +32,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
         return;
     peer->running.failed = code != 0 ? code : REPLICA_E_IO;
     view_edits_fail(&peer->edits, peer->running.failed, reason(peer->running.failed), update);
+    shared_fail(&peer->shared, peer->running.failed, reason(peer->running.failed));
     retention_history_fail(&peer->retention, peer->running.failed, reason(peer->running.failed), update);
     quorum_readiness_fail(&peer->readiness, peer->running.failed, reason(peer->running.failed), update);
 }

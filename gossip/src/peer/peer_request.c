@@ -162,6 +162,7 @@ static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *even
                                          .token = event->request->token};
     int rv;
     view_edits_cancel(&peer->edits, event->request->token);
+    shared_cancel(&peer->shared, event->request->token);
     bucket_remote_cancel(peer->bucket, event->request->token);
     bucket_recover_cancel(peer->bucket, event->request->token);
     retention_release_cancel(&peer->retention, event->request->token);
@@ -219,7 +220,12 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return view_edits_add(&peer->edits, event->request, event->time, update);
     case GOSSIP_PEER_COMMIT:
     case GOSSIP_PEER_RELOAD:
-        return commit_or_reload(peer, event, update);
+        return shared_takes(&peer->shared, event->request) ? shared_request(&peer->shared, event->request)
+                                                           : commit_or_reload(peer, event, update);
+    case GOSSIP_PEER_PUBLISH:
+    case GOSSIP_PEER_CHANGE:
+    case GOSSIP_PEER_REFRESH:
+        return shared_request(&peer->shared, event->request);
     case GOSSIP_PEER_WITHDRAW:
         return withdraw(peer, event, update);
     case GOSSIP_PEER_OFFER:

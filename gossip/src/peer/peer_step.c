@@ -324,6 +324,8 @@ static int start_modules(struct gossip_peer *peer, const struct gossip_peer_even
         rv = attach_if_seated(peer, &gossip_control_volume_at(peer->control, i)->id, update);
     if (rv == 0)
         rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_START, event, NULL, update);
+    if (rv == 0)
+        rv = shared_start(&peer->shared);
     update->again = true;
     return rv;
 }
@@ -499,6 +501,19 @@ static void blame_sender(const struct gossip_principal *from, int code, struct g
                                                      : "sent an invalid message");
 }
 
+/* Shared views act on what all other modules have done in the step, and may give them more to do. */
+static int finish_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                       struct gossip_update *update)
+{
+    int rv = deliver_all(peer, event, update);
+    for (bool is_due = true; rv == 0 && is_due; is_due = shared_has_answers(&peer->shared)) {
+        rv = shared_step(&peer->shared);
+        if (rv == 0)
+            rv = deliver_all(peer, event, update);
+    }
+    return rv;
+}
+
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
                      struct gossip_update *update)
 {
@@ -528,7 +543,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
         rv = 0;
     }
     if (rv == 0)
-        rv = deliver_all(peer, event, update);
+        rv = finish_step(peer, event, update);
     bucket_call_take_answers(peer->bucket);
     gossip_rpc_end_step(&peer->rpc);
     if (update->renew && !peer->ended) {

@@ -12,7 +12,7 @@ enum replica_condition_kind {
     /* Always holds. The commit is ordered after all conditional commits that were decided before it. */
     REPLICA_CONDITION_ORDERED,
     /* The base of every op is still the live version of its target, or both are absent. A directory may replace any
-     * directory. */
+     * directory. A VERSION condition on the target takes the place of the base: such an op knowingly makes a lost version. */
     REPLICA_CONDITION_UNCHANGED,
     /* As UNCHANGED, without the exception for directories. Besides, DIRECTORY holds for the parent of every path that the
      * commit makes live, unless it writes that parent; and EMPTY holds for every directory that it removes or replaces. */

@@ -83,6 +83,20 @@
     X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")
+#define REPLICA_MUTANT_TABLE_SHARED(X)                                                                       \
+    X(SHARED_WITHOUT_CONDITIONS, "the commits of a shared view are conditional")                             \
+    X(SHARED_WITHOUT_FENCE, "the commits of a shared view carry its fence")                                  \
+    X(SHARED_ANY_PARENT, "a file is published into the directory in which it was written")                   \
+    X(SHARED_REPLACE_NONEMPTY, "a directory that a rename replaces is empty")                                \
+    X(SHARED_JOIN_ROUND, "a refresh waits for a round that began after it")                                  \
+    X(SHARED_FAIL_ON_OLD_SNAPSHOT, "a change fails only on a fresh snapshot")                                \
+    X(SHARED_KEEP_REFUSED, "a refused change is undone")                                                     \
+    X(SHARED_EDIT_WHILE_TENTATIVE, "edits wait while a change is tentative")                                 \
+    X(SHARED_COMMIT_ALL, "a commit leaves out the files that are still open")                                \
+    X(SHARED_CLEAN_WHILE_FROZEN, "a close waits for the commit that has its file")                           \
+    X(SHARED_WITHOUT_MERGE, "a write that changes no data keeps that of others")                             \
+    X(SHARED_STRAND_IN_SILENCE, "a file whose directory was renamed is reported")                            \
+    X(REFRESH_BEFORE_SYNC, "a refresh is told only what a voter holds durably")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \
     X(KEEP_BEYOND_CUT, "what ended actors have beyond the cut goes")                                         \
     X(KNOW_WHAT_NEVER_WAS, "an id whose only dot lay beyond the cut is unknown again")                       \
@@ -253,6 +267,7 @@
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \
     REPLICA_MUTANT_TABLE_GROUP(X)                                                                            \
+    REPLICA_MUTANT_TABLE_SHARED(X)                                                                           \
     REPLICA_MUTANT_TABLE_CHANGE(X)                                                                           \
     REPLICA_MUTANT_TABLE_SPREADING(X)                                                                        \
     REPLICA_MUTANT_TABLE_CONTROL(X)                                                                          \

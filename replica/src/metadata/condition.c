@@ -386,6 +386,16 @@ static int check_place(const struct replica_condition_check *check, const struct
     return has_key(own, *last_parent) ? 0 : check_target(check, &parent, reads);
 }
 
+static int stop_at_version(void *context, const struct replica_condition *condition)
+{
+    const struct replica_target_name *name = context, *other = &condition->name;
+    return condition->kind == REPLICA_CONDITION_VERSION && other->target == name->target &&
+           (name->target == REPLICA_TARGET_OBJECT
+                ? replica_id_equal(&other->object, &name->object)
+                : replica_bytes_compare(other->path.text, other->path.size, name->path.text,
+                                        name->path.size) == 0);
+}
+
 static int check_ops(const struct replica_condition_check *check, bool is_tree, size_t *reads,
                      size_t reads_max, struct replica_target_name *ret_name)
 {
@@ -401,7 +411,8 @@ static int check_ops(const struct replica_condition_check *check, bool is_tree, 
         *ret_name = name_of(&op);
         rv = find_live(check, ret_name, reads, &live);
         if (rv == 0 && replica_stamp_compare(&live.stamp, &op.base) != 0 &&
-            (is_tree || !live.is_directory || !is_directory(&op)))
+            (is_tree || !live.is_directory || !is_directory(&op)) &&
+            replica_condition_each(check->list, check->list_n, stop_at_version, ret_name) <= 0)
             rv = REPLICA_E_CONFLICT;
         if (rv == 0 && is_tree && op.target == REPLICA_TARGET_PATH && op.path.size > 0)
             rv = check_place(check, &op, live.is_directory && !is_directory(&op), &last_parent, reads);

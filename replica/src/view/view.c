@@ -24,14 +24,19 @@ static void code_later_fields(struct replica_codec *c, struct replica_view *view
 {
     struct replica_view_version *version = &view->info.options.version;
     const bool is_version = version->kind != REPLICA_VIEW_LATEST;
+    const bool is_tentative = view->tentative.low != 0;
     replica_codec_bool(c, &view->info.parted);
     replica_codec_uint(c, &view->parts_low, UINT64_MAX);
-    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version))
+    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version || is_tentative))
         code_sub_path(c, view->requested_sub, &view->requested_sub_n);
-    if (replica_codec_has_more(c, is_version)) {
+    if (replica_codec_has_more(c, is_version || is_tentative)) {
         replica_codec_uint(c, &version->kind, REPLICA_VIEW_TIME);
         replica_codec_text(c, version->text, sizeof version->text);
         replica_codec_stamp(c, &version->stamp);
+    }
+    if (replica_codec_has_more(c, is_tentative)) {
+        replica_codec_uint(c, &view->tentative.low, UINT64_MAX);
+        replica_codec_uint(c, &view->tentative.high, UINT64_MAX);
     }
 }
 
@@ -186,6 +191,7 @@ static void free_view(struct replica_view *view)
     view_ops_free(view);
     replica_path_set_close(&view->removed);
     replica_path_set_close(&view->unseen);
+    replica_path_set_close(&view->replaced);
     free(view->bases.items);
     free(view->move);
     free(view->scan);
@@ -285,7 +291,8 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
         view->own_n = 0;
         free(view->move);
         view->move = NULL;
-        view->stage = 0;
+        view->stage = view->selected = 0;
+        view_shared_end_tentative(view, false);
         view->swept.size = 0; /* what was staged may lie before it */
         view_graft_record_forget(view, UINT64_MAX, log);
         view_refresh_own(view);

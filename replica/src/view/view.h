@@ -71,6 +71,12 @@ struct view_bases {
 /* To be called before the snapshot changes. */
 void view_shown_leave_snapshot(struct replica_view *view);
 
+/* The generations of a tentative change (replica/view_shared.h). */
+struct view_tentative {
+    uint64_t low;  /* 0: there is none. */
+    uint64_t high; /* UINT64_MAX until the change is selected for its commit */
+};
+
 struct replica_view {
     struct replica_views *views;
     struct replica_view_info info;
@@ -108,6 +114,11 @@ struct replica_view {
     /* replica/view_unseen.h: the directories that the last commit removes, and those that are to be reported */
     struct replica_path_set removed, unseen;
     struct view_bases bases;
+    struct view_tentative tentative;
+    uint64_t kept;                    /* replica_view_shared_kept */
+    struct replica_path_set replaced; /* replica_view_shared_replaced */
+    uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
+    bool is_writing;                  /* The records that are put now are writes (replica/view_shared.h). */
     bool closing;
     struct replica_layer layer; /* Zero without REPLICA_VIEW_LAYERED. */
 };
@@ -155,6 +166,8 @@ struct view_record {
     bool kept;
     uint64_t base_generation; /* not 0: the base is what this own generation becomes */
     struct replica_stamp base;
+    /* Not 0: it is a write (replica/view_shared.h), and this is one more than the snapshot of the file's first write. */
+    uint64_t write_since;
     struct replica_entry entry;
 };
 /* Whether the records of that generation are certainly in no commit yet. */
@@ -218,6 +231,12 @@ int view_lookup_alias_base(struct replica_view *view, struct replica_path full,
                            struct replica_path *ret_full); /* also where the view has drafted over it */
 int view_lookup_alias_target(struct replica_view *view, struct replica_path full,
                              char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full);
+/* Writes a record as it is, into its own generation, and adds it to the indexes. The caller counts it. */
+int view_record_write(const struct replica_view *view, const struct replica_target_name *name,
+                      const struct view_record *record, struct replica_kv_batch *log);
+/* Deletes all dirty records of a target. */
+int view_record_forget_dirty(struct replica_view *view, const struct replica_target_name *name,
+                             struct replica_kv_batch *log);
 /* Writes one record into the newest generation (staged: into the stage), with its base and its indexes. */
 int view_record_stage(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
                       const struct replica_entry *entry, bool kept, struct replica_kv_batch *log);
@@ -299,6 +318,8 @@ int view_graft_record_load(struct replica_view *view, size_t max);
 uint64_t view_graft_record_floor(const struct replica_view *view);
 /* Forgets those up to that generation. */
 void view_graft_record_forget(struct replica_view *view, uint64_t high, struct replica_kv_batch *log);
+/* Forgets those from that generation on. */
+void view_graft_record_forget_from(struct replica_view *view, uint64_t low, struct replica_kv_batch *log);
 void view_graft_record_free(struct replica_view *view); /* all, in memory */
 
 /* Op lists: of the commit in flight. */
@@ -339,6 +360,8 @@ int view_index_forget_records(struct replica_view *view, struct map_key *at, uin
                               struct replica_kv_batch *log, bool *ret_left);
 /* The first generation from `from` on that has records; UINT64_MAX: none has. */
 int view_index_next_generation(const struct replica_view *view, uint64_t from, uint64_t *ret_generation);
+/* Counts the records from that generation on, except staged ones. */
+int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *ret_n);
 /* Puts the view's fences, or takes them away: see the top. */
 void view_index_fence(const struct replica_view *view, bool add, struct replica_kv_batch *log);
 
@@ -422,6 +445,17 @@ int view_own_stamp(const struct replica_view *view, uint64_t generation, struct 
 /* Deletes the records of commits that lie at or below the floor, about max; *ret_left: there are more. */
 int view_own_forget(const struct replica_view *view, size_t max, struct replica_kv_batch *log,
                     bool *ret_left);
+
+/* view_shared.c */
+void view_shared_end_tentative(struct replica_view *view, bool is_kept);
+/* A directory (whole) is about to be replaced by another. Errors: LIMIT, NOMEM. */
+int view_shared_note_replaced(struct replica_view *view, struct replica_path directory);
+/* The link object that the view shows at a path, or zero. */
+int view_shared_find_object(struct replica_view *view, struct replica_path path,
+                            struct replica_id *ret_object);
+/* Whether a commit of the view that the snapshot does not cover has changed the target. */
+int view_shared_has_committed(struct replica_view *view, const struct replica_target_name *name,
+                              bool *ret_has);
 
 /* view_group.c */
 void view_group_forget(const struct replica_view *view, struct replica_kv_batch *log);

@@ -58,6 +58,9 @@ void replica_view_check_invariants(const struct replica_views *views)
         assert(view->dirty_low <= view->generation);
         assert(view->stage <= view->generation + 1); /* what is staged is seen by nobody yet */
         assert(view->move == NULL || view->stage != 0);
+        assert(view->tentative.low <= view->tentative.high);
+        assert(view->tentative.low <= view->generation);
+        assert(view->selected < view->generation);
         check_own(view);
         check_commit(view);
         check_grafts(view);

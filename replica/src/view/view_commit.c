@@ -41,8 +41,11 @@ static void freeze(struct replica_view *view, uint64_t high, const struct replic
     view->frozen.low = view->dirty_low;
     view->frozen.commit = *commit;
     view->frozen.time_ms = time_ms;
-    view->info.parted = high < view->generation;
-    if (view->info.parted) {
+    view->info.parted = high < view->generation && view->selected == 0;
+    if (view->selected != 0) {
+        view->frozen.high = high;
+        view->dirty_low = high + 1;
+    } else if (view->info.parted) {
         freeze_part(view, high);
     } else {
         view->frozen.high = view->generation;
@@ -57,6 +60,20 @@ static void freeze(struct replica_view *view, uint64_t high, const struct replic
     view_save(view, log);
 }
 
+static int freeze_selected(struct replica_view *view, const struct replica_id *commit, uint64_t time_ms,
+                           struct replica_kv_batch *log)
+{
+    uint64_t left;
+    const int rv = view_index_count(view, view->selected + 1, &left);
+    assert(view->selected < view->generation);
+    if (rv != 0 || view->selected < view->dirty_low || left >= view->info.dirty)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    view->info.committing = view->info.dirty - left;
+    view->info.dirty = left;
+    freeze(view, view->selected, commit, time_ms, log);
+    return 0;
+}
+
 int replica_view_commit_freeze(struct replica_view *view, const struct replica_id *commit, uint64_t time_ms,
                                struct replica_kv_batch *log)
 {
@@ -67,6 +84,8 @@ int replica_view_commit_freeze(struct replica_view *view, const struct replica_i
     if (view->info.dirty == 0)
         return REPLICA_E_NOTFOUND;
     assert(!view->closing); /* then nothing is dirty */
+    if (view->selected != 0)
+        return freeze_selected(view, commit, time_ms, log);
     rv = view_part_find_high(view, &high);
     if (rv == 0)
         freeze(view, high, commit, time_ms, log);
@@ -385,6 +404,7 @@ int replica_view_commit_pass(struct replica_view *view, struct replica_kv_batch 
 {
     assert(view->info.commit == REPLICA_COMMIT_FROZEN);
     view_ops_free(view);
+    view_shared_end_tentative(view, true);
     if (view->own_n > 0) {
         view_own_extend(view, view->frozen.high, log);
     } else {
@@ -404,6 +424,7 @@ int replica_view_commit_done(struct replica_view *view, const struct replica_sta
     if (view->info.commit == REPLICA_COMMIT_NONE)
         return 0;
     view_ops_free(view);
+    view_shared_end_tentative(view, true);
     view->frozen.stamp = *stamp;
     view->frozen.dot = *dot;
     view->last = view->frozen;

@@ -141,7 +141,12 @@ int replica_view_exchange(struct replica_view *view, struct replica_path a, stru
     rv = look_up_side(view, a, &first, log);
     if (rv == 0)
         rv = look_up_side(view, b, &second, log);
-    if (rv == 0 && (a.size != b.size || memcmp(a.text, b.text, a.size) != 0))
+    const bool differ = a.size != b.size || memcmp(a.text, b.text, a.size) != 0;
+    if (rv == 0 && differ && first.shown.entry.kind == REPLICA_KIND_DIRECTORY)
+        rv = view_shared_note_replaced(view, first.full);
+    if (rv == 0 && differ && second.shown.entry.kind == REPLICA_KIND_DIRECTORY)
+        rv = view_shared_note_replaced(view, second.full);
+    if (rv == 0 && differ)
         rv = exchange(view, &first, &second, max, log);
     replica_version_close(&first.shown);
     replica_version_close(&second.shown);

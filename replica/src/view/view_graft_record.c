@@ -189,13 +189,14 @@ uint64_t view_graft_record_floor(const struct replica_view *view)
     return floor;
 }
 
-void view_graft_record_forget(struct replica_view *view, uint64_t high, struct replica_kv_batch *log)
+static void forget_between(struct replica_view *view, uint64_t low, uint64_t high,
+                           struct replica_kv_batch *log)
 {
     size_t kept = 0;
     for (size_t i = 0; i < view->grafts_n; i++) {
         struct view_graft *graft = view->grafts[i];
         struct map_key key;
-        if (graft->generation > high) {
+        if (graft->generation < low || graft->generation > high) {
             view->grafts[kept++] = graft;
             continue;
         }
@@ -204,6 +205,16 @@ void view_graft_record_forget(struct replica_view *view, uint64_t high, struct r
         free_graft(graft);
     }
     view->grafts_n = kept;
+}
+
+void view_graft_record_forget(struct replica_view *view, uint64_t high, struct replica_kv_batch *log)
+{
+    forget_between(view, 0, high, log);
+}
+
+void view_graft_record_forget_from(struct replica_view *view, uint64_t low, struct replica_kv_batch *log)
+{
+    forget_between(view, low, UINT64_MAX, log);
 }
 
 void view_graft_record_free(struct replica_view *view)

@@ -98,6 +98,16 @@ int view_index_next_generation(const struct replica_view *view, uint64_t from, u
     return replica_scan_end(&scan);
 }
 
+int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *ret_n)
+{
+    struct map_key first;
+    view_index_generation_key(view, from, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
+    for (*ret_n = 0; replica_scan_next(&scan);)
+        *ret_n += replica_u64_decode(scan.rest) != view->stage;
+    return replica_scan_end(&scan);
+}
+
 static int forget_record(const struct replica_view *view, const uint8_t *target, size_t n,
                          uint64_t generation, struct view_record *record, struct replica_kv_batch *log)
 {

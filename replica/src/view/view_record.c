@@ -24,6 +24,7 @@ int view_record_decode(const uint8_t *data, size_t n, struct view_record *record
     if (replica_buffer_append(&record->bytes, data, n) != 0)
         return REPLICA_E_NOMEM;
     record->kept = record->derived = false;
+    record->write_since = 0;
     return REPLICA_RECORD_DECODE(record->bytes.data, n, view_record_code, record);
 }
 
@@ -34,8 +35,10 @@ void view_record_code(struct replica_codec *c, struct view_record *record)
     replica_codec_uint(c, &record->base_generation, UINT64_MAX);
     replica_codec_stamp(c, &record->base);
     replica_entry_code_optional(c, &record->entry);
-    if (replica_codec_has_more(c, record->kept))
+    if (replica_codec_has_more(c, record->kept || record->write_since != 0))
         replica_codec_bool(c, &record->kept);
+    if (replica_codec_has_more(c, record->write_since != 0))
+        replica_codec_uint(c, &record->write_since, UINT64_MAX);
     replica_codec_end_exact(c);
 }
 
@@ -297,12 +300,61 @@ static int set_entry(const struct replica_view *view, const struct replica_entry
     return rv;
 }
 
+/* Returns the bytes that the record and its index take. */
+static size_t write_record(const struct replica_view *view, const struct map_key *overlay,
+                           const struct view_record *record, struct replica_kv_batch *log)
+{
+    struct map_key key = *overlay;
+    map_key_append_inverted(&key, record->generation);
+    const size_t size = REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, record);
+    view_index(view, overlay, record->generation, &record->entry, true, log);
+    return size + 2 * key.size;
+}
+
+int view_record_write(const struct replica_view *view, const struct replica_target_name *name,
+                      const struct view_record *record, struct replica_kv_batch *log)
+{
+    struct map_key overlay;
+    assert(record->generation >= view->dirty_low);
+    view_record_key(view, name, &overlay);
+    (void)write_record(view, &overlay, record, log);
+    return log->failed ? REPLICA_E_NOMEM : 0;
+}
+
+int view_record_forget_dirty(struct replica_view *view, const struct replica_target_name *name,
+                             struct replica_kv_batch *log)
+{
+    struct view_record record = {.generation = view->generation + 1};
+    struct map_key overlay, key;
+    int rv;
+    view_record_key(view, name, &overlay);
+    while ((rv = view_record_newest(view, &overlay, view->dirty_low - 1, record.generation - 1, &record)) ==
+           0) {
+        view_index(view, &overlay, record.generation, &record.entry, false, log);
+        key = overlay;
+        map_key_append_inverted(&key, record.generation);
+        replica_kv_batch_delete(log, key.bytes, key.size);
+        view->info.dirty -= view->info.dirty > 0;
+    }
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A write over a dirty record that is no write, such as the end of a rename, must not be left out of a commit either. */
+static uint64_t find_write_since(const struct replica_view *view, const struct view_record *beneath)
+{
+    if (!view->is_writing)
+        return 0;
+    return beneath != NULL && beneath->generation >= view->dirty_low ? beneath->write_since
+                                                                     : view->info.options.snapshot + 1;
+}
+
 static int put_record(struct replica_view *view, uint64_t generation, const struct replica_target_name *name,
                       bool tombstone, const struct replica_entry *entry, bool kept,
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
     struct view_record record, beneath;
-    struct map_key overlay, key;
+    struct map_key overlay;
     int rv, found;
     assert(view->now == NULL); /* the past is for reading */
     assert(!view->closing);    /* nobody would forget it */
@@ -313,6 +365,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     record.kept = kept;
     view_record_key(view, name, &overlay);
     found = view_record_find(view, name, &beneath);
+    record.generation = generation;
+    record.write_since = find_write_since(view, found == 0 ? &beneath : NULL);
     rv = set_entry(view, entry, &record);
     if (rv == 0)
         rv = find_base(view, name, generation, found, &beneath, &record);
@@ -322,10 +376,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     view_record_close(&beneath);
     if (rv != 0)
         return rv;
-    key = overlay;
-    map_key_append_inverted(&key, generation);
-    *ret_size = REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record) + 2 * key.size;
-    view_index(view, &overlay, generation, &record.entry, true, log);
+    *ret_size = write_record(view, &overlay, &record, log);
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
 

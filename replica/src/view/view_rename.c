@@ -54,7 +54,7 @@ static int check_target(struct replica_view *view, struct replica_path to, struc
     if (!directory)
         return REPLICA_E_ISDIR;
     rv = view_list_is_empty(view, to_full, &empty);
-    return rv == 0 && !empty ? REPLICA_E_NOTEMPTY : rv;
+    return rv != 0 ? rv : empty ? view_shared_note_replaced(view, to_full) : REPLICA_E_NOTEMPTY;
 }
 
 /* By one record, whatever is in it. */

@@ -163,8 +163,12 @@ static int put(struct replica_view *view, struct replica_path path, const struct
                (existing.entry.kind == REPLICA_KIND_DIRECTORY) != (entry->kind == REPLICA_KIND_DIRECTORY)) {
         rv = entry->kind == REPLICA_KIND_DIRECTORY ? REPLICA_E_EXISTS : REPLICA_E_ISDIR;
     }
+    view->is_writing = view->info.options.flags & REPLICA_VIEW_SHARED && view->tentative.low == 0 &&
+                       entry->kind == REPLICA_KIND_FILE &&
+                       (put_records == write_through || replica_id_is_zero(&existing.object));
     if (rv == 0)
         rv = put_records(view, full, &existing, entry, kept, log);
+    view->is_writing = false;
     replica_version_close(&existing);
     return rv;
 }

@@ -43,6 +43,23 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_IMAGE_WITHOUT_FORGOTTEN] = "test_world_lease/new_voters_know_what_was_forgotten",
     [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
     [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",
+    [REPLICA_MUTANT_SHARED_WITHOUT_CONDITIONS] = "test_world_shared/rivals_have_one_winner",
+    [REPLICA_MUTANT_SHARED_WITHOUT_FENCE] = "test_world_shared/a_failed_fence_is_not_retried",
+    [REPLICA_MUTANT_SHARED_ANY_PARENT] = "test_world_shared/a_stranded_file_is_kept_and_reported",
+    [REPLICA_MUTANT_SHARED_REPLACE_NONEMPTY] =
+        "test_world_shared/a_directory_with_a_closed_file_is_not_empty",
+    [REPLICA_MUTANT_SHARED_JOIN_ROUND] = "test_world_shared/a_refresh_does_not_join_an_earlier_round",
+    [REPLICA_MUTANT_SHARED_FAIL_ON_OLD_SNAPSHOT] =
+        "test_world_shared/a_change_does_not_fail_on_an_old_snapshot",
+    [REPLICA_MUTANT_SHARED_KEEP_REFUSED] = "test_world_shared/without_a_quorum_calls_fail_and_data_is_kept",
+    [REPLICA_MUTANT_SHARED_EDIT_WHILE_TENTATIVE] = "test_world_shared/an_unknown_outcome_is_settled_later",
+    [REPLICA_MUTANT_SHARED_COMMIT_ALL] = "test_world_shared/a_close_publishes_only_its_file",
+    [REPLICA_MUTANT_SHARED_CLEAN_WHILE_FROZEN] =
+        "test_world_shared/a_close_does_not_join_a_commit_that_lacks_its_data",
+    [REPLICA_MUTANT_SHARED_WITHOUT_MERGE] = "test_world_shared/a_creation_does_not_erase_closed_data",
+    [REPLICA_MUTANT_SHARED_STRAND_IN_SILENCE] = "test_world_shared/a_stranded_file_is_kept_and_reported",
+    [REPLICA_MUTANT_REFRESH_BEFORE_SYNC] =
+        "test_world_shared/a_refresh_shows_nothing_that_a_power_loss_can_take",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_AGE] = "test_bucket_register/an_id_expires_with_the_grace_period",
     [REPLICA_MUTANT_BUCKET_REUSE_NAMES] = "test_bucket_world/two_uploads_get_two_names",

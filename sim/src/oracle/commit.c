@@ -182,7 +182,7 @@ static bool is_last_of_several(struct world *world, const struct world_call *cal
     return counting.some_unread ? counting.n <= answered : counting.n == answered;
 }
 
-static void note_acknowledged(struct world *world, const struct world_call *call,
+void commit_note_acknowledged(struct world *world, const struct world_call *call,
                               const struct replica_dot *dot)
 {
     struct oracle *oracle = world->oracle;
@@ -228,7 +228,7 @@ static void succeeded(struct world *world, struct world_call *call)
     world_trace(world, "node %zu: commit %llu has dot %02x %llu", call->node, (unsigned long long)call->token,
                 token.dot.actor.store.bytes[0], (unsigned long long)token.dot.seq);
     if (token.dot.seq > 0)
-        note_acknowledged(world, call, &token.dot);
+        commit_note_acknowledged(world, call, &token.dot);
 }
 
 /* Some of what was moved is where it was; which is the node's to say. */

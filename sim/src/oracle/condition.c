@@ -16,6 +16,7 @@ struct requirement {
     struct replica_stamp written; /* the newest live version that must be respected */
     struct replica_stamp touched; /* the newest version or removal that must be respected */
     struct replica_stamp removed; /* the newest removal, by any commit */
+    bool is_named;                /* by a condition of its own, which takes the place of an op's base */
 };
 
 struct judging {
@@ -24,17 +25,20 @@ struct judging {
     bool allows_directories, must_respect, is_violated, is_partial;
 };
 
-static void require(struct judging *judging, const struct replica_op *op, const struct replica_stamp *stamp)
+static void require(struct judging *judging, const struct replica_op *op, const struct replica_stamp *stamp,
+                    bool is_named)
 {
     const struct replica_hash target = ledger_target_of(op);
-    ((struct requirement *)hash_table_put(&judging->requirements, &target))->stamp = *stamp;
+    struct requirement *requirement = hash_table_put(&judging->requirements, &target);
+    if (is_named || !requirement->is_named)
+        *requirement = (struct requirement){.stamp = *stamp, .is_named = is_named};
 }
 
 static int require_base(void *context, const struct replica_op *op)
 {
     struct judging *judging = context;
     if (!judging->allows_directories || op->tombstone || op->entry.kind != REPLICA_KIND_DIRECTORY)
-        require(judging, op, &op->base);
+        require(judging, op, &op->base, false);
     return 0;
 }
 
@@ -47,7 +51,7 @@ static int add_condition(void *context, const struct replica_condition *conditio
     if (condition->kind == REPLICA_CONDITION_UNCHANGED || condition->kind == REPLICA_CONDITION_TREE)
         ledger_each_op(judging->commit, require_base, judging);
     else if (condition->kind == REPLICA_CONDITION_VERSION || condition->kind == REPLICA_CONDITION_ABSENT)
-        require(judging, &op, &condition->stamp);
+        require(judging, &op, &condition->stamp, condition->kind == REPLICA_CONDITION_VERSION);
     return 0;
 }
 

@@ -276,6 +276,7 @@ bool world_converge(struct world *world, uint64_t ms)
         last = i;
     }
     bounds_end(world);
+    oracle_shared_end(world);
     if (!world->failed && last != WORLD_NODE_NONE)
         check_winners(world, last); /* all others have the same state, as their hashes say */
     for (size_t i = 0; i < world->options.nodes && rest_counts_all(world); i++)

@@ -202,6 +202,8 @@ void oracle_call_answered(struct world *world, struct world_call *call)
         commit_answered(world, call);
     if (call->kind == CALL_RELOAD || call->kind == CALL_OPEN)
         reload_answered(world, call);
+    if (call->kind == CALL_PUBLISH || call->kind == CALL_CHANGE || call->kind == CALL_REFRESH)
+        oracle_shared_answered(world, call);
     if (call->kind == CALL_FLUSH && call->code == 0)
         oracle_bucket_point_flushed(world, call);
 }

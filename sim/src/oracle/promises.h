@@ -6,6 +6,7 @@
  *   commit.c     answers to commits: ordered after what had returned, never lost, never both refused and done
  *   group.c      group commits: all or nothing, with the changes of all members, and nothing left behind
  *   reload.c     answers to reloads: nothing that had returned is missing, nothing is shown and then gone
+ *   shared.c     answers on shared views: the same promises, and a failed change never happens
  *   contents.c   what a node says that it has of a content
  *   bucket*.c    volumes that have a bucket: bucket.h
  *   purge.c      purged data is gone from every node
@@ -199,6 +200,12 @@ void commit_answered(struct world *world, struct world_call *call);
 /* condition.c */
 void condition_minted(struct world *world, size_t node, struct delta_seen *commit);
 void condition_failed(struct world *world, const struct world_call *call);
+void commit_note_acknowledged(struct world *world, const struct world_call *call,
+                              const struct replica_dot *dot);
+
+/* shared.c */
+void oracle_shared_answered(struct world *world, struct world_call *call);
+void oracle_shared_end(struct world *world);
 
 /* group.c */
 void oracle_group_init(struct oracle *oracle);

@@ -8,8 +8,8 @@
 
 #define CALL_MS_MAX 600000 /* virtual; a call without an answer after this is a failure of the node */
 
-static const char *const names[] = {"control", "open",  "edit",  "commit",
-                                    "reload",  "fetch", "flush", "something"};
+static const char *const names[] = {"control", "open",    "edit",   "commit",  "reload",   "fetch",
+                                    "flush",   "publish", "change", "refresh", "something"};
 
 const char *call_name(enum call_kind kind)
 {

@@ -16,6 +16,7 @@
  *   call.c     what is asked of nodes, and their answers
  *   cluster.c  … of the registry of the cluster
  *   view.c     … of their views, edit.c to change them
+ *   shared.c   … of their shared views
  *   bucket.c   the object store for tests; ../bucket/ has its inside
  *   ../oracle/ what must hold, looked at after each step and at the end
  *   world.c    making, running */
@@ -26,6 +27,7 @@
 #include "gossip/open_files.h"
 #include "gossip/outbox.h"
 #include "oracle/oracle.h"
+#include "sim/shared.h"
 #include "sim/world.h"
 
 #include "replica/contents_draft_settle.h"
@@ -225,6 +227,9 @@ enum call_kind {
     CALL_RELOAD,
     CALL_FETCH,
     CALL_FLUSH,
+    CALL_PUBLISH,
+    CALL_CHANGE,
+    CALL_REFRESH,
     CALL_OTHER
 };
 
@@ -242,6 +247,9 @@ struct world_call {
     bool is_cancelled;
     enum edit_kind edit;
     char *path, *to; /* to: of a rename */
+    enum world_change change;
+    bool rebases; /* with base_size: of a write in a shared view */
+    size_t base_size;
     uint8_t *bytes;
     size_t size;
     uint64_t draft; /* 0: inline */

@@ -2,6 +2,8 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,6 +15,7 @@ struct view_edit {
     struct replica_id view;
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context;
+    uint64_t came_ms;
     bool durable; /* the answer waits for the sync */
     bool closing; /* no edit: the view is being closed */
 };
@@ -22,17 +25,37 @@ void view_edits_close(struct view_edits *edits)
     free(edits->items);
 }
 
-/* Views take turns, so that a long edit of one holds up no other; of the view whose turn it is, the edit that
- * was asked for first. */
-static struct view_edit *next_edit(struct view_edits *edits)
+static bool is_paused(const struct view_edits *edits, const struct view_edit *edit)
 {
-    const struct replica_id *view;
-    assert(edits->n > 0);
-    edits->turn = (edits->turn + 1) % edits->n;
-    view = &edits->items[edits->turn].view;
-    for (size_t i = 0;; i++)
+    const struct replica_view *view = replica_view_find(edits->quorum->views, &edit->view);
+    return view != NULL && replica_view_shared_is_tentative(view) && !edit->closing && edit->token != 0 &&
+           !REPLICA_MUTANT(SHARED_EDIT_WHILE_TENTATIVE);
+}
+
+/* Views take turns, so that a long edit of one holds up no other; of the view whose turn it is, the edit that
+ * was asked for first. NULL: all edits are paused. */
+static struct view_edit *next_edit(struct view_edits *edits, struct gossip_time time,
+                                   struct gossip_update *update)
+{
+    for (size_t turns = 0; turns < edits->n; turns++) {
+        struct view_edit *edit = edits->items;
+        edits->turn = (edits->turn + 1) % edits->n;
+        while (!replica_id_equal(&edit->view, &edits->items[edits->turn].view))
+            edit++;
+        const uint64_t deadline_ms = edit->came_ms + edits->quorum->options.deadline_ms;
+        if (!is_paused(edits, edit) || time.now_ms >= deadline_ms)
+            return edit;
+        gossip_update_wake(update, deadline_ms);
+    }
+    return NULL;
+}
+
+bool view_edits_has(const struct view_edits *edits, const struct replica_id *view)
+{
+    for (size_t i = 0; i < edits->n; i++)
         if (replica_id_equal(&edits->items[i].view, view))
-            return &edits->items[i];
+            return true;
+    return false;
 }
 
 static int close_some(struct view_edits *edits, struct replica_view *view, struct gossip_update *update)
@@ -46,13 +69,12 @@ static int close_some(struct view_edits *edits, struct replica_view *view, struc
 /* One call of one edit in a step, because an edit has no share in the step's budget of reads. */
 void view_edits_step(struct view_edits *edits, struct gossip_time time, struct gossip_update *update)
 {
-    struct view_edit *edit;
+    struct view_edit *edit = next_edit(edits, time, update);
     struct replica_view *view;
     int rv;
-    if (edits->n == 0)
+    if (edit == NULL)
         return;
     replica_view_table_set_time(edits->quorum->views, time.wall_ms);
-    edit = next_edit(edits);
     view = edit->closing ? replica_view_find_to_close(edits->quorum->views, &edit->view)
                          : replica_view_find(edits->quorum->views, &edit->view);
     if (view == NULL)
@@ -63,6 +85,8 @@ void view_edits_step(struct view_edits *edits, struct gossip_time time, struct g
         rv = close_some(edits, view, update);
     else if (edit->token == 0)
         rv = REPLICA_E_CANCELLED;
+    else if (is_paused(edits, edit))
+        rv = REPLICA_E_UNAVAILABLE;
     else
         rv = edit->edit(edit->context, view, &update->log);
     if (rv != REPLICA_E_AGAIN) {
@@ -93,6 +117,7 @@ int view_edits_add(struct view_edits *edits, const struct gossip_peer_request *r
         .view = request->view,
         .edit = request->edit,
         .context = request->context,
+        .came_ms = time.now_ms,
         .durable = request->durable,
         .closing = request->kind == GOSSIP_PEER_VIEW_CLOSE,
     };

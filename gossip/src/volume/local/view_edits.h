@@ -1,4 +1,5 @@
-/* The queue of local requests that edit or close a view. Each is called once a step, until it has finished. */
+/* The queue of local requests that edit or close a view. Each is called once a step, until it has finished.
+ * The edits of a view wait while it is tentative (replica/view_shared.h), at most for the deadline of a commit. */
 #ifndef GOSSIP_SRC_VIEW_EDITS_H
 #define GOSSIP_SRC_VIEW_EDITS_H
 
@@ -20,6 +21,7 @@ int view_edits_add(struct view_edits *edits, const struct gossip_peer_request *r
                    struct gossip_time time, struct gossip_update *update);
 /* Makes one call of one edit. */
 void view_edits_step(struct view_edits *edits, struct gossip_time time, struct gossip_update *update);
+bool view_edits_has(const struct view_edits *edits, const struct replica_id *view);
 /* The caller with that token has gone. Its edit is not called again, but a view is still closed. */
 void view_edits_cancel(struct view_edits *edits, uint64_t token);
 /* Answers all callers with that error, and empties the queue. */

@@ -116,6 +116,7 @@ struct reload {
     struct replica_vector join;    /* what this reload must show; valid once joined */
     bool joined, asked_again;      /* asked_again: the voters were told to bring the join to a majority */
     bool stays, has_target;        /* gossip_peer_request */
+    bool is_refresh;               /* of a shared view */
     struct gossip_snapshot target;
     bool moved;      /* the snapshot has begun to move from `before` */
     bool root_moved; /* The tag of the view has moved, so any path may have changed. */
@@ -193,6 +194,10 @@ struct gossip_quorum {
     void (*note_lapsed)(void *context, const struct replica_id *volume,
                         const struct replica_content_id *content, struct gossip_update *update);
     void *make_space_context;
+    /* Appends the conditions of a shared view's commit. Errors: TOOBIG, and those of the store. */
+    int (*add_conditions)(void *context, struct replica_view *view, const struct replica_buffer *ops,
+                          struct replica_buffer *conditions);
+    void *add_conditions_context;
     struct offer *offers;
     size_t offers_n, offers_capacity;
     struct offered *offered;
@@ -251,7 +256,7 @@ struct gossip_quorum_event {
     const struct replica_view_options *options;
     enum gossip_reload_mode mode;
     const struct gossip_token *at_least;
-    bool stays;
+    bool stays, is_refresh;
     const struct gossip_snapshot *up_to;
     uint64_t draft, size;
     const int64_t *mtime_ns;

@@ -17,9 +17,9 @@
 
 #define RETRY_DATA_MS 10000 /* for which a voter tries to get the data of a commit that it holds already */
 
-void quorum_hold_send(const struct attached_volume *attached,
+static void send_held(const struct attached_volume *attached,
                       const struct gossip_configuration *configuration, const struct replica_id *to,
-                      uint64_t round, struct gossip_update *update)
+                      uint64_t round, bool durable, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_vector *held = REPLICA_MUTANT(SAY_MORE_THAN_HELD) ? &state->stored : &state->held;
@@ -34,7 +34,31 @@ void quorum_hold_send(const struct attached_volume *attached,
     quorum_amnesia_prove(attached, configuration->epoch, held, &answer.proof);
     if (answer.has_fingerprint)
         answer.fingerprint = audit_own_fingerprint(attached);
-    QUORUM_SEND(update, to, QUORUM_HELD, &attached->id, quorum_wire_held, &answer, true);
+    QUORUM_SEND(update, to, QUORUM_HELD, &attached->id, quorum_wire_held, &answer, durable);
+}
+
+void quorum_hold_send(const struct attached_volume *attached,
+                      const struct gossip_configuration *configuration, const struct replica_id *to,
+                      uint64_t round, struct gossip_update *update)
+{
+    send_held(attached, configuration, to, round, true, update);
+}
+
+/* The answer to a refresh needs no sync if all that it says is durable already: what is held, and the configuration, for
+ * which an earlier answer has waited. */
+static bool needs_sync(struct attached_volume *attached, const struct gossip_configuration *configuration,
+                       const struct gossip_quorum_event *event)
+{
+    struct attached_voting *voting = attached->voting;
+    if (voting->refresh_batch == 0 || voting->refresh_epoch != configuration->epoch ||
+        voting->refresh_phase != configuration->phase) {
+        voting->refresh_epoch = configuration->epoch;
+        voting->refresh_phase = configuration->phase;
+        voting->refresh_batch = event->batch;
+    }
+    return voting->refresh_batch > event->synced ||
+           (!replica_vector_covers(&attached->durable, &replica_volume_state(attached->volume)->held) &&
+            !REPLICA_MUTANT(REFRESH_BEFORE_SYNC));
 }
 
 void quorum_hold_send_to_seats(const struct attached_volume *attached,
@@ -311,7 +335,7 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
 {
     struct attached_voting *voting = attached->voting;
     const struct replica_id *from = &event->message.from->store;
-    struct quorum_ask ask;
+    struct quorum_ask ask = {0};
     int refusal;
     if (REPLICA_READ(reader, quorum_wire_ask, &ask) != 0)
         return REPLICA_E_MALFORMED;
@@ -327,7 +351,8 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
         return 0;
     }
     trim_note_reader(quorum->replication, attached, from, event->time.now_ms);
-    quorum_hold_send(attached, &volume->configuration, from, ask.round, update);
+    send_held(attached, &volume->configuration, from, ask.round,
+              !ask.is_refresh || needs_sync(attached, &volume->configuration, event), update);
     if (ask.target.n > 0) /* who lacks it pulls no more than another voter says that it has */
         quorum_hold_send_to_seats(attached, &volume->configuration, &quorum->table->self, update);
     if (!voting->is_checking &&

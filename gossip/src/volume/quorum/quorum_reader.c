@@ -64,7 +64,8 @@ static void send_ask(const struct reload *reload, const struct gossip_configurat
 {
     struct gossip_seats seats;
     const size_t asked = quorum_asked(configuration, &seats);
-    struct quorum_ask ask = {.round = reload->round, .holder = holder_of(reload, &seats)};
+    struct quorum_ask ask = {
+        .round = reload->round, .holder = holder_of(reload, &seats), .is_refresh = reload->is_refresh};
     if (reload->joined)
         clip_to_claims(reload, &ask.target);
     QUORUM_SEND_EACH(update, seats.stores, QUORUM_FIRST_SEATS(asked), QUORUM_ASK, &reload->volume,
@@ -412,6 +413,7 @@ static struct reload *add_reload(struct gossip_quorum *quorum, const struct goss
     reload->volume = *volume;
     reload->mode = event->mode;
     reload->stays = event->stays;
+    reload->is_refresh = event->is_refresh;
     reload->has_target = event->up_to != NULL;
     if (reload->has_target)
         reload->target = *event->up_to;

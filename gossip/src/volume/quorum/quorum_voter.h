@@ -113,6 +113,9 @@ struct attached_voting {
     size_t waiters_n, waiters_capacity;
     struct follower *followers;
     size_t followers_n, followers_capacity;
+    /* The configuration under which refreshes are answered, and the batch of the first such answer; 0: there was none */
+    uint64_t refresh_epoch, refresh_batch;
+    enum gossip_phase refresh_phase;
     bool busy; /* closures are left to scan: the next step goes on */
 
     /* Bringing contents here by the map. vain: the last time was given up, as nothing of what it lacked came.

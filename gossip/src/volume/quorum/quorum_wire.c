@@ -130,6 +130,8 @@ void quorum_wire_ask(struct replica_codec *c, struct quorum_ask *ask)
     replica_codec_uint(c, &ask->round, UINT64_MAX);
     replica_codec_vector(c, &ask->target);
     replica_codec_id(c, &ask->holder);
+    if (replica_codec_has_more(c, ask->is_refresh))
+        replica_codec_bool(c, &ask->is_refresh);
 }
 
 void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer)

@@ -96,6 +96,7 @@ struct quorum_ask {
     uint64_t round;
     struct replica_vector target;
     struct replica_id holder;
+    bool is_refresh; /* of a shared view, which asks far more often than the volume changes */
 };
 void quorum_wire_ask(struct replica_codec *c, struct quorum_ask *ask);
 

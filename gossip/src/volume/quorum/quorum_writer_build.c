@@ -163,6 +163,11 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
     return commit->proposal.failed ? REPLICA_E_NOMEM : 0;
 }
 
+static bool is_shared(const struct replica_view *view)
+{
+    return view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_SHARED;
+}
+
 static int propose(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                    struct gossip_update *update)
 {
@@ -265,7 +270,7 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
     if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) &&
-        (commit->role != COMMIT_PLAIN || commit->conditions.size > 0))
+        (commit->role != COMMIT_PLAIN || commit->conditions.size > 0 || is_shared(view)))
         rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, update);
     else if (commit->ops.size > REPLICA_OPS_SIZE_MAX)
         rv = begin_parts(quorum, commit, view, update);
@@ -279,7 +284,15 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
 static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                            const struct gossip_quorum_event *event, struct gossip_update *update)
 {
-    const int rv = propose(quorum, commit, view, update);
+    int rv = 0;
+    if (is_shared(view)) {
+        replica_buffer_clear(&commit->conditions);
+        rv = quorum->add_conditions(quorum->add_conditions_context, view, &commit->ops, &commit->conditions);
+    }
+    if (rv == REPLICA_E_TOOBIG)
+        return quorum_writer_end_fail(quorum, commit, rv, "the commit has too many conditions", update);
+    if (rv == 0)
+        rv = propose(quorum, commit, view, update);
     return rv != 0 || commit->again ? rv : quorum_writer_prepare_start(quorum, commit, event, update);
 }
 

@@ -1,0 +1,55 @@
+/* view_select: chooses what the next commit of a shared view takes, and merges that with the snapshot.
+ *
+ * The writes that stay out (replica/view_shared.h) move into a new generation. The commit takes the generations below
+ * that, so it is frozen, thawed and resumed like any other. The cost is proportional to the dirty records.
+ *
+ * If the snapshot has a newer version of a file than the one on which a write is based, the two are merged: each of
+ * data, mode, owner and extended attributes comes from the side that has changed it, and from the write if both have.
+ * A draft cannot be compared. It keeps its old base until a refused commit has settled it.
+ *
+ * The log kv must show the pending batch (replica/transaction.h). Pure. */
+#ifndef REPLICA_VIEW_SELECT_H
+#define REPLICA_VIEW_SELECT_H
+
+#include "replica/view.h"
+
+enum replica_view_clash_kind {
+    REPLICA_VIEW_OVERWRITES, /* The record replaces newer data. It keeps its base, so the map marks that data as lost. */
+    REPLICA_VIEW_RECREATES, /* Another commit has removed the file. */
+    REPLICA_VIEW_STRANDED, /* Another commit has removed or replaced the file's directory since the first write. */
+    REPLICA_VIEW_DIVERGED, /* The pick appends, and the data has changed. The write stays out of the commit. */
+};
+
+/* A file whose writes the commit takes. */
+struct replica_view_pick {
+    struct replica_path path;
+    bool appends;
+    struct replica_id object; /* set by the selection: its link object, or zero */
+};
+
+/* A conflict that the merge could not resolve. Everything is borrowed for the call. */
+struct replica_view_clash {
+    enum replica_view_clash_kind kind;
+    struct replica_target_name name; /* A path is relative to the volume's root. */
+    struct replica_stamp theirs;     /* of OVERWRITES: the version that is replaced */
+    bool is_blocked;                 /* A directory has the file's name, or a file that of its directory. */
+};
+
+struct replica_view_selection {
+    struct replica_view_pick *picks; /* One without a path stands for all files. */
+    size_t picks_n;
+    int (*clash)(void *context,
+                 const struct replica_view_clash *clash); /* A non-zero result ends the selection. */
+    void *context;
+};
+
+/* No commit may be in flight. Until replica_view_select_end, each freeze takes only what was selected, and returns
+ * NOTFOUND if that is nothing. Errors: CORRUPT, IO, NOMEM. */
+int replica_view_select(struct replica_view *view, const struct replica_view_selection *selection,
+                        struct replica_kv_batch *log);
+void replica_view_select_end(struct replica_view *view);
+/* Whether the pick stands for that target. */
+bool replica_view_select_matches(const struct replica_view *view, const struct replica_view_pick *pick,
+                                 const struct replica_target_name *name);
+
+#endif

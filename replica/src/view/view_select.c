@@ -1,0 +1,202 @@
+/* Divides the dirty records of a shared view between the next commit and later ones. */
+#include "view/view_select.h"
+
+#include "replica/error.h"
+#include "replica/mutant.h"
+
+#include <assert.h>
+#include <string.h>
+
+#define HEAD (1 + REPLICA_ID_SIZE) /* of a key: prefix and view */
+
+static bool is_draft(const struct view_record *record)
+{
+    return record->entry.kind == REPLICA_KIND_FILE && record->entry.blob.kind == REPLICA_BLOB_DRAFT;
+}
+
+/* Records come newest first. The first one that is not based on a dirty generation has the base. */
+static int add_record(struct view_change *change, const struct view_record *record)
+{
+    const struct replica_view *view = change->view;
+    change->is_write = change->is_write && record->write_since != 0;
+    if (record->write_since != 0)
+        change->write_since = record->write_since;
+    if (change->has_base || record->base_generation >= view->dirty_low)
+        return 0;
+    change->has_base = true;
+    change->base = record->base;
+    if (record->base_generation == 0)
+        return 0;
+    change->base = view->last.stamp;
+    return record->base_generation >= view->last.low && record->base_generation <= view->last.high
+               ? 0
+               : view_own_stamp(view, record->base_generation, &change->base);
+}
+
+/* *ret_oldest: the generation of the oldest dirty record; 0: there is none. */
+static int read_change(struct view_change *change, uint64_t *ret_oldest)
+{
+    const struct replica_view *view = change->view;
+    struct view_record older;
+    struct map_key overlay;
+    uint64_t high = view->generation;
+    int rv = 0;
+    view_record_key(view, &change->name, &overlay);
+    view_record_init(&older);
+    change->is_write = true;
+    for (*ret_oldest = 0; rv == 0; high = *ret_oldest - 1) {
+        struct view_record *record = *ret_oldest == 0 ? &change->newest : &older;
+        rv = view_record_newest(view, &overlay, view->dirty_low - 1, high, record);
+        if (rv != 0)
+            break;
+        *ret_oldest = record->generation;
+        rv = add_record(change, record);
+        if (rv == 0 && change->settled.generation == 0 && !is_draft(record))
+            rv = view_record_get(view, &overlay, record->generation, &change->settled);
+    }
+    view_record_close(&older);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+bool replica_view_select_matches(const struct replica_view *view, const struct replica_view_pick *pick,
+                                 const struct replica_target_name *name)
+{
+    const struct replica_path sub = view->info.options.sub;
+    const size_t skipped = sub.size + (sub.size > 0);
+    if (pick->path.size == 0)
+        return true;
+    if (name->target == REPLICA_TARGET_OBJECT)
+        return replica_id_equal(&pick->object, &name->object);
+    return name->path.size == skipped + pick->path.size && replica_path_is_below(name->path, sub) &&
+           memcmp(name->path.text + skipped, pick->path.text, pick->path.size) == 0;
+}
+
+/* The name through which a file with hard links was written goes with its object. */
+static bool is_picked(struct view_change *change)
+{
+    const struct replica_view_selection *selection = change->selection;
+    const struct replica_entry *entry = &change->newest.entry;
+    bool picked = false;
+    for (size_t i = 0; i < selection->picks_n; i++) {
+        const struct replica_view_pick *pick = &selection->picks[i];
+        if (replica_view_select_matches(change->view, pick, &change->name) ||
+            (entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &pick->object))) {
+            picked = true;
+            change->appends = change->appends || pick->appends;
+        }
+    }
+    return picked;
+}
+
+/* A record that a graft has moved or removed would come to light again in a later generation. */
+static bool is_grafted(const struct view_change *change)
+{
+    const struct replica_view *view = change->view;
+    for (size_t i = 0; i < view->grafts_n && change->name.target == REPLICA_TARGET_PATH; i++) {
+        const struct view_graft *graft = view->grafts[i];
+        if (graft->generation >= view->dirty_low &&
+            (replica_path_is_below(change->name.path, graft->from) ||
+             replica_path_is_below(change->name.path, view_graft_root(graft))))
+            return true;
+    }
+    return false;
+}
+
+/* Replaces the target's records by one in the newest generation. */
+static int leave_out(struct view_change *change)
+{
+    struct replica_view *view = change->view;
+    struct view_record *record = &change->newest;
+    const int rv = view_record_forget_dirty(view, &change->name, change->log);
+    assert(change->has_base);
+    if (rv != 0)
+        return rv;
+    record->generation = view->generation;
+    record->base = change->base;
+    record->base_generation = 0;
+    record->write_since = change->write_since;
+    view->info.dirty++;
+    /* The bases of the generations below end with the commit (replica/view_shown.h). An open draft has a lease instead. */
+    if (record->entry.blob.kind == REPLICA_BLOB_CONTENT &&
+        (record->kept || !replica_stamp_is_zero(&record->base)))
+        view->bases.unknown_generation = view->generation;
+    return view_record_write(view, &change->name, record, change->log);
+}
+
+static int decide(struct view_change *change, uint64_t high)
+{
+    const bool may_stay = change->is_write && change->has_base && !is_grafted(change);
+    bool stays = !is_picked(change) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
+    change->appends = change->appends && may_stay;
+    const int rv = stays ? 0 : view_merge(change, high, &stays);
+    return rv != 0 || !stays ? rv : leave_out(change);
+}
+
+/* A target is decided when the scan comes to its oldest record. */
+static int visit_record(struct view_change change, const struct replica_scan *scan, uint64_t high)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    uint64_t oldest = 0;
+    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
+    if (rv == 0)
+        rv = read_change(&change, &oldest);
+    if (rv == 0 && oldest == replica_u64_decode(scan->rest))
+        rv = decide(&change, high);
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
+/* The ops of a single generation are listed by its index, whereas those of several need a scan of the whole overlay. */
+static int skip_empty_generations(struct replica_view *view, uint64_t high)
+{
+    uint64_t first;
+    const int rv = view_index_next_generation(view, view->dirty_low, &first);
+    if (rv == 0 && view->stage == 0 && view_graft_first(view, view->dirty_low, high, NULL) == NULL)
+        view->dirty_low = first < high ? first : high;
+    return rv;
+}
+
+/* A target that has only tentative records is based on the snapshot, so these generations need no visit. */
+static int divide(struct replica_view *view, const struct replica_view_selection *selection, uint64_t high,
+                  struct replica_kv_batch *log)
+{
+    const uint64_t last = view->tentative.low != 0 ? view->tentative.low - 1 : high;
+    struct map_key first;
+    view_index_generation_key(view, view->dirty_low, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= last)
+        scan.rv =
+            visit_record((struct view_change){.view = view, .selection = selection, .log = log}, &scan, high);
+    return replica_scan_end(&scan);
+}
+
+int replica_view_select(struct replica_view *view, const struct replica_view_selection *selection,
+                        struct replica_kv_batch *log)
+{
+    const uint64_t high = view->generation;
+    int rv = 0;
+    assert(view->info.options.flags & REPLICA_VIEW_SHARED);
+    assert(view->info.commit == REPLICA_COMMIT_NONE);
+    assert(view->tentative.low == 0 || view->tentative.high == UINT64_MAX);
+    for (size_t i = 0; i < selection->picks_n && rv == 0; i++)
+        rv = view_shared_find_object(view, selection->picks[i].path, &selection->picks[i].object);
+    if (view->move != NULL)
+        view->move->stale = true; /* It has staged records as they are now. */
+    if (view->tentative.low != 0)
+        view->tentative.high = view->stage > high ? view->stage : high;
+    view_part_begin_generation(view);
+    view->selected = high;
+    if (rv == 0)
+        rv = divide(view, selection, high, log);
+    if (rv == 0)
+        rv = skip_empty_generations(view, high);
+    view_lookup_forget_all(view);
+    view_save(view, log);
+    return rv;
+}
+
+void replica_view_select_end(struct replica_view *view)
+{
+    view->selected = 0;
+}

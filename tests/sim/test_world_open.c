@@ -324,7 +324,7 @@ static int drop_transfers(void *context, size_t from, size_t to, enum gossip_mod
 }
 
 /* The new voter has the volume's current data before the filter is set. */
-static void expect_change_to_wait(world_filter_fn filter)
+static void expect_change_to_wait(world_filter_fn filter, uint64_t cut_off_ms)
 {
     struct test_three three;
     struct replica_buffer current = {0};
@@ -336,6 +336,9 @@ static void expect_change_to_wait(world_filter_fn filter)
     test_change_ask(&three, WRITER, (const size_t[]){SPARE}, 1);
     world_run_for(three.world, 40000);
     assert_int_equal(test_configuration(&three, WRITER)->phase, GOSSIP_PHASE_LEARNING);
+    world_link_isolate(three.world, SPARE);
+    world_run_for(three.world, cut_off_ms);
+    world_link_rejoin(three.world, SPARE);
     world_network_set_filter(three.world, NULL, NULL);
     test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
     assert_true(has(&three, SPARE, &open));
@@ -346,13 +349,37 @@ static void expect_change_to_wait(world_filter_fn filter)
 static void a_new_voter_waits_for_the_leases_of_a_majority(void **state)
 {
     (void)state;
-    expect_change_to_wait(drop_handovers);
+    expect_change_to_wait(drop_handovers, 0);
 }
 
 static void a_new_voter_waits_for_leased_data_that_a_live_voter_has(void **state)
 {
     (void)state;
-    expect_change_to_wait(drop_transfers);
+    expect_change_to_wait(drop_transfers, 0);
+}
+
+/* The new voter takes all the others for dead meanwhile. */
+static void a_new_voter_that_was_cut_off_still_fetches_leased_data(void **state)
+{
+    (void)state;
+    expect_change_to_wait(drop_transfers, 120000);
+}
+
+/* Each voter in turn loses its copy. */
+static void a_voter_repairs_an_expired_open_file(void **state)
+{
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id open = begin_expiring(&three, 12);
+    world_run_for(three.world, COLLECTED_MS);
+    for (size_t i = 0; i < VOTERS; i++) {
+        expect_expired(&three, i, &open);
+        world_disk_damage_content(three.world, i, &open);
+        world_run_for(three.world, 3000);
+        assert_true(has(&three, i, &open));
+    }
+    expect_readable(&three, &open);
+    finish(&three);
 }
 
 /* Only a voter that never returns has the data. */
@@ -622,6 +649,8 @@ int main(void)
         cmocka_unit_test(a_new_voter_keeps_an_open_file_in_the_bucket),
         cmocka_unit_test(a_new_voter_waits_for_the_leases_of_a_majority),
         cmocka_unit_test(a_new_voter_waits_for_leased_data_that_a_live_voter_has),
+        cmocka_unit_test(a_new_voter_that_was_cut_off_still_fetches_leased_data),
+        cmocka_unit_test(a_voter_repairs_an_expired_open_file),
         cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

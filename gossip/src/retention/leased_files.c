@@ -222,16 +222,21 @@ static int examine_leased(struct gossip_retention *retention, struct leased_file
     return rv;
 }
 
+/* Without a majority that can answer, it may be this node that is cut off, and the change of voters has to wait anyway. */
 static bool may_be_on_a_voter(const struct gossip_retention *retention, const struct leased_file *file)
 {
     const struct gossip_volume *volume = gossip_control_volume(retention->control, &file->volume);
     if (volume == NULL || !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return false;
-    for (size_t i = 0; i < volume->configuration.voters_n; i++)
-        if (retention_handover_can_answer(retention, &volume->configuration.voters[i]) &&
-            swarm_holder_may_have(retention->swarm, &file->content, &volume->configuration.voters[i]))
+    size_t lacking_n = 0;
+    for (size_t i = 0; i < volume->configuration.voters_n; i++) {
+        const struct replica_id *voter = &volume->configuration.voters[i];
+        const bool can_answer = retention_handover_can_answer(retention, voter);
+        if (can_answer && swarm_holder_may_have(retention->swarm, &file->content, voter))
             return true;
-    return false;
+        lacking_n += can_answer || replica_id_equal(voter, &retention->self);
+    }
+    return lacking_n <= volume->configuration.voters_n / 2 && !REPLICA_MUTANT(LEASED_DATA_GIVEN_UP_ALONE);
 }
 
 static void watch_fetch(struct gossip_retention *retention, struct leased_file *file, uint64_t now_ms,

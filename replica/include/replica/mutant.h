@@ -193,6 +193,7 @@
     X(LEASE_ENDS_IN_A_PAUSE, "leases on open files do not run out while their voter is paused")              \
     X(LEASE_OF_FOREIGN_DATA, "a scoped node cannot lease data that its volume does not reference")           \
     X(LEASE_WITHOUT_DATA, "a voter fetches the leased data that it lacks")                                   \
+    X(LEASED_DATA_GIVEN_UP_ALONE, "a new voter that is cut off does not give up leased data")                \
     X(LEASES_NOT_HANDED_OVER, "a new voter copies the leases on open files")                                 \
     X(PURGE_SPARES_LEASES, "a purge ends the leases on its files")                                           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \

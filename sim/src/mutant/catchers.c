@@ -210,6 +210,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LEASE_OF_FOREIGN_DATA] =
         "test_world_open/a_scoped_node_leases_only_what_it_may_read_and_not_without_bounds",
     [REPLICA_MUTANT_LEASE_WITHOUT_DATA] = "test_world_open/a_lease_survives_the_replacement_of_all_voters",
+    [REPLICA_MUTANT_LEASED_DATA_GIVEN_UP_ALONE] =
+        "test_world_open/a_new_voter_that_was_cut_off_still_fetches_leased_data",
     [REPLICA_MUTANT_LEASES_NOT_HANDED_OVER] =
         "test_world_open/a_lease_survives_the_replacement_of_all_voters",
     [REPLICA_MUTANT_PURGE_SPARES_LEASES] = "test_world_open/a_purge_takes_its_own_open_file_and_no_other",

@@ -2,11 +2,14 @@
  * after the volume's history was freed. */
 #include "plan/inside.h"
 
+#include "gossip/open_files.h"
+#include "oracle/oracle.h"
 #include "sim/open.h"
 
 #include <string.h>
 
-#define AGAIN_MS 30000 /* A node may restart because of a fault that hits only now. */
+#define AGAIN_MS                                                                                             \
+    90000 /* A node may restart because of a fault that hits only now, and renews its leases every minute. */
 
 void plan_kept_open(struct run *run, size_t node, const struct replica_id *view_id, const char *path)
 {
@@ -24,22 +27,34 @@ void plan_kept_open(struct run *run, size_t node, const struct replica_id *view_
     replica_version_close(&version);
 }
 
+static bool is_deleted_anywhere(const struct run *run, const struct replica_id *volume)
+{
+    for (size_t i = 0; i < run->nodes; i++) {
+        const struct gossip_peer *peer = world_peer(run->world, i);
+        const struct gossip_volume *entry =
+            peer == NULL ? NULL : gossip_control_volume(gossip_peer_control(peer), volume);
+        if (entry != NULL && entry->deleted)
+            return true;
+    }
+    return false;
+}
+
 void plan_kept_watch(struct run *run)
 {
     for (struct kept_file *file = run->kept; file < run->kept + run->kept_n; file++)
         file->is_leased =
-            file->is_leased || world_open_is_leased(run->world, file->node, &file->volume, &file->content);
+            !is_deleted_anywhere(run, &file->volume) &&
+            (file->is_leased || world_open_is_leased(run->world, file->node, &file->volume, &file->content));
 }
 
-/* History is not repaired after damage, a purge may take open files, and a new voter gives up data that it cannot reach. */
-static bool may_lose_files(const struct plan *plan)
+/* A purge also takes an expired file whose path the voters do not know for certain. Its node must then learn that the lease is gone. */
+static bool is_excused(const struct run *run, const struct kept_file *file)
 {
-    static const enum plan_kind KINDS[] = {STEP_WIPE,      STEP_BACK, STEP_CLONE, STEP_ROTTEN, STEP_FLIP,
-                                           STEP_MISDIRECT, STEP_LIE,  STEP_PURGE, STEP_VOTERS, STEP_DELETE};
-    for (size_t i = 0; i < sizeof KINDS / sizeof KINDS[0]; i++)
-        if (plan_has_step(plan, KINDS[i]))
-            return true;
-    return plan->settings[SETTING_CHANGES] != 0;
+    const struct gossip_peer *peer = world_peer(run->world, file->node);
+    if (run->bucket != NULL && oracle_bucket_is_exempt(run->bucket, &file->content))
+        return true;
+    return plan_has_step(run->plan, STEP_PURGE) && peer != NULL &&
+           gossip_open_files_state(peer, &file->volume, &file->content) != GOSSIP_OPEN_LEASED;
 }
 
 static void read_kept(struct run *run, const struct kept_file *file)
@@ -50,9 +65,9 @@ static void read_kept(struct run *run, const struct kept_file *file)
         (void)world_call_wait(run->world, world_call_request(run->world, 0, &freeing));
     const uint64_t until_ms = world_now(run->world) + AGAIN_MS;
     while ((code = world_open_read(run->world, file->node, &file->volume, &file->content)) != 0 &&
-           world_now(run->world) < until_ms && world_failure(run->world) == NULL)
+           !is_excused(run, file) && world_now(run->world) < until_ms && world_failure(run->world) == NULL)
         world_run_for(run->world, 1000);
-    if (code != 0)
+    if (code != 0 && !is_excused(run, file))
         world_fail(run->world, "node %zu cannot read a file that it has open and leased (code %d)",
                    file->node, code);
 }
@@ -60,8 +75,7 @@ static void read_kept(struct run *run, const struct kept_file *file)
 void plan_kept_read(struct run *run)
 {
     plan_kept_watch(run);
-    for (size_t i = 0; i < run->kept_n && !may_lose_files(run->plan) && world_failure(run->world) == NULL;
-         i++)
+    for (size_t i = 0; i < run->kept_n && world_failure(run->world) == NULL; i++)
         if (run->kept[i].is_leased)
             read_kept(run, &run->kept[i]);
 }

@@ -40,7 +40,7 @@ VALUES = {
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.
-NOT_TRIED = ("purge --status", "volume create --bucket", "volume clone --bucket", "wait --mount", "checkout --follow", "mount --fuse-fd", "put --from-command", "restore --at", "get --at", "volume create --voters", "volume voters --set",
+NOT_TRIED = ("tag --if-at", "purge --status", "volume create --bucket", "volume clone --bucket", "wait --mount", "checkout --follow", "mount --fuse-fd", "put --from-command", "restore --at", "get --at", "volume create --voters", "volume voters --set",
              "volume create --require-encryption", "volume set --require-encryption", "volume create --encrypt", "volume clone --encrypt")
 
 

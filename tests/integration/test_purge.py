@@ -167,7 +167,7 @@ class InCluster(unittest.TestCase):
                 remora.wait_for("the reason is named", lambda words=words: is_refused(*words))
             for node in known, voter:
                 self.assertEqual(node.cli("ls", "empty", "--local").stdout, b"")
-            self.assertIn(b"needs a majority of the control log", voter.cli("tag", "solo", "second", "--timeout", "2", check=4).stderr)
+            voter.cli("tag", "solo", "second")  # It needs no majority of the control log.
 
     def test_the_guide(self):
         session = guides.session("guides/purge.md", "Erasing a file")

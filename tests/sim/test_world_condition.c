@@ -599,6 +599,26 @@ static void a_new_sequencer_waits_for_the_cut(void **state)
     end(&cluster);
 }
 
+/* The new voter never arrives, so that change would go on for minutes. */
+static void a_sequencer_is_replaced_while_a_new_voter_learns(void **state)
+{
+    struct cluster cluster;
+    static const size_t voters[] = {0, 1, 2}, next[] = {0, 1, 5};
+    (void)state;
+    begin(&cluster, 1, 6, 6);
+    test_change_ask(&cluster.three, 0, voters, 3);
+    world_run_for(cluster.world, 10000);
+    world_link_isolate(cluster.world, 5);
+    test_change_ask(&cluster.three, 0, next, 3);
+    world_run_for(cluster.world, 3000);
+    assert_int_equal(test_configuration(&cluster.three, WRITER)->phase, GOSSIP_PHASE_LEARNING);
+    const size_t dead = voter(&cluster, 0);
+    world_node_crash(cluster.world, dead, false);
+    assert_int_equal(claim(&cluster, WRITER, "lock", WORLD_CLAIM_WRITE), 0);
+    world_node_boot(cluster.world, dead);
+    end(&cluster);
+}
+
 static void one_rival_wins_while_all_voters_change(void **state)
 {
     struct cluster cluster;
@@ -694,6 +714,7 @@ int main(void)
         cmocka_unit_test(a_dead_sequencer_is_replaced),
         cmocka_unit_test(the_dot_of_a_deposed_sequencer_never_counts),
         cmocka_unit_test(a_new_sequencer_waits_for_the_cut),
+        cmocka_unit_test(a_sequencer_is_replaced_while_a_new_voter_learns),
         cmocka_unit_test(one_rival_wins_while_all_voters_change),
         cmocka_unit_test(an_older_voter_is_named_and_tags_still_work),
         cmocka_unit_test(an_older_writer_loses_its_tag_for_good),

@@ -77,6 +77,10 @@ struct remora_commit {
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */
 int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit);
+/* The same, but only if no other commit has changed a path that this one changes. CONFLICT: one has, and the view keeps
+ * its changes. REFUSED: the node that the error names is too old. */
+int remora_commit_if_unchanged(struct remora *remora, const struct remora_view *view,
+                               struct remora_commit *ret_commit);
 void remora_commit_free(struct remora_commit *commit);
 /* Sets the message of this connection's later commits and group commits: UTF-8 text of at most 1024 bytes, which is
  * copied. NULL or "" removes it. Errors: INVALID; REFUSED (the node is too old for messages). */
@@ -221,6 +225,7 @@ int remora_verify(struct remora *remora, const struct remora_view *view, const c
 #define REMORA_E_DELETED       (-24) /* the volume */
 #define REMORA_E_PERM          (-25) /* not on this kind of volume */
 #define REMORA_E_CANCELLED     (-27) /* by the progress callback */
+#define REMORA_E_CONFLICT      (-29) /* a condition does not hold: nothing happened */
 
 #ifdef __cplusplus
 }

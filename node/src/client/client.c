@@ -252,6 +252,7 @@ SAME(VERSION);
 SAME(DELETED);
 SAME(PERM);
 SAME(CANCELLED);
+SAME(CONFLICT);
 #undef SAME
 
 static int code_of(const char *symbol)

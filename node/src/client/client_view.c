@@ -90,7 +90,7 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
 
 /* The caller has given up, and wants to know what became of it. What certainly will not happen is CANCELLED;
  * what is being minted is decided in a moment. */
-static int give_up_commit(struct remora *remora, const struct remora_view *view,
+static int give_up_commit(struct remora *remora, const char *method, const struct remora_view *view,
                           struct client_result *ret_result)
 {
     int (*progress)(void *context, uint64_t bytes, uint64_t total) = remora->progress;
@@ -98,14 +98,13 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
     int code;
     remora->progress = NULL;
     remora->timeout_ms = GIVE_UP_MS;
-    code = client_ahead_expect(remora, "view.commit", remora->msgid, NULL); /* that answer may come first */
+    code = client_ahead_expect(remora, method, remora->msgid, NULL); /* that answer may come first */
     if (code == 0)
         code = client_result_of_call(remora, "view.cancel", FIELDS(CLIENT_VIEW(view)), NULL);
     if (code == REPLICA_E_BUSY || code == REPLICA_E_NOTFOUND) {
-        code = remora_call(remora, "view.commit", NULL, 0, NULL, 0, &ret_result->bytes, &ret_result->n, NULL,
-                           NULL);
+        code = remora_call(remora, method, NULL, 0, NULL, 0, &ret_result->bytes, &ret_result->n, NULL, NULL);
     } else {
-        client_ahead_free(client_ahead_take(remora, "view.commit", NULL, 0));
+        client_ahead_free(client_ahead_take(remora, method, NULL, 0));
         /* An older node cannot undo it, and no node does while others wait for the same commit. */
         remora->unanswered = code != 0;
         if (code == 0)
@@ -116,15 +115,19 @@ static int give_up_commit(struct remora *remora, const struct remora_view *view,
     return code;
 }
 
-int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit)
+static int commit_view(struct remora *remora, const struct remora_view *view, bool if_unchanged,
+                       struct remora_commit *ret_commit)
 {
+    const char *method = if_unchanged ? "view.commit_if" : "view.commit";
     struct client_result result;
-    int code = client_result_of_call(
-        remora, "view.commit",
-        FIELDS(CLIENT_VIEW(view), client_message_field(remora), field_uint("timeout_ms", remora->timeout_ms)),
-        &result);
+    int code =
+        client_result_of_call(remora, method,
+                              FIELDS(CLIENT_VIEW(view), client_message_field(remora),
+                                     field_group(if_unchanged ? FIELDS(field_bool("unchanged", true)) : NULL),
+                                     field_uint("timeout_ms", remora->timeout_ms)),
+                              &result);
     if (code == REPLICA_E_CANCELLED && remora->unanswered)
-        code = give_up_commit(remora, view, &result);
+        code = give_up_commit(remora, method, view, &result);
     if (code != 0 && remora->unanswered) /* nobody knows whether it has happened or will */
         code = client_fail(remora, REPLICA_E_INDETERMINATE,
                            "view.commit: no answer from the node at %s, so the outcome is not known; the "
@@ -134,6 +137,22 @@ int remora_commit(struct remora *remora, const struct remora_view *view, struct 
         code = client_view_read_commit(remora, &result, ret_commit);
     client_result_close(&result);
     return code;
+}
+
+int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit)
+{
+    return commit_view(remora, view, false, ret_commit);
+}
+
+int remora_commit_if_unchanged(struct remora *remora, const struct remora_view *view,
+                               struct remora_commit *ret_commit)
+{
+    const int code = commit_view(remora, view, true, ret_commit);
+    return code == REPLICA_E_INVALID && strstr(remora_error(remora), "no such method") != NULL
+               ? client_fail(
+                     remora, REPLICA_E_REFUSED,
+                     "this node runs a version of Remora without conditional commits; upgrade it first")
+               : code;
 }
 
 void remora_commit_free(struct remora_commit *commit)

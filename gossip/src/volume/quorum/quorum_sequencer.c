@@ -541,10 +541,15 @@ int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_q
     return rv != 0 ? rv : quorum_sequencer_continue(quorum, attached, configuration, update);
 }
 
-/* Asks the leader of the control log to make this voter the sequencer. */
+/* Asks the leader of the control log to make this voter the sequencer. An older leader would take the claim for the report of
+ * a voter that holds nothing. */
 static void claim(const struct gossip_quorum *quorum, const struct attached_volume *attached,
                   const struct gossip_configuration *configuration, struct gossip_update *update)
 {
+    struct replica_id older;
+    if (configuration->phase == GOSSIP_PHASE_JOINT || configuration->phase == GOSSIP_PHASE_SEALED ||
+        quorum_sequencer_find_older(quorum, gossip_control_volume(quorum->control, &attached->id), &older))
+        return;
     const struct gossip_report report = {.volume = attached->id,
                                          .epoch = configuration->epoch,
                                          .phase = configuration->phase,

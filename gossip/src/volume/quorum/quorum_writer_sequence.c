@@ -10,6 +10,7 @@
 #include "volume/quorum/quorum_sequencer.h"
 #include "volume/quorum/quorum_writer.h"
 
+#include "cluster/control/control.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/tag.h"
@@ -70,6 +71,8 @@ void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struc
                                        .ticket = commit->stamp.hlc,
                                        .is_probe = is_probe};
     assert(commit->conditions.size > 0);
+    if (control_feature_is_lacking(quorum->control, voter, GOSSIP_FEATURE_LIFETIMES))
+        return; /* It got its seat after the commit was stamped, and the commit waits for its upgrade. */
     if (!is_probe)
         sequence.seen = commit->sequence.seen;
     QUORUM_SEND(update, voter, QUORUM_SEQUENCE, &commit->volume, quorum_wire_sequence, &sequence,

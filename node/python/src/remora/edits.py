@@ -11,11 +11,13 @@ import posixpath
 from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
-from .errors import Invalid
+from .errors import Conflict, Invalid
 from .streams import open_reader, spool
 from .view import View
 
 _log = logging.getLogger("remora")
+_CONDITIONS_MAX = 48 * 1024  # The size of a commit's conditions, each of which has a path and a header.
+_CONDITION_BYTES = 8
 
 
 class Place(NamedTuple):
@@ -43,6 +45,7 @@ class Edits:
     def __init__(self, socket: str) -> None:
         self.socket = socket
         self._views: dict[str, View] = {}
+        self.exclusive: set[Place] = set()  # The files that no other writer may have created by the time of the commit.
 
     def view(self, volume: str) -> View:
         if not volume:
@@ -52,15 +55,40 @@ class Edits:
     def commit(self, only: str | None = None) -> None:
         """`only` selects one volume."""
         for volume, view in self._views.items():
-            for path in view.commit()["lost"] if view.has_drafts and only in (None, volume) else ():
+            for path in self._commit_view(volume)["lost"] if view.has_drafts and only in (None, volume) else ():
                 _log.warning(
                     "remora://%s/%s was changed by another writer at the same time, and only the newer version is "
                     "visible; `remora log %s --lost` lists the other version",
                     *(volume, path, volume),
                 )
 
+    def _commit_view(self, volume: str) -> dict[str, Any]:
+        view, paths = self._views[volume], sorted(place.path for place in self.exclusive if place.volume == volume)
+        if not paths:
+            return view.commit()
+        is_long = sum(len(os.fsencode(path)) + _CONDITION_BYTES for path in paths) > _CONDITIONS_MAX
+        conditions: dict[str, Any] = {"unchanged": True} if is_long else {"absent": paths}
+        try:
+            answer = view.commit("view.commit_if", **conditions)
+        except Conflict as problem:
+            if problem.symbol == "CONFLICT" and len(paths) == 1:
+                raise error_at(errno.EEXIST, Place(volume, paths[0])) from None
+            if problem.symbol == "CONFLICT":
+                raise OSError(errno.EEXIST, problem.strerror) from None
+            if problem.symbol != "REFUSED":
+                raise
+            # Programs that use mode x keep working during an upgrade.
+            _log.warning("mode x in remora://%s is not exclusive across nodes yet: %s", volume, problem.strerror)
+            answer = view.commit()
+        self._forget_exclusive(volume)
+        return answer
+
+    def _forget_exclusive(self, volume: str) -> None:
+        self.exclusive = {place for place in self.exclusive if place.volume != volume}
+
     def drop(self, volume: str) -> None:
         """Discards the changes to one volume."""
+        self._forget_exclusive(volume)
         self._views.pop(volume).close()
 
     def close(self) -> None:
@@ -121,6 +149,7 @@ class Edits:
         """Copies a file that `other` has written and not committed."""
         self.make_directory(Place(place.volume, posixpath.dirname(place.path)))
         self._transfer(other, *other._find(place), place)
+        self.exclusive |= other.exclusive & {place}
 
     def _transfer(self, origin: Edits, source: Place, entry: dict[str, Any], target: Place) -> None:
         copy = {key: entry[key] for key in ("kind", "mode", "mtime_ns", "target", "major", "minor") if key in entry}

@@ -31,8 +31,8 @@ class Indeterminate(Error):
 
 
 class Conflict(Error):
-    """The call conflicts with another program's use or change. Examples are a file that changes while it is read,
-    and an existing volume that differs from the requested one."""
+    """The call conflicts with another program's use or change. Examples are a conditional commit that has lost, a
+    file that changes while it is read, and an existing volume that differs from the requested one."""
 
 
 class Invalid(Error, ValueError):
@@ -60,6 +60,7 @@ _CLASSES = {
     "UNAVAILABLE": (Unavailable, errno.EHOSTUNREACH),
     "INDETERMINATE": (Indeterminate, errno.EINPROGRESS),
     "BUSY": (Conflict, errno.EBUSY),
+    "CONFLICT": (Conflict, errno.EBUSY),
     "REFUSED": (Conflict, errno.EBUSY),
     "INVALID": (Invalid, errno.EINVAL),
     "STALE": (Error, errno.ESTALE),
@@ -73,6 +74,8 @@ def exception_of(symbol: str, message: str, path: str | None = None) -> OSError:
     if symbol in _ERRNOS:
         number = _ERRNOS[symbol]
         return OSError(number, os.strerror(number), path) if path is not None else OSError(number, message)
+    if symbol == "INVALID" and message.startswith(("view.commit_if: no such method", "tag.move: no such method")):
+        symbol, message = "REFUSED", "this node runs a version of Remora without conditional commits; upgrade it first"
     kind, number = _CLASSES.get(symbol, (Error, errno.EIO))
     error = kind(number, message)
     error.symbol = symbol

@@ -36,6 +36,7 @@ class Publication:
         self.edits = Edits(socket)
         self.autocommit = autocommit
         self.files: weakref.WeakSet[Any] = weakref.WeakSet()  # Weak, so that a file is closed when it is dropped.
+        self.vacated: set[Place] = set()  # The paths that `move` has freed, and which the volume may still have.
         self.failure = ""  # The reason why the files must not be committed.
         self.pid = os.getpid()
         self.has_ended = False
@@ -203,6 +204,7 @@ class SharedPublication(Publication):
         if source != target:
             self.edits.rename(source, target)
             self._moved.add(source.volume)
+            self.vacated.add(source)
             for file in files:
                 file.path = target.path + file.path[len(source.path) :]
 
@@ -315,6 +317,8 @@ class PublishedFile(Destination):
         if self.mode.letter == "w":
             self.refresh()  # The file replaces the version that is the latest when it is closed.
         super().put(descriptor)
+        if self.mode.letter == "x" and self.publication.vacated.isdisjoint([self.place, *self.place.parents()]):
+            self.publication.edits.exclusive.add(self.place)
 
     def is_wanted(self) -> bool:
         """`with fsspec.open(...)` calls close() even if its block raised. Only the call stack shows that."""

@@ -47,14 +47,21 @@ def at(self: Volume, version: str | datetime) -> Volume:
     return type(self)(name, self._socket, self._mount_options)
 
 
-def tag(self: Volume, name: str, *, force: bool = False) -> None:
+def tag(self: Volume, name: str, *, force: bool = False, if_at: str | None = None) -> None:
     """Saves the latest commit, or this handle's version, under a name. The tag copies no file data and excludes
-    uncommitted changes. Raises FileExistsError if the tag exists, unless `force` moves it.
+    uncommitted changes. Raises FileExistsError if the tag exists, unless `force` moves it. With `if_at`, the tag moves
+    only if its `source` or `log_entry` is still that; otherwise the call raises Conflict.
 
         volume.tag("v7")
         volume.at("v7").tag("production", force=True)
+        volume.at("v8").tag("production", force=True, if_at="v7")
     """
-    call(self._socket, "tag.create", name=self.name, tag=name, force=force)
+    if if_at is None:
+        call(self._socket, "tag.create", name=self.name, tag=name, force=force)
+    elif force:
+        call(self._socket, "tag.move", name=self.name, tag=name, if_at=if_at)
+    else:
+        raise ValueError("`if_at` is for moving a tag, and needs `force=True`")
 
 
 def tags(self: Volume) -> list[Tag]:

@@ -109,6 +109,13 @@ class View:
             if is_open and connection is not None:
                 connection.end(connection.begin("view.close", {"view": view}))
 
+    def discard(self) -> None:
+        """Drops the uncommitted changes, and with them the snapshot on which the open files build."""
+        with self.excluding_reloads():
+            for file in list(self.files):
+                file.is_stale = True
+            self.close()
+
     def attach(self) -> tuple[Connection, bytes]:
         """Returns the connection and the view's id, and opens the view if necessary."""
         self._leave_to_parent()
@@ -228,17 +235,17 @@ class View:
             raise Indeterminate("the node stopped during a commit; `Volume.log` shows whether it was published") from None
         self._writes_committed = max(self._writes_committed, covered)
 
-    def commit(self, **params: Any) -> dict[str, Any]:
+    def commit(self, method: str = "view.commit", **params: Any) -> dict[str, Any]:
         """Commits the drafts. If another thread is committing, the call also waits for that commit."""
         with self.committing() as (connection, view):
-            result, _ = connection.end(connection.begin("view.commit", {"view": view, **params}))
+            result, _ = connection.end(connection.begin(method, {"view": view, **params}))
         warn_of_unseen(self.options["volume"], result)
         return dict(result)
 
-    def commit_if_used(self, **params: Any) -> dict[str, Any] | None:
+    def commit_if_used(self, method: str = "view.commit", **params: Any) -> dict[str, Any] | None:
         """Returns None if the view was never opened, and so has no drafts."""
         self._leave_to_parent()
-        return None if self._connection is None else self.commit(**params)
+        return None if self._connection is None else self.commit(method, **params)
 
     def refresh(self) -> None:
         """Moves to the latest commit, unless the view is held."""

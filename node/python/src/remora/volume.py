@@ -143,11 +143,15 @@ class Volume:
     @method
     def commit(
         self, *, message: str = "", group: str | None = None, size: int | None = None, rank: int | None = None,
-        timeout: float | None = None,
+        timeout: float | None = None, if_unchanged: bool = False,
     ) -> entries.Commit:
         """Publishes the changes in the mounts of the volume that this process sees, and the files that were written
         with `open` and have been closed. Each mount is one atomic commit, and the files from `open` are another. The
         data is durable when the call returns. `log` and `show` report the `message` (at most 1,024 bytes).
+
+        With `if_unchanged`, each commit is [conditional](merging.md#conditional-commits), and raises Conflict if another
+        writer has changed one of its paths. A mount then keeps its changes. The files from `open` are discarded, so
+        the program can repeat its work. Read and write them within `hold`, so that both use the same commit.
 
         With `group`, the call is one rank of a [group commit](../guides/training.md): it waits up to `timeout` seconds (default
         600) for the other ranks, publishes the changes of all as one commit, and reloads. `size` and `rank` default
@@ -159,12 +163,21 @@ class Volume:
         writers.wait_for_dropped_files()
         described = message_parameters(self._socket, message)
         if params := groups.parameters(group, size, rank, timeout):
+            if if_unchanged:
+                raise Invalid(errno.EINVAL, "a group commit cannot be conditional; omit `if_unchanged`")
             return commits.combine([groups.commit(self._view, self.name, {**params, **described})])
-        answers = [call(self._socket, "view.commit", view=view, **described) for view in self._mounted(writable=True)]
+        name = "view.commit_if" if if_unchanged else "view.commit"
+        conditions = {"unchanged": True} if if_unchanged else {}
+        answers = [call(self._socket, name, view=view, **described, **conditions) for view in self._mounted(writable=True)]
         for answer in answers:
             commits.warn_of_unseen(self.name, answer)
-        if own := self._view.commit_if_used(**described):
-            answers.append(own)
+        try:
+            if own := self._view.commit_if_used(name, **described, **conditions):
+                answers.append(own)
+        except Conflict as problem:
+            if problem.symbol == "CONFLICT":
+                self._view.discard()
+            raise
         return commits.combine(answers)
 
     def _mounted(self, writable: bool = False) -> list[bytes]:

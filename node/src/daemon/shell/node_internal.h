@@ -91,6 +91,9 @@ struct node_queued_request {
     struct replica_link link;
     struct node *node;
     struct gossip_peer_request request;
+    /* The conditions of a commit are copied, because it can outlive its caller while it waits for a flush. */
+    struct replica_buffer conditions;
+    uint8_t condition_bytes[];
 };
 
 /* Contents found damaged, not handled yet. Filled by any thread, emptied by the loop. */

@@ -190,7 +190,8 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
                       void *context)
 {
     struct node_open_request *open = malloc(sizeof *open);
-    struct node_queued_request *queued = malloc(sizeof *queued);
+    const size_t conditions_n = request->conditions == NULL ? 0 : request->conditions->size;
+    struct node_queued_request *queued = malloc(sizeof *queued + conditions_n);
     uint64_t token = ++node->next_token;
     assert(node_loop_is_here(node->loop));
     assert(answer != NULL);
@@ -214,6 +215,10 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     queued->link = (struct replica_link){0};
     queued->node = node;
     queued->request = *request;
+    queued->conditions = (struct replica_buffer){.data = queued->condition_bytes, .size = conditions_n};
+    if (conditions_n > 0)
+        memcpy(queued->condition_bytes, request->conditions->data, conditions_n);
+    queued->request.conditions = conditions_n > 0 ? &queued->conditions : NULL;
     queued->request.token = token;
     queued->request.control.token = token;
     if (request->kind == GOSSIP_PEER_COMMIT)

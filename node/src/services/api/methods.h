@@ -128,6 +128,7 @@ void api_view_hold(struct api_call *call);
 
 /* view_commit.c */
 void api_view_commit(struct api_call *call);
+void api_view_commit_if(struct api_call *call);
 /* Answers the call with the peer's answer to a commit of call->view_id, in the format of view.commit. */
 void api_view_commit_reply(struct api_call *call, int code, const uint8_t *result, size_t n);
 /* Until the call is answered, reports as progress how much of the view's drafts has been hashed. */

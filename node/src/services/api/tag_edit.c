@@ -1,4 +1,4 @@
-/* tag.create, tag.delete, tag.collect
+/* tag.create, tag.move, tag.delete, tag.collect
  *
  *   open the views ──▶ a worker builds an op list ──▶ commit it ──▶ answer
  *                                 ▲──────until a list is empty──┘
@@ -7,15 +7,16 @@
  * next tag command removes what is left. A call that fails after it has committed a part of its tree runs again as a
  * collection, and then reports its failure.
  *
- * Voters refuse a creation while another one of the same name is in progress (gossip/src/volume/quorum/quorum_tag.c). All
- * rivals may be refused, so each tries again after a random delay unless the tag exists by then. */
+ * A creation and tag.move are conditional commits. In a cluster with older voters, all rivals for a name may be refused
+ * (gossip/src/volume/quorum/quorum_tag.c), so each tries again after a random delay unless the tag exists by then. */
 #include "replica/tag_edit.h"
 #include "platform/process/log.h"
+#include "replica/condition.h"
 #include "replica/hlc.h"
+#include "replica/tag_note.h"
 #include "replica/view_reader.h"
 #include "services/api/api_internal.h"
 #include "services/api/feature.h"
-#include "services/api/members.h"
 #include "services/api/methods.h"
 #include "services/api/tree.h"
 
@@ -28,6 +29,7 @@
 #define NAMES_PER_STEP 4096 /* between checks whether the client has gone */
 #define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
 #define DELAY_MS       10   /* the longest first delay; it doubles with each attempt */
+#define ID_DIGITS_MIN  4    /* of an abbreviated commit id */
 #define FAILURE_MAX    1024
 #define RECENT_COMMITS 32 /* The newest stamp is among the commits that were applied last. */
 
@@ -42,6 +44,8 @@ struct tagging {
     struct api_call *call;
     char name[REPLICA_TAG_NAME_MAX + 1];
     char source_name[REPLICA_TAG_NAME_MAX + 1]; /* the X of a VOL@X with the tagged tree; empty: unknown */
+    char if_at[REPLICA_TAG_NAME_MAX + 1];       /* tag.move: where the tag must be; otherwise empty */
+    struct replica_stamp pointer;               /* tag.move: the version of the pointer that is there */
     struct tag_view base, source;               /* The source is open only for a version. */
     struct replica_tag_edit_options options;
     struct replica_tag_edit *edit;
@@ -133,6 +137,9 @@ static void fail_edit(struct api_call *call, int code)
     if (code == REPLICA_E_EXISTS)
         fail_tagging(call, code, "the tag %s@%s already exists; use the force option to move it", volume,
                      name);
+    else if (code == REPLICA_E_CONFLICT)
+        fail_tagging(call, code, "another command has just changed the tag %s@%s; it was not moved", volume,
+                     name);
     else if (code == REPLICA_E_NOTFOUND)
         fail_tagging(call, code, "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", volume,
                      name, volume);
@@ -211,6 +218,22 @@ static void confirm_pointer(struct api_call *call)
     }
 }
 
+/* Only the list with the pointer has a condition. */
+static void set_condition(struct api_call *call, bool has_pointer)
+{
+    struct tagging *tagging = call->state;
+    const struct replica_tag_path path = replica_tag_pointer_path(tagging->name);
+    const struct replica_condition condition = {.kind = REPLICA_CONDITION_VERSION,
+                                                .name.path = replica_tag_path_of(&path),
+                                                .stamp = tagging->pointer};
+    replica_buffer_close(&tagging->tree.conditions);
+    const int rv = has_pointer && tagging->if_at[0] != '\0'
+                       ? replica_condition_add(&tagging->tree.conditions, &condition)
+                       : 0;
+    if (rv != 0)
+        fail_edit(call, rv);
+}
+
 static void commit_list(struct api_call *call)
 {
     struct tagging *tagging = call->state;
@@ -218,6 +241,7 @@ static void commit_list(struct api_call *call)
     const bool has_pointer = tagging->tree.ops.tag.action != REPLICA_TAG_PART;
     const bool is_cleanup = !replica_id_is_zero(&tagging->commit);
     API_TASK (call) {
+        set_condition(call, has_pointer);
         message->text[0] = '\0';
         if (has_pointer && tagging->source_name[0] != '\0')
             snprintf(message->text, sizeof message->text, "from @%s", tagging->source_name);
@@ -233,7 +257,7 @@ static void commit_list(struct api_call *call)
             API_AWAIT(call, back_off(call));
         }
         if (call->code == REPLICA_E_CONFLICT)
-            fail_edit(call, REPLICA_E_EXISTS);
+            fail_edit(call, tagging->action == REPLICA_TAG_CREATE ? REPLICA_E_EXISTS : REPLICA_E_CONFLICT);
         else if (call->code == 0 && has_pointer)
             API_AWAIT(call, api_task_call(call, confirm_pointer));
         else if (call->code == 0)
@@ -243,13 +267,6 @@ static void commit_list(struct api_call *call)
         else if (call->code == REPLICA_E_INDETERMINATE &&
                  !has_pointer) /* Without the pointer, the part has no effect. */
             fail_tagging(call, REPLICA_E_UNAVAILABLE, "%s", replica_error_text(REPLICA_E_UNAVAILABLE));
-        else if (call->code == REPLICA_E_INDETERMINATE && tagging->action == REPLICA_TAG_CREATE &&
-                 !api_members_has_live_majority(call,
-                                                gossip_control_members(gossip_peer_control(api_peer(call)))))
-            fail_tagging(
-                call, call->code,
-                "creating a tag needs a majority of the control log's members, which is offline; the node "
-                "keeps trying, so the outcome is not known yet; `remora cluster status` lists the members");
         else
             fail_with_answer(call);
     }
@@ -341,6 +358,42 @@ static bool take_picture(struct api_call *call, struct tag_view *view)
     return !tagging->has_failed;
 }
 
+static bool abbreviates(const char *word, const char *id)
+{
+    return strlen(word) >= ID_DIGITS_MIN && strlen(id) == 2 * REPLICA_ID_SIZE &&
+           strspn(id, "0123456789abcdef") == strlen(id) && strncmp(word, id, strlen(word)) == 0;
+}
+
+/* A tag is at its source, and at the commit that has set it. The condition of the commit keeps that true. */
+static void check_position(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    const struct replica_volume *volume = api_call_replica(call);
+    const struct replica_tag_path path = replica_tag_pointer_path(tagging->name);
+    const struct replica_target_name name = {.path = replica_tag_path_of(&path)};
+    const uint64_t snapshot = replica_view_info(api_view(call, &tagging->base.id))->options.snapshot;
+    struct replica_version version = {0};
+    char commit[2 * REPLICA_ID_SIZE + 1];
+    const int rv = volume == NULL ? REPLICA_E_DELETED
+                                  : replica_map_get(replica_volume_map(volume), &name, snapshot, &version);
+    if (rv == REPLICA_E_NOTFOUND || (rv == 0 && version.tombstone)) {
+        fail_tagging(call, REPLICA_E_CONFLICT, "the tag %s@%s does not exist, so it is not at %s",
+                     call->volume_name, tagging->name, tagging->if_at);
+    } else if (rv != 0) {
+        fail_edit(call, rv);
+    } else {
+        const struct replica_tag_note note = replica_tag_note_of(&version.entry);
+        replica_id_format(&version.stamp.commit, commit);
+        tagging->pointer = version.stamp;
+        if (strcmp(tagging->if_at, note.source) != 0 && !abbreviates(tagging->if_at, note.source) &&
+            !abbreviates(tagging->if_at, commit))
+            fail_tagging(call, REPLICA_E_CONFLICT, "the tag %s@%s is at %s, not at %s; it was not moved",
+                         call->volume_name, tagging->name, note.source[0] != '\0' ? note.source : commit,
+                         tagging->if_at);
+    }
+    replica_version_close(&version);
+}
+
 /* Whether this node may still add to a tree: in another call, or by a commit whose caller has gone. */
 static bool is_tagging_elsewhere(const struct api_call *call, const struct replica_id *volume)
 {
@@ -389,6 +442,8 @@ static void open_views(struct api_call *call)
             return;
         tagging->tree.target = tagging->base.id;
         tagging->options.now_ms = find_cluster_time(call);
+        if (action == REPLICA_TAG_MOVE && tagging->if_at[0] != '\0')
+            check_position(call);
     }
 }
 
@@ -420,22 +475,28 @@ static void edit_tag(struct api_call *call)
 static int read_tagging(struct api_call *call, struct tagging *tagging)
 {
     const bool creates = strcmp(call->method->name, "tag.create") == 0;
+    const bool moves = strcmp(call->method->name, "tag.move") == 0;
     const bool has_name = strcmp(call->method->name, "tag.collect") != 0;
     char message[VERSION_WORD_MESSAGE_MAX];
     const char *name = "";
     bool force = false;
     size_t n = 0;
     if ((creates && API_PARAMS(call, API_BOOL("force", &force)) != 0) ||
+        (moves &&
+         API_PARAMS(call, API_NAME("if_at", tagging->if_at, sizeof tagging->if_at, API_REQUIRED)) != 0) ||
         (has_name && API_PARAMS(call, API_TEXT("tag", &name, &n, API_REQUIRED)) != 0) ||
         api_need_map(call, &call->volume_id) != 0)
         return REPLICA_E_INVALID;
     if (has_name && version_word_check_tag(name, n, message) != 0)
         return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+    if (moves && tagging->if_at[0] == '\0')
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "the version at which the tag must be is empty; give its source");
     memcpy(tagging->name, name, n);
-    tagging->action = force      ? REPLICA_TAG_MOVE
-                      : creates  ? REPLICA_TAG_CREATE
-                      : has_name ? REPLICA_TAG_DELETE
-                                 : REPLICA_TAG_PART;
+    tagging->action = force || moves ? REPLICA_TAG_MOVE
+                      : creates      ? REPLICA_TAG_CREATE
+                      : has_name     ? REPLICA_TAG_DELETE
+                                     : REPLICA_TAG_PART;
     tagging->epoch = api_call_volume(call)->configuration.epoch;
     return 0;
 }

@@ -30,6 +30,7 @@ static void count_bytes(struct api_tree *tree)
 
 void api_tree_close(struct api_tree *tree)
 {
+    replica_buffer_close(&tree->conditions);
     destroy_pictures(tree);
     replica_op_list_close(&tree->ops);
     count_bytes(tree);
@@ -153,8 +154,11 @@ void api_tree_fail(struct api_call *call, struct replica_path root, int code)
 void api_tree_commit(struct api_call *call)
 {
     struct api_tree *tree = call->state;
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .view = tree->target, .ops = &tree->ops, .message = tree->message};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT,
+                                                .view = tree->target,
+                                                .ops = &tree->ops,
+                                                .message = tree->message,
+                                                .conditions = &tree->conditions};
     API_TASK (call) {
         call->view_id = tree->target;
         for (;;) {

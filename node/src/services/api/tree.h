@@ -16,6 +16,7 @@ struct api_tree {
     struct replica_id source, target; /* open views; source may be zero or equal to target */
     struct replica_op_list ops;       /* filled by the reading function */
     struct replica_message message;   /* of the commit */
+    struct replica_buffer conditions; /* of the commit; may be empty */
     struct api_path failed;           /* the path in the trees at which api_tree_add_copy failed */
 
     /* private */

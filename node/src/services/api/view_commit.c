@@ -1,10 +1,12 @@
-/* view.commit, and view.cancel, which gives one up.
+/* view.commit, view.commit_if, and view.cancel, which gives one up. view.commit_if is a method of its own, because an
+ * older node would ignore new parameters of view.commit.
  *
  * The peer does all of it (gossip/quorum_writer.h). While drafts are being hashed it has nothing to tell; the
  * client is told for it that the call goes on. A commit that finds no space is tried a few more times, because
  * this node and the voters evict cached data in the background. */
 #include "services/api/fs.h"
 
+#include "replica/condition.h"
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
 
@@ -48,7 +50,15 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
 struct committing {
     struct replica_space_wait wait; /* what this call has seen of the free space */
     struct replica_message message;
+    struct replica_buffer conditions;
 };
+
+static void free_committing(void *state)
+{
+    struct committing *committing = state;
+    replica_buffer_close(&committing->conditions);
+    free(committing);
+}
 
 /* Before the voters are asked, drafts are hashed, which the core hears of at its end only: the client's
  * patience needs to know before. */
@@ -60,10 +70,11 @@ void api_view_commit_tell_settling(struct api_call *call)
     api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
 }
 
-void api_view_commit(struct api_call *call)
+static void commit_view(struct api_call *call)
 {
-    struct committing *committing = api_call_state(call, sizeof *committing, free);
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = call->view_id};
+    struct committing *committing = call->state;
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = call->view_id, .conditions = &committing->conditions};
     bool skip_busy; /* It has no effect: through this socket, every write is whole. */
     API_TASK (call) {
         if (API_PARAMS(call, API_BOOL("skip_busy", &skip_busy)) != 0 ||
@@ -82,6 +93,88 @@ void api_view_commit(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
         api_view_commit_reply(call, call->code, call->answer, call->answer_n);
+    }
+}
+
+void api_view_commit(struct api_call *call)
+{
+    (void)api_call_state(call, sizeof(struct committing), free_committing);
+    API_TASK (call) {
+        API_AWAIT(call, api_task_call(call, commit_view));
+    }
+}
+
+/* view.commit_if */
+
+/* Each function returns 0, or answers the call. */
+static int add_condition(struct api_call *call, const struct replica_condition *condition)
+{
+    struct committing *committing = call->state;
+    const int rv = replica_condition_add(&committing->conditions, condition);
+    if (rv == REPLICA_E_TOOBIG)
+        return api_call_fail(call, rv, "view.commit_if: the paths in `absent` exceed %d KiB; use `unchanged`",
+                             REPLICA_CONDITIONS_SIZE_MAX / 1024);
+    return rv == 0 ? 0 : api_call_fail(call, rv, NULL);
+}
+
+static int add_absent(struct api_call *call, struct replica_path sub)
+{
+    struct replica_pack_reader reader;
+    size_t n = 0;
+    int rv = 0;
+    if (api_params_find(call, "absent", &reader))
+        replica_pack_read_array(&reader, SIZE_MAX, &n);
+    else
+        return 0;
+    for (size_t i = 0; i < n && rv == 0; i++) {
+        struct replica_condition absent = {.kind = REPLICA_CONDITION_ABSENT};
+        char whole[REPLICA_PATH_MAX + 1];
+        struct api_path path;
+        const char *text;
+        size_t size;
+        if (replica_pack_read_str(&reader, SIZE_MAX, &text, &size) != 0)
+            break;
+        rv = api_params_parse_path(call, text, size, &path);
+        if (rv == 0 && (rv = replica_path_join(sub, path.path, whole, &absent.name.path)) != 0)
+            return api_call_fail(call, rv, "view.commit_if: a path in `absent` is too long");
+        if (rv == 0)
+            rv = add_condition(call, &absent);
+    }
+    return rv == 0 && reader.failed ? api_call_fail(call, REPLICA_E_INVALID,
+                                                    "view.commit_if: `absent` must be an array of strings")
+                                    : rv;
+}
+
+static int read_conditions(struct api_call *call)
+{
+    const struct committing *committing = call->state;
+    const struct replica_view_options *view = &replica_view_info(api_call_view(call))->options;
+    bool unchanged = false;
+    if (API_PARAMS(call, API_BOOL("unchanged", &unchanged)) != 0 || add_absent(call, view->sub) != 0 ||
+        (unchanged &&
+         add_condition(call, &(struct replica_condition){.kind = REPLICA_CONDITION_UNCHANGED}) != 0))
+        return REPLICA_E_INVALID;
+    if (committing->conditions.size == 0)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "view.commit_if needs `unchanged`, or a path in `absent`");
+    if (view->flags & REPLICA_VIEW_SHARED)
+        return api_call_fail(
+            call, REPLICA_E_REFUSED,
+            "a shared mount commits each closed file, so a commit cannot have conditions; use "
+            "a file lock, or mount with `--commit manual`");
+    if ((view->flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
+        return api_call_fail(call, REPLICA_E_REFUSED,
+                             "the background commit publishes this view without conditions; mount it with "
+                             "`--commit manual`, use `remora run`, or hold it before you write");
+    return 0;
+}
+
+void api_view_commit_if(struct api_call *call)
+{
+    (void)api_call_state(call, sizeof(struct committing), free_committing);
+    API_TASK (call) {
+        if (read_conditions(call) == 0)
+            API_AWAIT(call, api_task_call(call, commit_view));
     }
 }
 

@@ -56,7 +56,8 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
     cli_progress_begin(&cli->progress, "commit", 0,
                        cli->progress.shown); /* copies on their way to the voters */
     cli_patience_begin(cli);
-    error = remora_commit(cli->remora, &cli->view, ret_commit);
+    error = cli_flag(cli, "if-unchanged") ? remora_commit_if_unchanged(cli->remora, &cli->view, ret_commit)
+                                          : remora_commit(cli->remora, &cli->view, ret_commit);
     cli_patience_end(cli);
     cli_progress_hide(&cli->progress);
     if (error == REPLICA_E_CANCELLED)
@@ -67,6 +68,11 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
             "interrupted during the commit, which the node continues; see `remora log` for the outcome");
     if (error == REPLICA_E_INDETERMINATE)
         return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for the outcome", remora_error(cli->remora));
+    if (error == REPLICA_E_CONFLICT)
+        return cli_fail(CLI_BUSY,
+                        "%s: drop them with `remora discard` (unmount first), or overwrite that commit with "
+                        "a plain `remora commit`",
+                        remora_error(cli->remora));
     return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
 }
 

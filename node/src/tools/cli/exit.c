@@ -21,6 +21,7 @@ int cli_exit_of(int error)
     case REPLICA_E_TOOBIG:
         return CLI_NO_SPACE;
     case REPLICA_E_BUSY:
+    case REPLICA_E_CONFLICT:
         return CLI_BUSY;
     case REPLICA_E_DENIED:
         return CLI_DENIED;

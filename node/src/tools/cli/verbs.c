@@ -298,6 +298,7 @@ static const struct cli_option WARM[] = {
 static const struct cli_option COMMIT[] = {
     MESSAGE,
     {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
+    {0, "if-unchanged", CLI_FLAG, NULL, "exit with 6 if another commit has changed the same paths"},
     {0, "group", CLI_TEXT, "NAME", "publish the views of all ranks of this group as one commit"},
     {0, "size", CLI_TEXT, "N", "the number of ranks in the group (default: WORLD_SIZE)"},
     {0, "rank", CLI_TEXT, "R", "this rank, from 0 to N - 1 (default: RANK)"},
@@ -343,6 +344,7 @@ static const struct cli_option TAG[] = {
     {'l', "list", CLI_FLAG, NULL, "list the tags (the default without NAME)"},
     {'d', "delete", CLI_FLAG, NULL, "delete the tag"},
     {'f', "force", CLI_FLAG, NULL, "move the tag if it already exists"},
+    {0, "if-at", CLI_TEXT, "X", "with --force: exit with 6 unless the tag's source is still X"},
     {0, "wait", CLI_FLAG, NULL, "wait until all mounts that follow the tag have switched"},
     LOCAL,
     END,

@@ -159,6 +159,34 @@ static void quorum_outcome_is_unchanged(void **state)
     assert_int_equal(m.dot.seq, 1);
 }
 
+static void conditional_commits_are_unchanged(void **state)
+{
+    struct quorum_sequence sequence = {0};
+    struct quorum_conflict conflict = {0};
+    struct quorum_outcome outcome = {0};
+    struct quorum_depose depose = {0};
+    (void)state;
+    EXPECT_VOLUME(quorum_wire_sequence, &sequence,
+                  "98c41011111111111111111111111111111111c410222222222222222222222222222222220204cd03e8"
+                  "9300c41833333333333333333333333333333333000000000000000105c2c41000000000000000000000"
+                  "000000000000");
+    assert_int_equal(sequence.ticket, 1000);
+    assert_int_equal(sequence.seen.entries[0].seq, 5);
+    EXPECT_VOLUME(quorum_wire_conflict, &conflict,
+                  "98c41011111111111111111111111111111111c4102222222222222222222222222222222202cd03e800"
+                  "9300c4183333333333333333333333333333333300000000000000010503a86469722f6c6f636b");
+    assert_int_equal(conflict.conflict.index, 3);
+    assert_string_equal(conflict.conflict.path, "dir/lock");
+    EXPECT_VOLUME(quorum_wire_outcome, &outcome,
+                  "97c41011111111111111111111111111111111c4102222222222222222222222222222222200c4183333"
+                  "33333333333333333333333333330000000000000001059300c418333333333333333333333333333333"
+                  "33000000000000000105cd03e9");
+    assert_int_equal(outcome.hlc, 1001);
+    assert_false(outcome.may_be_forgotten);
+    EXPECT_VOLUME(quorum_wire_depose, &depose, "92c4101111111111111111111111111111111102");
+    assert_int_equal(depose.epoch, 2);
+}
+
 static void quorum_replicate_is_unchanged(void **state)
 {
     struct quorum_replicate m = {0};
@@ -399,6 +427,7 @@ int main(void)
         cmocka_unit_test(quorum_prepared_is_unchanged),
         cmocka_unit_test(quorum_mint_is_unchanged),
         cmocka_unit_test(quorum_outcome_is_unchanged),
+        cmocka_unit_test(conditional_commits_are_unchanged),
         cmocka_unit_test(quorum_replicate_is_unchanged),
         cmocka_unit_test(quorum_ask_is_unchanged),
         cmocka_unit_test(quorum_held_is_unchanged),

@@ -11,6 +11,8 @@
 int cli_views_commit(struct cli *cli)
 {
     int code;
+    if (cli_group_is_given(cli) && cli_flag(cli, "if-unchanged"))
+        return cli_fail(CLI_REFUSED, "--if-unchanged and --group cannot be combined");
     if (cli_group_is_given(cli))
         return cli_group_commit(cli);
     code = cli_choice_view(cli, cli->args.words[0], NULL);

@@ -71,10 +71,10 @@ static void tell_tagged(const struct cli *cli, const struct cli_value *tag)
                 replica_plural(files, "file", "files"), CLI_SIZE(cli_value_number(tag, "size")));
 }
 
-static int tag_and_wait(struct cli *cli, const struct field *params)
+static int tag_and_wait(struct cli *cli, const char *method, const struct field *params)
 {
     struct cli_value *tag = NULL, *poll = NULL;
-    int code = cli_call_method(cli, "tag.create", params, &tag);
+    int code = cli_call_method(cli, method, params, &tag);
     if (code != 0)
         return code;
     tell_tagged(cli, tag);
@@ -101,12 +101,15 @@ static int tag_and_wait(struct cli *cli, const struct field *params)
 
 static int edit_tag(struct cli *cli)
 {
+    const char *method = cli_flag(cli, "delete")  ? "tag.delete"
+                         : cli_flag(cli, "if-at") ? "tag.move"
+                                                  : "tag.create";
     const struct field *params =
-        FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_text("tag", cli->args.words[1]),
-               field_bool("force", cli_flag(cli, "force")));
+        FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_text("if_at", cli_text(cli, "if-at")),
+               field_text("tag", cli->args.words[1]), field_bool("force", cli_flag(cli, "force")));
     if (cli_flag(cli, "wait"))
-        return tag_and_wait(cli, params);
-    return cli_call_print(cli, cli_flag(cli, "delete") ? "tag.delete" : "tag.create", params, tell_tagged);
+        return tag_and_wait(cli, method, params);
+    return cli_call_print(cli, method, params, tell_tagged);
 }
 
 int cli_verb_tag(struct cli *cli)
@@ -121,6 +124,9 @@ int cli_verb_tag(struct cli *cli)
     if (!has_name && (changes || strchr(cli->args.words[0], '@') != NULL))
         return cli_fail(CLI_REFUSED, "the name of the tag is missing; usage: remora tag %s NAME",
                         cli_flag(cli, "delete") ? "--delete VOL" : "VOL[@X]");
+    if (cli_flag(cli, "if-at") && !cli_flag(cli, "force"))
+        return cli_fail(CLI_REFUSED,
+                        "--if-at is for moving a tag: `remora tag VOL[@NEW] NAME --force --if-at X`");
     if (cli_flag(cli, "wait") && (!has_name || cli_flag(cli, "delete")))
         return cli_fail(CLI_REFUSED,
                         "--wait is for creating or moving a tag: `remora tag VOL[@X] NAME --wait`");

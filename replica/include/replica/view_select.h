@@ -52,4 +52,10 @@ void replica_view_select_end(struct replica_view *view);
 bool replica_view_select_matches(const struct replica_view *view, const struct replica_view_pick *pick,
                                  const struct replica_target_name *name);
 
+/* Returns 0 if the file has dirty writes, and the snapshot has a newer version than the one on which they are based. ret_base
+ * (may be NULL) gets the kind, size, mode and owner of that base: of an empty file if the writes have created it, and kind 0 if
+ * it is unknown. Errors: NOTFOUND (it is not so), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
+int replica_view_select_base(struct replica_view *view, struct replica_path path,
+                             struct replica_entry *ret_base);
+
 #endif

@@ -78,11 +78,12 @@ static bool is_base(const struct view_change *change, const struct replica_versi
 
 /* The common ancestor. A file that both sides have created counts as empty, with our attributes, so that theirs stay.
  * It has kind 0 if it is unknown. */
-static int find_ancestor(const struct view_change *change, struct replica_version *ancestor)
+int view_merge_find_ancestor(const struct view_change *change, struct replica_version *ancestor)
 {
     if (replica_stamp_is_zero(&change->base)) {
         ancestor->entry = change->newest.entry;
         ancestor->entry.blob = (struct replica_blob){.kind = REPLICA_BLOB_INLINE};
+        ancestor->entry.size = 0;
         return 0;
     }
     const int rv = find_version(change, &change->name, 0, is_base, ancestor);
@@ -157,7 +158,7 @@ static int merge_with(struct view_change *change, const struct replica_entry *an
 static int merge_files(struct view_change *change, const struct replica_version *theirs, bool *ret_stays)
 {
     struct replica_version ancestor = {0};
-    int rv = find_ancestor(change, &ancestor);
+    int rv = view_merge_find_ancestor(change, &ancestor);
     if (rv == 0)
         rv = merge_with(change, &ancestor.entry, theirs, ret_stays);
     replica_version_close(&ancestor);
@@ -176,7 +177,9 @@ static int follow_link(struct view_change *change, const struct replica_id *id, 
     struct replica_version ancestor = {0}, theirs = {0};
     struct view_record record = change->newest, other = {0};
     int rv = view_record_find(view, &object, &other);
-    rv = rv == REPLICA_E_NOTFOUND ? find_ancestor(change, &ancestor) : rv == 0 ? REPLICA_E_NOTFOUND : rv;
+    rv = rv == REPLICA_E_NOTFOUND ? view_merge_find_ancestor(change, &ancestor)
+         : rv == 0                ? REPLICA_E_NOTFOUND
+                                  : rv;
     if (rv == 0)
         rv = replica_map_get(&map, &object, view->info.options.snapshot, &theirs);
     if (rv == 0 && (theirs.tombstone || !map_apply_keeps_bytes(&ancestor.entry, &theirs.entry)))

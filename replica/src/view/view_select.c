@@ -200,3 +200,59 @@ void replica_view_select_end(struct replica_view *view)
 {
     view->selected = 0;
 }
+
+/* The base of one file */
+
+/* Errors: BUSY, if it is. */
+static int check_not_frozen(const struct view_change *change)
+{
+    const struct replica_view *view = change->view;
+    struct view_record record = {0};
+    struct map_key overlay;
+    view_record_key(view, &change->name, &overlay);
+    const int rv = view->info.commit == REPLICA_COMMIT_NONE
+                       ? REPLICA_E_NOTFOUND
+                       : view_record_newest(view, &overlay, view->frozen.low - 1, view->frozen.high, &record);
+    view_record_close(&record);
+    return rv == 0 ? REPLICA_E_BUSY : rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A base that the view itself has committed may be newer than the snapshot. */
+static int find_outdated_base(struct view_change *change, struct replica_version *version)
+{
+    const struct replica_map map = view_map(change->view);
+    uint64_t oldest = 0;
+    int rv = check_not_frozen(change);
+    if (rv == 0)
+        rv = read_change(change, &oldest);
+    if (rv == 0 && (oldest == 0 || !change->is_write || !change->has_base))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        rv = replica_map_get(&map, &change->name, change->view->info.options.snapshot, version);
+    if (rv == 0 && (version->tombstone || replica_stamp_compare(&version->stamp, &change->base) <= 0))
+        rv = REPLICA_E_NOTFOUND;
+    return rv != 0 ? rv : view_merge_find_ancestor(change, version);
+}
+
+int replica_view_select_base(struct replica_view *view, struct replica_path path,
+                             struct replica_entry *ret_base)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = view, .name = {.target = REPLICA_TARGET_OBJECT}};
+    struct replica_version version = {0};
+    const struct replica_entry *base = &version.entry;
+    int rv = view_shared_find_object(view, path, &change.name.object);
+    if (rv == 0 && replica_id_is_zero(&change.name.object)) {
+        change.name.target = REPLICA_TARGET_PATH;
+        rv = view_full_path(view, path, text, &change.name.path);
+    }
+    if (rv == 0)
+        rv = find_outdated_base(&change, &version);
+    if (rv == 0 && ret_base != NULL)
+        *ret_base = (struct replica_entry){
+            .kind = base->kind, .size = base->size, .mode = base->mode, .uid = base->uid, .gid = base->gid};
+    replica_version_close(&version);
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}

@@ -23,5 +23,7 @@ struct view_change {
 /* Merges a change that the commit takes with the snapshot, and writes missing directories into generation `high`.
  * *ret_stays: the change has diverged, and must stay out of the commit. */
 int view_merge(struct view_change *change, uint64_t high, bool *ret_stays);
+/* The version on which the change is based. Its entry has kind 0 if that is unknown. */
+int view_merge_find_ancestor(const struct view_change *change, struct replica_version *ancestor);
 
 #endif

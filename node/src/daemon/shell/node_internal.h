@@ -544,7 +544,9 @@ void node_unseen_check(struct node *node, const struct replica_id *view);
 
 /* node_lost.c */
 /* Takes note of the answer of a successful commit of the view (gossip/quorum.h). result is borrowed. */
-void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n);
+/* is_whole: the result lists the losses of the whole commit, and other requests may get the same one. */
+void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n,
+                    bool is_whole);
 void node_lost_close(struct node *node);
 
 /* node_purge.c */

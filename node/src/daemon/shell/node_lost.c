@@ -83,7 +83,8 @@ static void log_path(const struct node *node, const struct replica_id *view_id, 
         name, n, (int)path.size, path.text, name);
 }
 
-void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n)
+void node_lost_note(struct node *node, const struct replica_id *view, const uint8_t *result, size_t n,
+                    bool is_whole)
 {
     const struct gossip_committed committed = GOSSIP_ANSWER(struct gossip_committed, result, n);
     struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_committed, result, n);
@@ -92,7 +93,7 @@ void node_lost_note(struct node *node, const struct replica_id *view, const uint
     if (committed.lost_n == 0)
         return;
     lost = add_lost(node, view);
-    if (lost == NULL || replica_id_equal(&lost->commit, &committed.commit))
+    if (lost == NULL || (is_whole && replica_id_equal(&lost->commit, &committed.commit)))
         return;
     lost->commit = committed.commit;
     node->lost_total += committed.lost_n;

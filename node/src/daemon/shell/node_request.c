@@ -27,6 +27,12 @@ static struct node_open_request *find_open(struct node *node, uint64_t token)
     return REPLICA_ITEM(replica_table_match(&node->open, NULL, token), struct node_open_request, slot);
 }
 
+/* Whether a request of that kind asks for a commit. */
+static bool commits(enum gossip_peer_request_kind kind)
+{
+    return kind == GOSSIP_PEER_COMMIT || kind == GOSSIP_PEER_PUBLISH || kind == GOSSIP_PEER_CHANGE;
+}
+
 static void forget(struct node *node, struct node_open_request *gone)
 {
     assert(gone->kind != GOSSIP_PEER_COMMIT || node->commits_open > 0);
@@ -221,7 +227,7 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     queued->request.conditions = conditions_n > 0 ? &queued->conditions : NULL;
     queued->request.token = token;
     queued->request.control.token = token;
-    if (request->kind == GOSSIP_PEER_COMMIT)
+    if (commits(request->kind))
         attribute_commit(node, &queued->request);
     if (request->kind == GOSSIP_PEER_RELOAD && !open->is_part && is_reload_taken(node, &queued->request))
         free(queued);
@@ -281,9 +287,13 @@ static void count(struct node *node, const struct node_open_request *open, int c
 {
     if (open->is_rank && code == 0) /* Its duration is mostly the wait for other ranks. */
         return;
-    if (open->kind == GOSSIP_PEER_COMMIT)
+    if ((open->kind == GOSSIP_PEER_PUBLISH && code == REPLICA_E_CONFLICT) ||
+        (open->kind == GOSSIP_PEER_CHANGE && code != 0 && code != REPLICA_E_UNAVAILABLE &&
+         code != REPLICA_E_INDETERMINATE))
+        return; /* A merge follows, or a program gets an ordinary error such as EEXIST. */
+    if (commits(open->kind))
         node_metrics_add_outcome(&node->commits, code, node_now_us() - open->began_us);
-    else if (open->kind == GOSSIP_PEER_RELOAD && !open->is_part)
+    else if (open->kind == GOSSIP_PEER_REFRESH || (open->kind == GOSSIP_PEER_RELOAD && !open->is_part))
         node_metrics_add_outcome(&node->reloads, code, node_now_us() - open->began_us);
 }
 
@@ -302,14 +312,16 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
         code = node->failed; /* The edit's own batch may be the one that could not be written. */
     if (answer->final) {
         const struct replica_id view = open->view;
-        const bool has_committed = open->kind == GOSSIP_PEER_COMMIT && code == 0;
+        const bool has_committed = commits(open->kind) && code == 0,
+                   is_whole = open->kind == GOSSIP_PEER_COMMIT;
         count(node, open, code);
         forget(node, open);
         if (has_committed) {
             NODE_SERVICES_EACH (node, committed)
                 service->hooks->committed(self, &view, result, n);
-            node_lost_note(node, &view, result, n);
-            node_unseen_check(node, &view);
+            node_lost_note(node, &view, result, n, is_whole);
+            if (is_whole)
+                node_unseen_check(node, &view);
             node_uncommitted_check(node, &view);
         }
     }

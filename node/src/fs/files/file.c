@@ -45,6 +45,20 @@ int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t
     return changed(version, rv);
 }
 
+/* The size and the write must concern the same version. */
+int node_file_append(struct node_file *file, const void *data, size_t n, uint64_t *ret_offset)
+{
+    struct file_version *version = writable(file);
+    struct node_file_times times;
+    int rv =
+        version == NULL ? REPLICA_E_AGAIN : replica_draft_look(version->draft, ret_offset, &times.mtime_ns);
+    if (version == NULL) {
+        node_files_look(file, &times);
+        *ret_offset = times.size;
+    }
+    return changed(version, rv != 0 ? rv : replica_draft_write(version->draft, data, n, *ret_offset));
+}
+
 int node_file_truncate(struct node_file *file, uint64_t size)
 {
     struct file_version *version = writable(file);
@@ -164,6 +178,14 @@ void node_files_stepped(struct node_files *files)
         free(group);
     }
     pthread_mutex_unlock(&files->lock);
+}
+
+void node_file_pause(struct node_file *file)
+{
+    if (file->version->source != FILE_DRAFT)
+        return;
+    replica_draft_freeze(file->version->draft);
+    replica_draft_rest(file->version->draft);
 }
 
 /* What somebody else is to have as it is now. */

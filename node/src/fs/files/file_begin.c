@@ -200,6 +200,12 @@ int node_file_switch(struct node_file *file, const struct replica_entry *entry)
     return 0;
 }
 
+void node_file_take_over(struct node_file *file, struct node_file *other, const struct replica_view *view)
+{
+    exchange_version(file, files_version(other));
+    node_file_named(file, view);
+}
+
 /* The draft is the file's from now on. Its view may have been frozen since it was named: then it is asked for
  * again. */
 static int take_draft(struct file_begin *begin)

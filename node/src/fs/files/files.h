@@ -155,6 +155,8 @@ struct node_files_reads node_files_count_reads(struct node_files *files);
  * AGAIN (there is no draft that takes writes: the first write, or the first after a commit. Call
  * node_file_begin, then again), NOSPACE, TOOBIG (over 1 TiB), IO. */
 int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset);
+/* Writes at the end, whose offset it returns also after AGAIN. The caller must not append concurrently. */
+int node_file_append(struct node_file *file, const void *data, size_t n, uint64_t *ret_offset);
 int node_file_truncate(struct node_file *file, uint64_t size);
 int node_file_punch(struct node_file *file, uint64_t offset, uint64_t n); /* zeros, and the size stays */
 /* Reserves space for [offset, offset + n); the size grows to its end unless keep_size. */
@@ -205,6 +207,11 @@ void node_file_begin_cancel(
 /* Loop only. Makes the file read `entry` (copied), unless it has those bytes already. Errors: EXISTS (it has), those of
  * node_files_open. */
 int node_file_switch(struct node_file *file, const struct replica_entry *entry);
+
+/* Loop only. Waits for the writes that are under way, and lets no more in before node_file_begin. */
+void node_file_pause(struct node_file *file);
+/* Loop only, in the edit that names the unnamed draft of `other`. The file continues with that draft. */
+void node_file_take_over(struct node_file *file, struct node_file *other, const struct replica_view *view);
 
 /* A new, empty file that takes writes at once. entry: mode, owner, times, as they are to be; its blob and
  * size are set here. The caller names it by an edit of the view (GOSSIP_PEER_VIEW_EDIT): replica_view_put

@@ -94,24 +94,23 @@ static uint64_t number_or_zero(const struct mount_inode *inode)
     return inode == NULL ? 0 : inode->number;
 }
 
-void mount_edit_declare_intent(const struct mount_edit *edit)
+struct record_intent mount_edit_intent(const struct mount_edit *edit)
 {
-    const struct record_intent intent = {.kind = edit->intent,
-                                         .argument = edit->argument,
-                                         .request = edit->request,
-                                         .inode = number_or_zero(edit->inode),
-                                         .parent = number_or_zero(edit->parent),
-                                         .target = number_or_zero(edit->target)};
-    if (edit->intent != MOUNT_INTENT_NONE)
-        mount_intent_declare(edit->mount, &intent, edit->name, edit->new_name);
+    return (struct record_intent){.kind = edit->intent,
+                                  .argument = edit->argument,
+                                  .request = edit->request,
+                                  .inode = number_or_zero(edit->inode),
+                                  .parent = number_or_zero(edit->parent),
+                                  .target = number_or_zero(edit->target)};
 }
 
 static int run(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct mount_edit *edit = context;
     const int rv = edit->run(edit, view, log);
-    if (rv == 0)
-        mount_edit_declare_intent(edit);
+    const struct record_intent intent = mount_edit_intent(edit);
+    if (rv == 0 && edit->intent != MOUNT_INTENT_NONE)
+        mount_intent_declare(edit->mount, &intent, edit->name, edit->new_name);
     return rv;
 }
 

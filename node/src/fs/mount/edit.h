@@ -58,8 +58,8 @@ void mount_edit_begin(struct mount_edit *edit);
 /* For whoever gives up before that. */
 void mount_edit_free(struct mount_edit *edit);
 
-/* For shared_change.c: declares the edit's intent, if it has one. */
-void mount_edit_declare_intent(const struct mount_edit *edit);
+/* How the inodes follow the edit's last run. */
+struct record_intent mount_edit_intent(const struct mount_edit *edit);
 
 /* In run: the current path of edit->inode, and what is there (version may be NULL). Errors: those of
  * mount_lookup_locate. */

@@ -26,14 +26,17 @@
 #define ATTEMPTS_MAX 100
 #define ATTEMPT_US   1000
 
-static int open_version(struct node_mount *mount, struct mount_inode *inode, struct replica_version *version,
-                        struct node_file **ret_file)
+static int open_version(struct node_mount *mount, struct mount_inode *inode, bool writer,
+                        struct replica_version *version, struct node_file **ret_file)
 {
     int rv = REPLICA_E_NOTFOUND;
     for (int i = 0; i < ATTEMPTS_MAX && rv == REPLICA_E_NOTFOUND; i++) {
         if (i > 0)
             usleep(ATTEMPT_US);
         rv = mount_lookup_at(mount, inode, version);
+        if (rv == REPLICA_E_STALE && mount->options.shared && !writer &&
+            mount_shared_recent_find_file(mount, inode, version))
+            rv = 0;
         if (rv == 0)
             rv = node_files_open(node_get_files(mount->node), &mount->origin, &version->entry, ret_file);
     }
@@ -101,7 +104,7 @@ int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool wr
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_version_init(&version);
     do {
-        rv = open_version(mount, inode, &version, &file);
+        rv = open_version(mount, inode, writer, &version, &file);
         if (rv == 0)
             rv = open_first(mount, inode, file, &version.entry.blob, writer);
     } while (rv == REPLICA_E_AGAIN);

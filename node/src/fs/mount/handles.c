@@ -291,7 +291,7 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
         atomic_store(&inode->written_ms, node_now_ms());
     }
     if (mount->options.shared && inode->writers > 0)
-        mount_shared_files_restore(mount, inode);
+        mount_shared_files_adopt(mount, inode, MOUNT_WRITE_APPEND /* is_overwritten was saved. */);
     rv = open_source(mount, inode->source);
     if (rv != 0)
         node_log(NODE_LOG_ERROR, "mount",

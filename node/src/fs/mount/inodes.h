@@ -90,10 +90,10 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
+    bool is_overwritten;    /* In a shared mount: its uncommitted writes are not only appends. */
+    bool may_merge;         /* The same: the view has its uncommitted version. */
     _Atomic bool is_behind; /* Another node has changed the file, and `file` is the old version (shared.h). */
-    _Atomic pid_t
-        looked_up_by;         /* in a shared mount: the thread whose next GETATTR needs no refresh; 0: none */
-    bool saved_parity;        /* equal to mount_inodes.saved_parity once a rewrite has saved it */
+    bool saved_parity;      /* equal to mount_inodes.saved_parity once a rewrite has saved it */
     uint16_t restored_flags;  /* of its record, until mount_inodes_saved_release */
     bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */
     bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */

@@ -14,7 +14,7 @@ bool mount_inodes_bind_has_bytes(const struct mount_inode *inode, uint64_t bytes
  * merge it with another node's file of the same name, whose identity it then takes. */
 static bool is_same_file(const struct mount_inode *inode, const struct mount_found *found)
 {
-    if (inode->unpublished != NULL)
+    if (inode->may_merge)
         return true;
     if (found->identity != 0 && inode->found.identity != 0)
         return found->identity == inode->found.identity;
@@ -90,6 +90,7 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
     inode->bytes_before = 0;
     inode->found.bytes = bytes;
     inode->found.draft = inode->is_mtime_moving = true;
+    inode->may_merge = inode->unpublished != NULL;
     inode->found.seen = inodes->newest;
     inodes_tables_add_draft(inodes, inode);
     mount_inodes_saved_update(inodes, inode);

@@ -79,14 +79,15 @@ struct mount_follow {
     char problem[512]; /* why the last round failed, or "" */
 };
 
-/* The state of a shared mount (shared.h). All but `unpublished` and `refreshed_ms` is for the loop only. */
+/* The state of a shared mount (shared.h). All but the first three fields are for the loop only. */
 struct mount_shared {
     struct replica_list unpublished; /* under the lock of inodes */
     _Atomic uint64_t refreshed_ms;   /* when the last refresh was requested */
-    struct replica_list tentative;   /* edits that the view shows, but that are not committed yet */
-    uint64_t kept;                   /* replica_view_shared_kept, as of the last step */
-    uint64_t swept_ms;               /* when changes that belong to no open file were last published */
-    uint64_t failed_ms;              /* when a failed refresh was last logged */
+    struct mount_recent *recent;
+    struct replica_list tentative; /* changes that the view has, but the picture lacks */
+    uint64_t kept;                 /* replica_view_shared_kept, as of the last step */
+    uint64_t swept_ms;             /* when changes that belong to no open file were last published */
+    uint64_t failed_ms;            /* when a failed refresh was last logged */
     bool is_sweeping;
 };
 

@@ -114,6 +114,17 @@ void mount_intent_resolve(struct node_mount *mount, bool is_written)
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
+void mount_intent_apply(struct node_mount *mount, const struct record_intent *record, const char *name,
+                        const char *new_name)
+{
+    struct mount_intent intent = {.record = *record};
+    strcpy(intent.name, name);
+    strcpy(intent.new_name, new_name);
+    apply_intent(&mount->inodes, &intent);
+    if (record->request != 0)
+        mount_requests_set_applied(mount, record->request);
+}
+
 /* Restoring */
 
 static bool shift_name(struct mount_record *from, char ret_name[REPLICA_NAME_MAX + 1])

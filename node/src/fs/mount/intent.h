@@ -41,6 +41,10 @@ void mount_intent_declare(struct node_mount *mount, const struct record_intent *
 /* Step 3, with mount->lock held; or, without `is_written`, drops the intent. There need not be one. */
 void mount_intent_resolve(struct node_mount *mount, bool is_written);
 
+/* For an edit of a shared view, once it is committed: step 3 alone, with mount->lock held. */
+void mount_intent_apply(struct node_mount *mount, const struct record_intent *record, const char *name,
+                        const char *new_name);
+
 /* Returns the store's ticket, or 0. Errors: those of replica_kv_get. */
 int mount_intent_read_ticket(struct replica_kv *log, uint64_t *ret_ticket);
 /* For state.c, which holds the lock of inodes. Errors: CORRUPT. */

@@ -28,6 +28,8 @@ static int look_up(struct node_mount *mount, const struct mount_inode *inode, co
     rv = mount_versions_lookup(mount, ret_at, version);
     if (rv == 0)
         mount_attributes_of_version(mount, ret_at->path, version, ret_found);
+    if (rv == 0 && mount->options.shared)
+        mount_shared_recent_note_file(mount, ret_found->bytes, &version->entry);
     ret_found->seen = ret_at->picture->number;
     mount_picture_read_end(ret_at);
     replica_version_close(&own);
@@ -127,7 +129,8 @@ void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char
     if (error == 0) {
         mount_attributes_entry(mount, inode, name, term, &entry);
         atomic_store(&inode->told, term);
-        mount_shared_calls_note_lookup(req, inode);
+        if (mount->options.shared)
+            mount_shared_recent_note_lookup(req, inode);
     }
     if (error != 0)
         fuse_reply_err(req, error);

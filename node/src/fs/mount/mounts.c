@@ -61,6 +61,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_requests_free_all(mount);
     mount_grow_close(mount);
     mount_shared_files_close(mount);
+    free(mount->shared.recent);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
     replica_buffer_close(&mount->anchors);
@@ -390,7 +391,7 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
         const bool has_changed = mount->picture != NULL && log != NULL &&
                                  (mount->intent.record.kind != MOUNT_INTENT_NONE ||
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
-        if (has_changed && mount->options.shared)
+        if (mount->options.shared && (has_changed || (log != NULL && mount->shared.tentative.n > 0)))
             mount_shared_stepped(mount);
         else if (has_changed)
             publish_step(mount);

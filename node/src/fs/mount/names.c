@@ -104,6 +104,18 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     return rv;
 }
 
+/* Another node has removed the name between its commit and the reply. The call has succeeded all the same. */
+static int bind_removed(const struct mount_edit *edit, struct mount_inode **ret_inode)
+{
+    const struct replica_version version = {.entry = edit->entry};
+    struct mount_found found;
+    mount_attributes_of_version(edit->mount, (struct replica_path){edit->text, strlen(edit->text)}, &version,
+                                &found);
+    found.seen = edit->mount->pictures;
+    return mount_attributes_errno(mount_inodes_bind(&edit->mount->inodes, edit->parent, edit->name,
+                                                    strlen(edit->name), &found, ret_inode));
+}
+
 /* What the kernel is told of what was made, or of why it was not. Errors: an errno. */
 static int show(const struct mount_edit *edit, int code, struct mount_inode **ret_inode,
                 struct fuse_entry_param *ret_entry)
@@ -112,6 +124,8 @@ static int show(const struct mount_edit *edit, int code, struct mount_inode **re
     if (error != 0)
         return error;
     error = mount_lookup_in(edit->mount, edit->parent, edit->name, ret_inode);
+    if (error == ENOENT && edit->mount->options.shared)
+        error = bind_removed(edit, ret_inode);
     if (error == 0)
         mount_attributes_entry(edit->mount, *ret_inode, edit->name, mount_cache_term(edit->mount), ret_entry);
     return error;
@@ -205,13 +219,16 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
         rv = mount_file_open(edit->mount, inode, is_writer);
     else
         mount_file_adopt(edit->mount, inode, &edit->file, is_writer);
+    if (rv == REPLICA_E_STALE && edit->file == NULL /* bind_removed */ &&
+        (rv = node_files_open(node_get_files(edit->mount->node), &edit->mount->origin, &edit->entry,
+                              &edit->file)) == 0)
+        mount_file_adopt(edit->mount, inode, &edit->file, is_writer);
     edit->info.fh = edit->request;
     edit->info.keep_cache = 1;
     edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
-    if (rv == 0 && edit->mount->options.shared && edit->is_data &&
-        mount_shared_files_begin_write(
-            edit->mount, inode, edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_APPEND) == 0)
-        mount_shared_files_end_write(edit->mount, inode);
+    if (rv == 0 && edit->mount->options.shared && edit->is_data)
+        mount_shared_files_adopt(edit->mount, inode,
+                                 edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_APPEND);
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
 }
 

@@ -2,10 +2,12 @@
  * one meanwhile keeps it. Readers take some time to make, so each picture has those that were used and may be used again. */
 #include "fs/mount/cache.h"
 #include "fs/mount/grow.h"
+#include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/versions.h"
 
 #include "replica/error.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -45,6 +47,7 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
         if (snapshot != mount->snapshot)
             mount_grow_show(mount, snapshot);
         mount_intent_resolve(mount, true);
+        mount_shared_change_show(mount);
     }
     pthread_mutex_unlock(&mount->lock);
     mount->snapshot = snapshot;
@@ -78,6 +81,8 @@ int mount_picture_publish(struct node_mount *mount)
     assert(mounts_is_on_loop(mount));
     if (view == NULL)
         return REPLICA_E_NOTFOUND;
+    if (replica_view_shared_is_tentative(view) && mount->picture != NULL) /* The change may be undone. */
+        return 0;
     picture = new_picture(mount, view, mount->pictures + 1);
     if (picture == NULL)
         return REPLICA_E_NOMEM;

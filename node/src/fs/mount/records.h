@@ -27,6 +27,7 @@ enum mount_record_kind {
     RECORD_REQUEST = 40,  /* record_request, and the request itself if the next node must replay it */
     RECORD_REPLY = 41,    /* uint64 request */
     RECORD_STRIKES = 42,  /* record_strikes, after the RECORD_REQUEST */
+    RECORD_COMMIT = 43,   /* record_commit, after the RECORD_REQUEST; only in shared mounts */
     RECORD_INTENT = 50,   /* record_intent, name, 0, new name, 0 */
     RECORD_RESOLVED = 51, /* empty: the last intent was applied or abandoned */
 };
@@ -49,6 +50,7 @@ enum record_inode_flag {
     RECORD_HAS_OLD_PAGES = 16,
     RECORD_IS_RETAINED = 32,
     RECORD_IS_NEWEST = 64, /* of a lineage */
+    RECORD_IS_OVERWRITTEN = 128,
 };
 
 /* The fields are those of struct mount_inode. The record omits trailing zero words, so rare fields come last. */
@@ -105,6 +107,12 @@ struct record_request {
 /* crash.h */
 struct record_strikes {
     uint64_t id, strikes;
+};
+
+/* The commit that has a request's change, and the argument of its intent (shared_change.c). */
+struct record_commit {
+    uint64_t id, argument;
+    struct replica_id commit;
 };
 
 /* intent.h. Inodes that a kind does not use are 0. */

@@ -17,6 +17,7 @@ struct request {
     bool is_applied, is_restored;
     bool survives_crash; /* The journal has its bytes from the start. */
     uint64_t strikes;
+    struct record_commit commit; /* Its id is 0 if there is none. */
     struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
 };
 
@@ -60,6 +61,9 @@ static void append_request(struct node_mount *mount, const struct request *reque
                          bytes_n);
     if (request->strikes > 0)
         mount_journal_append(&mount->inodes.journal, RECORD_STRIKES, &strikes, sizeof strikes, NULL, 0);
+    if (request->commit.id != 0)
+        mount_journal_append(&mount->inodes.journal, RECORD_COMMIT, &request->commit, sizeof request->commit,
+                             NULL, 0);
 }
 
 static void remove_request(struct node_mount *mount, struct request *request)
@@ -133,6 +137,31 @@ bool mount_requests_is_applied(struct node_mount *mount, uint64_t id)
     is_applied = request != NULL && request->is_applied;
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_applied;
+}
+
+void mount_requests_set_commit(struct node_mount *mount, const struct record_commit *commit)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = find_or_add(mount, commit->id);
+    if (request != NULL) {
+        request->commit = *commit;
+        append_request(mount, request, 0);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_state_commit(mount);
+}
+
+struct record_commit mount_requests_commit(struct node_mount *mount, uint64_t id)
+{
+    const struct request *request;
+    struct record_commit commit = {0};
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = find_request(mount, id);
+    if (request != NULL)
+        commit = request->commit;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return commit;
 }
 
 void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes)
@@ -231,12 +260,25 @@ static int restore_strikes(struct node_mount *mount, struct mount_record *from)
     return 0;
 }
 
+static int restore_commit(struct node_mount *mount, struct mount_record *from)
+{
+    struct record_commit record;
+    struct request *request;
+    if (!mount_journal_shift(from, &record, sizeof record) || record.argument > MOUNT_TARGET_EXCHANGED ||
+        (request = find_request(mount, record.id)) == NULL)
+        return REPLICA_E_CORRUPT;
+    request->commit = record;
+    return 0;
+}
+
 int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
 {
     struct record_request record = {0};
     struct request *request;
     if (from->kind == RECORD_STRIKES)
         return restore_strikes(mount, from);
+    if (from->kind == RECORD_COMMIT)
+        return restore_commit(mount, from);
     if (!mount_journal_shift(from, &record, from->kind == RECORD_REPLY ? sizeof record.id : sizeof record) ||
         record.id != mount_requests_id(record.id) || (from->size > 0 && !is_whole_request(*from, record.id)))
         return REPLICA_E_CORRUPT;

@@ -34,6 +34,10 @@ void mount_requests_end(struct node_mount *mount, uint64_t id);
 void mount_requests_set_applied(struct node_mount *mount, uint64_t id);
 bool mount_requests_is_applied(struct node_mount *mount, uint64_t id);
 
+/* Setting it commits the journal. The commit is zero if none was set. */
+void mount_requests_set_commit(struct node_mount *mount, const struct record_commit *commit);
+struct record_commit mount_requests_commit(struct node_mount *mount, uint64_t id);
+
 /* crash.h. Setting them commits the journal. A request that has its reply has none. */
 void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes);
 uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id);

@@ -368,6 +368,8 @@ static int make_session(struct node_mount *mount)
     char *arguments[] = {program, flag, options, NULL};
     struct fuse_args args = FUSE_ARGS_INIT(3, arguments);
     struct fuse_lowlevel_ops operations = OPERATIONS;
+    if (mount->options.shared && (mount->shared.recent = mount_shared_recent_new()) == NULL)
+        return REPLICA_E_NOMEM;
     if (mount->options.shared)
         mount_shared_calls_install(&operations);
     snprintf(options, sizeof options, "fsname=remora:%s,subtype=remora,default_permissions%s%s",

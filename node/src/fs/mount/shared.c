@@ -6,6 +6,7 @@
 #include "gossip/member.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/view_shared.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -100,14 +101,14 @@ static void on_refreshed(void *context, int code, const uint8_t *result, size_t 
 
 void mount_shared_refresh(struct node_mount *mount, struct mount_shared_waiter *waiter)
 {
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
-                                                .mode = GOSSIP_RELOAD_QUORUM,
-                                                .view = mount->origin.view,
-                                                .volume = mount->origin.volume,
-                                                .timeout_ms = mounts_read_timeout_ms(mount)};
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_REFRESH, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
     waiter->mount = mount;
     mount->shared.refreshed_ms = node_now_ms();
-    node_request(mount->node, &request, on_refreshed, waiter);
+    if (mount->mounts->is_stopped)
+        waiter->done(waiter, REPLICA_E_CANCELLED);
+    else
+        node_request(mount->node, &request, on_refreshed, waiter);
 }
 
 static void end_poll(struct mount_shared_waiter *waiter, int code)
@@ -162,6 +163,9 @@ void mount_shared_stepped(struct node_mount *mount)
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     struct dating dating = {.visitor = {.visit = date_directory, .context = &dating}, .mount = mount};
     if (view == NULL)
+        return;
+    mount_shared_change_stepped(mount, view);
+    if (replica_view_shared_is_tentative(view))
         return;
     if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &dating.visitor))
         mount_inodes_names_reloaded(&mount->inodes, NULL, 0);

@@ -5,6 +5,8 @@
  *   shared_calls.c   the kernel's requests that wait for a refresh or a commit
  *   shared_change.c  changes of names and attributes, which are committed before their reply
  *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
+ *   shared_append.c  merging appends
+ *   shared_recent.c  what was looked up a moment ago
  *
  * Reading. The kernel may cache no names and no attributes, so nothing has to be invalidated. It checks the permissions of a
  * directory before it looks up, lists or changes a name there, and asks for the directory's attributes each time. That
@@ -61,16 +63,38 @@ static inline bool mount_shared_bypasses_cache(const struct node_mount *mount,
 
 /* shared_calls.c; any thread */
 void mount_shared_calls_install(struct fuse_lowlevel_ops *operations);
-/* `req` is a lookup that has found the inode. */
-void mount_shared_calls_note_lookup(fuse_req_t req, struct mount_inode *inode);
 /* Commits the inode's file, and then calls `reply` on the loop, or fails the request. */
 void mount_shared_calls_publish(fuse_req_t req, struct mount_inode *inode,
                                 void (*reply)(struct node_mount *mount, fuse_req_t req,
                                               struct mount_inode *inode));
 
+/* shared_recent.c; any thread */
+struct mount_recent *mount_shared_recent_new(void); /* For free(3). NULL: no memory. */
+/* `req` is a lookup that has found the inode. */
+void mount_shared_recent_note_lookup(fuse_req_t req, const struct mount_inode *inode);
+/* Whether the last lookup of the request's thread has found the inode. It is true only once. */
+bool mount_shared_recent_take_lookup(fuse_req_t req, const struct mount_inode *inode);
+/* bytes: as in mount_found. */
+void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
+                                   const struct replica_entry *entry);
+/* Gives `version` the inode's bytes, size and mtime, unless they have been forgotten. */
+bool mount_shared_recent_find_file(struct node_mount *mount, const struct mount_inode *inode,
+                                   struct replica_version *version);
+
 /* shared_change.c */
 /* Takes the edit, and ends it once it is committed. */
 void mount_shared_change_begin(struct mount_edit *edit);
+/* After each step of the view, and before its picture is taken. */
+void mount_shared_change_stepped(struct node_mount *mount, const struct replica_view *view);
+/* With mount->lock held, while a picture is published: the inodes follow the changes that have been committed. */
+void mount_shared_change_show(struct node_mount *mount);
+
+/* shared_append.c */
+/* Moves what was appended to the inode's file onto the version that another node has committed. Errors: AGAIN (the file has
+ * changed meanwhile), MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. The
+ * caller keeps the mount and the inode. */
+void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
+                               struct mount_shared_waiter *waiter);
 
 /* shared_files.c */
 enum mount_write {
@@ -83,8 +107,10 @@ enum mount_write {
 int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode,
                                    enum mount_write kind);
 void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *inode);
-/* The file was open for writing when the last node ended. */
-void mount_shared_files_restore(struct node_mount *mount, struct mount_inode *inode);
+/* The view may have an uncommitted version of the file, because it was just created, or was open when the last node ended. */
+void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind);
+/* Whether the file's uncommitted appends hide a version that another node has committed. */
+bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode);
 /* Any thread. Whether the file has uncommitted changes. Unless is_urgent, those that a close will commit do not count. */
 bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inode *inode, bool is_urgent);
 /* Ends when all that was written to the file before this call is committed. The caller keeps the mount and the inode. */

@@ -72,17 +72,6 @@ static void start_publish(struct mount_wait *wait)
 
 /* Attributes */
 
-/* A thread outside the mount's PID namespace has the id 0. */
-static pid_t thread_of(fuse_req_t req)
-{
-    return fuse_req_ctx(req)->pid != 0 ? fuse_req_ctx(req)->pid : -1;
-}
-
-void mount_shared_calls_note_lookup(fuse_req_t req, struct mount_inode *inode)
-{
-    atomic_store_explicit(&inode->looked_up_by, thread_of(req), memory_order_relaxed);
-}
-
 /* A file that another node has removed has no links, as after unlink(2). */
 static void send_attributes(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, int code)
 {
@@ -107,7 +96,11 @@ static void resume_getattr(struct call *call)
 
 static void start_getattr(struct mount_wait *wait)
 {
-    resume_getattr((struct call *)wait);
+    struct call *call = (struct call *)wait;
+    if (mount_shared_files_is_hiding(wait->mount, call->inode))
+        start_publish(wait);
+    else
+        resume_getattr(call);
 }
 
 /* The stat or open of a path has had its refresh in the directory, which fstat(2) has not. The kernel also asks when a read
@@ -115,15 +108,14 @@ static void start_getattr(struct mount_wait *wait)
 static bool needs_refresh(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    pid_t thread = thread_of(req);
+    const bool is_looked_up = mount_shared_recent_take_lookup(req, inode);
     bool is_directory;
     pthread_mutex_lock(&mount->inodes.lock);
     is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     pthread_mutex_unlock(&mount->inodes.lock);
     if (is_directory)
         return true;
-    if (atomic_compare_exchange_strong(&inode->looked_up_by, &thread, 0) ||
-        inode->standing == MOUNT_UNLINKED || mount_shared_files_is_due(mount, inode, true))
+    if (is_looked_up || inode->standing == MOUNT_UNLINKED || mount_shared_files_is_due(mount, inode, true))
         return false;
     if (info != NULL)
         mount_shared_poll(mount);
@@ -142,7 +134,8 @@ static void on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info 
     }
     if (needs_refresh(req, inode, info))
         begin_call(req, number, &call, start_refresh);
-    else if ((rv = mount_lookup_at(mount, inode, NULL)) == 0 && inode->is_behind)
+    else if ((rv = mount_lookup_at(mount, inode, NULL)) == 0 &&
+             (inode->is_behind || (info == NULL && mount_shared_files_is_due(mount, inode, true))))
         begin_call(req, number, &call, start_getattr);
     else /* A name that was found a moment ago had its link then. */
         send_attributes(mount, req, inode, rv == REPLICA_E_STALE ? 0 : rv);

@@ -1,34 +1,110 @@
-/* Changes of names and attributes in a shared mount. Each is committed before its reply. */
+/* Changes of names and attributes in a shared mount. Each is committed before its reply (GOSSIP_PEER_CHANGE).
+ *
+ * The core may run an edit several times, and undo it. No picture is taken meanwhile, so programs never see that, and the
+ * inodes follow only with the picture that shows the committed change.
+ *
+ * If the node ends before the reply, the kernel sends the request to the next one. The journal has the id of the commit, by
+ * which that node tells whether the change has happened. */
 #include "fs/mount/edit.h"
 #include "fs/mount/interrupt.h"
+#include "fs/mount/requests.h"
 #include "fs/mount/shared.h"
 
 #include "replica/error.h"
+#include "replica/view_shared.h"
+#include "replica/volume.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 struct change {
     struct mount_wait wait;
+    struct replica_link link; /* among mount->shared.tentative */
     struct mount_edit *edit;
-    int edit_code; /* of its last run */
+    struct record_commit earlier; /* of the last node */
+    struct replica_id commit;     /* that was last saved */
+    int edit_code;                /* of the last run */
+    bool is_committed;
 };
 
+static bool has_happened(const struct change *change)
+{
+    const struct node_mount *mount = change->wait.mount;
+    const struct replica_volume *volume =
+        change->earlier.id == 0 ? NULL
+                                : gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume);
+    struct replica_dot dot;
+    return volume != NULL && replica_volume_find(volume, &change->earlier.commit,
+                                                 &replica_volume_state(volume)->applied, &dot) == 0;
+}
+
+/* An edit that has returned AGAIN is half done, so an interrupt does not end it. It does not use its request any more. */
 static int run_change(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct change *change = context;
-    change->edit_code = change->wait.req == NULL ? EINTR : change->edit->run(change->edit, view, log);
+    struct mount_edit *edit = change->edit;
+    replica_list_remove(&edit->mount->shared.tentative, &change->link);
+    if (change->edit_code != REPLICA_E_AGAIN && has_happened(change)) {
+        edit->argument = change->earlier.argument;
+        change->edit_code = 0;
+    } else if (change->edit_code != REPLICA_E_AGAIN && change->wait.req == NULL) {
+        change->edit_code = EINTR;
+    } else {
+        change->edit_code = edit->run(edit, view, log);
+    }
     if (change->edit_code == 0)
-        mount_edit_declare_intent(change->edit);
+        replica_list_append(&edit->mount->shared.tentative, &change->link);
     return change->edit_code;
 }
 
+static void save_commit(struct change *change, const struct replica_id *commit)
+{
+    const struct mount_edit *edit = change->edit;
+    if (change->wait.req == NULL || edit->intent == MOUNT_INTENT_NONE ||
+        replica_id_equal(&change->commit, commit) || has_happened(change))
+        return;
+    change->commit = *commit;
+    mount_requests_set_commit(
+        edit->mount,
+        &(struct record_commit){.id = edit->request, .argument = edit->argument, .commit = *commit});
+}
+
+void mount_shared_change_stepped(struct node_mount *mount, const struct replica_view *view)
+{
+    const struct replica_view_info *info = replica_view_info(view);
+    const bool is_kept = replica_view_shared_kept(view) != mount->shared.kept;
+    mount->shared.kept = replica_view_shared_kept(view);
+    REPLICA_LIST_EACH (struct change, change, &mount->shared.tentative, link) {
+        change->is_committed |= is_kept;
+        if (!replica_view_shared_is_tentative(view) && !change->is_committed)
+            replica_list_remove(&mount->shared.tentative, &change->link);
+        else if (info->commit != REPLICA_COMMIT_NONE && !change->is_committed)
+            save_commit(change, &info->commit_id);
+    }
+}
+
+void mount_shared_change_show(struct node_mount *mount)
+{
+    REPLICA_LIST_EACH (struct change, change, &mount->shared.tentative, link) {
+        struct record_intent intent = mount_edit_intent(change->edit);
+        if (!change->is_committed)
+            continue;
+        replica_list_remove(&mount->shared.tentative, &change->link);
+        if (change->wait.req == NULL) /* It has had its reply. */
+            intent.request = 0;
+        if (intent.kind != MOUNT_INTENT_NONE)
+            mount_intent_apply(mount, &intent, change->edit->name, change->edit->new_name);
+    }
+}
+
+/* After an unknown outcome, the inodes learn of the change as of another node's. */
 static void on_changed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct change *change = context;
     struct mount_edit *edit = change->edit;
     if (!final)
         return;
+    replica_list_remove(&edit->mount->shared.tentative, &change->link);
     if (code != change->edit_code)
         mount_shared_report(edit->mount, edit->text, code, result, n);
     if (mount_wait_take(&change->wait) != NULL)
@@ -38,23 +114,18 @@ static void on_changed(void *context, int code, const uint8_t *result, size_t n,
     free(change);
 }
 
-static void on_edited(void *context, int code, const uint8_t *result, size_t n, bool final)
-{
-    struct change *change = context;
-    struct node_mount *mount = change->wait.mount;
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
-    if (final && code == 0)
-        node_request(mount->node, &request, on_changed, change);
-    else
-        on_changed(change, code, result, n, final);
-}
-
 static void start_change(struct mount_wait *wait)
 {
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_VIEW_EDIT, .view = wait->mount->origin.view, .edit = run_change, .context = wait};
-    node_request(wait->mount->node, &request, on_edited, wait);
+    struct node_mount *mount = wait->mount;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_CHANGE,
+                                                .view = mount->origin.view,
+                                                .timeout_ms = mounts_read_timeout_ms(mount),
+                                                .edit = run_change,
+                                                .context = wait};
+    if (mount->mounts->is_stopped)
+        on_changed(wait, REPLICA_E_CANCELLED, NULL, 0, true);
+    else
+        node_request(mount->node, &request, on_changed, wait);
 }
 
 void mount_shared_change_begin(struct mount_edit *edit)
@@ -66,5 +137,7 @@ void mount_shared_change_begin(struct mount_edit *edit)
         return;
     }
     *change = (struct change){.edit = edit};
+    if (edit->intent != MOUNT_INTENT_NONE)
+        change->earlier = mount_requests_commit(edit->mount, edit->request);
     mount_wait_begin(&change->wait, edit->req, start_change);
 }

@@ -10,11 +10,14 @@
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
+#include "replica/view_select.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
+
+#define MERGES_MAX 1000 /* for one commit. Each lost race is another node's progress. */
 
 struct mount_unpublished {
     struct replica_link link;
@@ -23,12 +26,13 @@ struct mount_unpublished {
     /* Under the lock of inodes */
     uint64_t writes_begun, writes_ended;
     uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
-    bool only_appends;
     /* Loop only */
     bool is_committing;
     uint64_t writes_taken; /* that had ended when the commit began */
     struct replica_list waiters, next_waiters;
-    char *text; /* of the path, during a commit */
+    char *text;      /* of the path, during a commit */
+    unsigned merges; /* for that commit */
+    struct mount_shared_waiter merge;
 };
 
 /* Writes */
@@ -39,8 +43,7 @@ static struct mount_unpublished *add_file(struct node_mount *mount, struct mount
     struct mount_unpublished *file = malloc(sizeof *file);
     if (file == NULL)
         return NULL;
-    *file = (struct mount_unpublished){
-        .mount = mount, .inode = inode, .since_ms = node_now_ms(), .only_appends = true};
+    *file = (struct mount_unpublished){.mount = mount, .inode = inode, .since_ms = node_now_ms()};
     replica_list_append(&mount->shared.unpublished, &file->link);
     inode->unpublished = file;
     inode->users++;
@@ -57,9 +60,11 @@ int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode 
         rv = REPLICA_E_NOTFOUND;
     else if (file == NULL && (file = add_file(mount, inode)) == NULL)
         rv = REPLICA_E_NOMEM;
-    if (rv == 0) {
+    if (rv == 0)
         file->writes_begun++;
-        file->only_appends &= kind != MOUNT_WRITE_DATA;
+    if (rv == 0 && kind == MOUNT_WRITE_DATA && !inode->is_overwritten) {
+        inode->is_overwritten = true;
+        mount_inodes_saved_update(&mount->inodes, inode);
     }
     pthread_mutex_unlock(&mount->inodes.lock);
     return rv;
@@ -74,10 +79,37 @@ void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-void mount_shared_files_restore(struct node_mount *mount, struct mount_inode *inode)
+/* Without memory, a sweep commits the file. */
+void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind)
 {
-    if (mount_shared_files_begin_write(mount, inode, MOUNT_WRITE_DATA) == 0)
-        mount_shared_files_end_write(mount, inode);
+    if (mount_shared_files_begin_write(mount, inode, kind) != 0)
+        return;
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->may_merge = inode->found.draft || inode->found.apply_seq == 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_shared_files_end_write(mount, inode);
+}
+
+static bool only_appends(struct node_mount *mount, const struct mount_inode *inode)
+{
+    bool appends;
+    pthread_mutex_lock(&mount->inodes.lock);
+    appends = inode->unpublished != NULL && !inode->is_overwritten;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return appends;
+}
+
+/* Other writes hide nothing that will last, because they win when the file is closed. */
+bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    if (view == NULL || !only_appends(mount, inode) ||
+        mount_lookup_locate(mount, inode, NULL, text, &path) != 0)
+        return false;
+    const int rv = replica_view_select_base(view, path, NULL);
+    return rv == 0 || rv == REPLICA_E_BUSY;
 }
 
 bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inode *inode, bool is_urgent)
@@ -92,6 +124,7 @@ bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inod
 /* Commits */
 
 static void begin_commit(struct mount_unpublished *file);
+static void request_commit(struct mount_unpublished *file, bool may_merge);
 
 /* Returns true if the file has been freed. */
 static bool forget_if_clean(struct mount_unpublished *file)
@@ -103,6 +136,8 @@ static bool forget_if_clean(struct mount_unpublished *file)
     if (is_clean) {
         replica_list_remove(&file->mount->shared.unpublished, &file->link);
         file->inode->unpublished = NULL;
+        file->inode->is_overwritten = file->inode->may_merge = false;
+        mount_inodes_saved_update(inodes, file->inode);
     }
     pthread_mutex_unlock(&inodes->lock);
     if (is_clean) {
@@ -138,26 +173,61 @@ static void end_commit(struct mount_unpublished *file, int code)
     mounts_let_go(mount);
 }
 
+static void fail_commit(struct mount_unpublished *file, int code, const uint8_t *result, size_t n)
+{
+    mount_shared_report(file->mount, file->text, code, result, n);
+    end_commit(file, code);
+}
+
+/* If the appends cannot be merged, they win, and the commit reports the other version as lost. */
+static void on_merged(struct mount_shared_waiter *waiter, int code)
+{
+    struct mount_unpublished *file = waiter->context;
+    if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
+        request_commit(file, code != REPLICA_E_MISMATCH);
+    else
+        fail_commit(file, code, NULL, 0);
+}
+
 static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct mount_unpublished *file = context;
     if (!final)
         return;
-    mount_shared_report(file->mount, file->text, code, result, n);
-    end_commit(file, code);
+    if (code == 0) {
+        end_commit(file, 0);
+    } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
+        file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
+        mount_shared_append_merge(file->mount, file->inode, &file->merge);
+    } else {
+        fail_commit(file, code, result, n);
+    }
 }
 
-/* A file that has no name any more has nothing to commit. Its writes have failed, or end with it. */
-static void request_commit(struct mount_unpublished *file)
+/* If another node has removed the file or its directory, the view has the writes under the last name. If even that is
+ * unknown, all files are committed. */
+static void request_commit(struct mount_unpublished *file, bool may_merge)
 {
     struct node_mount *mount = file->mount;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
-    int rv = mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
+                                          .view = mount->origin.view,
+                                          .timeout_ms = mounts_read_timeout_ms(mount),
+                                          .appends = may_merge && only_appends(mount, file->inode)};
+    int rv = mount->mounts->is_stopped
+                 ? REPLICA_E_CANCELLED
+                 : mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
+    if (rv == REPLICA_E_STALE) {
+        request.appends = false;
+        rv = mount_inodes_path(&mount->inodes, file->inode, NULL, file->text, &request.path);
+    }
+    if (rv == REPLICA_E_STALE) {
+        request.path = (struct replica_path){strcpy(file->text, ""), 0};
+        rv = 0;
+    }
     if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
-        end_commit(file, rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE ? 0 : rv);
+        end_commit(file, rv == REPLICA_E_NOTFOUND /* It was unlinked here. */ ? 0 : rv);
 }
 
 static void begin_commit(struct mount_unpublished *file)
@@ -165,6 +235,7 @@ static void begin_commit(struct mount_unpublished *file)
     struct node_mount *mount = file->mount;
     assert(!file->is_committing);
     file->is_committing = true;
+    file->merges = 0;
     file->waiters = file->next_waiters;
     file->next_waiters = (struct replica_list){0};
     pthread_mutex_lock(&mount->inodes.lock);
@@ -176,7 +247,7 @@ static void begin_commit(struct mount_unpublished *file)
     if (file->text == NULL)
         end_commit(file, REPLICA_E_NOMEM);
     else
-        request_commit(file);
+        request_commit(file, true);
 }
 
 void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
@@ -204,7 +275,7 @@ static bool is_idle(const struct mount_unpublished *file, uint64_t now_ms)
     if (file->is_committing ||
         file->since_ms + (file->inode->writers > 0 || file->writes_taken > 0 ? IDLE_MS : 0) >= now_ms)
         return false;
-    return file->inode->writers == 0 || file->only_appends || file->written_ms + IDLE_MS < now_ms;
+    return file->inode->writers == 0 || !file->inode->is_overwritten || file->written_ms + IDLE_MS < now_ms;
 }
 
 static struct mount_unpublished *find_idle(struct node_mount *mount, uint64_t now_ms)
@@ -237,7 +308,7 @@ static void on_swept(void *context, int code, const uint8_t *result, size_t n, b
 static void sweep(struct node_mount *mount, uint64_t now_ms)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view};
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH, .view = mount->origin.view};
     bool has_writers;
     pthread_mutex_lock(&mount->inodes.lock);
     has_writers = mount->shared.unpublished.n > 0;

@@ -278,6 +278,7 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     case RECORD_REQUEST:
     case RECORD_REPLY:
     case RECORD_STRIKES:
+    case RECORD_COMMIT:
         return mount_requests_restore(mount, record);
     case RECORD_INTENT:
     case RECORD_RESOLVED:

@@ -13,23 +13,37 @@
 #include <fcntl.h>
 #include <linux/falloc.h>
 #include <stdlib.h>
-
-/* The kernel does not know what other nodes have appended. A write that the last node has made ends where the file does. */
-static void move_to_end(struct mount_change *change)
-{
-    struct node_file_times times;
-    node_files_look(change->file, &times);
-    if (times.size == change->offset || (change->is_resent && times.size == change->offset + change->n))
-        return;
-    change->offset = times.size;
-    change->is_moved = true;
-}
+#include <string.h>
 
 static int write_data(struct mount_change *change)
 {
-    if (change->appends)
-        move_to_end(change);
     return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
+}
+
+/* The kernel does not know what other nodes have appended. If the last node has made this write, the file ends with it. */
+static bool is_appended(const struct mount_change *change)
+{
+    struct node_file_times times;
+    char *tail = malloc((size_t)change->n);
+    size_t n = 0;
+    node_files_look(change->file, &times);
+    const bool is_there =
+        tail != NULL && times.size >= change->offset + change->n &&
+        node_file_read(change->file, tail, (size_t)change->n, times.size - change->n, &n) == 0 &&
+        n == change->n && memcmp(tail, change->data, n) == 0;
+    free(tail);
+    return is_there;
+}
+
+static int append_data(struct mount_change *change)
+{
+    const uint64_t expected = change->offset;
+    if (change->is_resent && is_appended(change))
+        return 0;
+    change->is_resent = false;
+    const int rv = node_file_append(change->file, change->data, (size_t)change->n, &change->offset);
+    change->is_moved |= change->offset != expected;
+    return rv;
 }
 
 static void written(struct mount_change *change, int code)
@@ -49,21 +63,22 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
 {
     struct mount_inode *inode = mount_file_inode(req, number);
     struct node_mount *mount = fuse_req_userdata(req);
-    const struct mount_change change = {
-        .mount = mount,
-        .req = req,
-        .inode = inode,
-        .appends = mount->options.shared && info->flags & O_APPEND && !info->writepage,
-        .is_direct = mount_shared_bypasses_cache(mount, info),
-        .is_resent = mount_is_resent,
-        .act = write_data,
-        .done = written,
-        .keep = UINT64_MAX,
-        .data = data,
-        .is_writeback = info->writepage,
-        .n = n,
-        .offset = (uint64_t)offset,
-        .takes_privileges = mount_takes_privileges && mount_change_has_privileges(mount, inode)};
+    const bool appends = mount->options.shared && info->flags & O_APPEND && !info->writepage;
+    const struct mount_change change = {.mount = mount,
+                                        .req = req,
+                                        .inode = inode,
+                                        .appends = appends,
+                                        .is_direct = mount_shared_bypasses_cache(mount, info),
+                                        .is_resent = mount_is_resent,
+                                        .act = appends ? append_data : write_data,
+                                        .done = written,
+                                        .keep = UINT64_MAX,
+                                        .data = data,
+                                        .is_writeback = info->writepage,
+                                        .n = n,
+                                        .offset = (uint64_t)offset,
+                                        .takes_privileges = mount_takes_privileges &&
+                                                            mount_change_has_privileges(mount, inode)};
     mount_defer_on_write(change.inode, info);
     mount_draft_change(&change);
 }

@@ -1,0 +1,272 @@
+/* Merges appends. *Our* file is its base and a tail, and *their* version has replaced that base. The merged file is their
+ * version and our tail:
+ *
+ *   begin ──▸ their version gets an unnamed draft ──▸ a worker copies the tail ──▸ an edit copies the rest, and names the draft
+ *
+ * Programs go on appending until the edit, which replaces our change in one step. A failure or a crash before that loses nothing. */
+#include "fs/files/file_source.h"
+#include "fs/mount/handles.h"
+#include "fs/mount/opened.h"
+#include "fs/mount/shared.h"
+#include "fs/mount/shown.h"
+#include "fs/mount/tracker.h"
+
+#include "replica/error.h"
+#include "replica/view_select.h"
+#include "replica/view_shared.h"
+
+#include <stdlib.h>
+
+#define BUFFER_SIZE (256u << 10)
+
+struct merge {
+    struct node_job job;
+    struct mount_shared_waiter *waiter;
+    struct mount_tracker tracker; /* of our file */
+    struct node_file_tracker nameless;
+    struct node_file_beginning beginning;
+    struct node_file *ours;    /* borrowed from the inode, which is kept open */
+    struct node_file *merged;  /* NULL: the tail is empty. */
+    struct replica_entry base; /* replica_view_select_base */
+    struct replica_version theirs;
+    uint64_t copied; /* bytes of the tail */
+    int code;
+    struct replica_path path;
+    char text[REPLICA_PATH_MAX + 1];
+};
+
+static void end_merge(struct merge *merge, int code)
+{
+    struct mount_shared_waiter *waiter = merge->waiter;
+    if (merge->merged != NULL)
+        node_files_release(&merge->merged);
+    if (merge->ours != NULL)
+        mount_file_close(waiter->mount, waiter->inode, false);
+    replica_version_close(&merge->theirs);
+    free(merge);
+    waiter->done(waiter, code);
+}
+
+static uint64_t size_of(struct node_file *file)
+{
+    struct node_file_times times;
+    node_files_look(file, &times);
+    return times.size;
+}
+
+/* Errors: MISMATCH (they are not both files, or the base is gone), AGAIN (there is nothing to merge now). */
+static int find_versions(struct merge *merge, struct replica_view *view, struct replica_entry *base,
+                         struct replica_version *theirs)
+{
+    int rv = mount_lookup_locate(merge->waiter->mount, merge->waiter->inode, NULL, merge->text, &merge->path);
+    if (rv == 0)
+        rv = replica_view_select_base(view, merge->path, base);
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE || rv == REPLICA_E_BUSY)
+        return REPLICA_E_AGAIN;
+    if (rv == 0)
+        rv = replica_view_shared_lookup_committed(view, merge->path, theirs);
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ||
+        (rv == 0 && (base->kind != REPLICA_KIND_FILE || theirs->entry.kind != REPLICA_KIND_FILE)))
+        return REPLICA_E_MISMATCH;
+    return rv;
+}
+
+/* Copying */
+
+/* Copies the tail up to its present end. */
+static int copy_tail(struct merge *merge)
+{
+    const uint64_t from = merge->base.size, to = merge->theirs.entry.size, end = size_of(merge->ours);
+    char *buffer = malloc(BUFFER_SIZE);
+    size_t n = 1;
+    int rv = buffer == NULL ? REPLICA_E_NOMEM : 0;
+    while (rv == 0 && n > 0 && from + merge->copied < end) {
+        rv = node_file_read(merge->ours, buffer, BUFFER_SIZE, from + merge->copied, &n);
+        if (rv == 0)
+            rv = node_file_write(merge->merged, buffer, n, to + merge->copied);
+        merge->copied += rv == 0 ? n : 0;
+    }
+    free(buffer);
+    return rv;
+}
+
+/* The edit */
+
+static bool is_overwritten(const struct merge *merge)
+{
+    bool overwritten;
+    pthread_mutex_lock(&merge->waiter->mount->inodes.lock);
+    overwritten = merge->waiter->inode->is_overwritten;
+    pthread_mutex_unlock(&merge->waiter->mount->inodes.lock);
+    return overwritten;
+}
+
+/* Attributes that were set here since the base stay. */
+static int keep_attributes(const struct merge *merge, struct replica_view *view, struct replica_entry *entry)
+{
+    const struct replica_entry *base = &merge->base;
+    struct replica_version ours = {0};
+    const int rv = replica_view_lookup(view, merge->path, &ours);
+    entry->mode = ours.entry.mode != base->mode ? ours.entry.mode : entry->mode;
+    entry->uid = ours.entry.uid != base->uid ? ours.entry.uid : entry->uid;
+    entry->gid = ours.entry.gid != base->gid ? ours.entry.gid : entry->gid;
+    replica_version_close(&ours);
+    return rv;
+}
+
+static int name_merged(struct merge *merge, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct node_file_tracker *tracker = &merge->tracker.base;
+    struct replica_entry *entry = &merge->theirs.entry;
+    struct replica_buffer xattrs = {0};
+    uint8_t unused[REPLICA_INLINE_MAX];
+    tracker->amend(tracker, merge->path, &merge->theirs, &xattrs);
+    node_file_source_get(merge->merged, unused, &entry->blob);
+    node_files_refresh(node_get_files(merge->waiter->mount->node), entry);
+    int rv = keep_attributes(merge, view, entry);
+    if (rv == 0)
+        rv = replica_view_shared_revert(view, merge->path, log);
+    if (rv == 0)
+        rv = replica_view_write(view, merge->path, entry, log);
+    if (rv == 0) {
+        tracker->named(tracker, entry->blob.draft);
+        node_file_take_over(merge->ours, merge->merged, view);
+    }
+    replica_buffer_close(&xattrs);
+    return rv;
+}
+
+/* AGAIN would repeat the edit, so BUSY stands for it. */
+static int run_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct merge *merge = context;
+    struct replica_version theirs = {0};
+    struct replica_entry base = {0};
+    int rv = find_versions(merge, view, &base, &theirs);
+    node_file_pause(merge->ours);
+    if (rv == 0 &&
+        (replica_stamp_compare(&theirs.stamp, &merge->theirs.stamp) != 0 || base.size != merge->base.size ||
+         is_overwritten(merge) || (merge->merged == NULL && size_of(merge->ours) != base.size)))
+        rv = REPLICA_E_AGAIN;
+    if (rv == 0 && merge->merged == NULL)
+        rv = replica_view_shared_revert(view, merge->path, log);
+    else if (rv == 0 && (rv = copy_tail(merge)) == 0)
+        rv = name_merged(merge, view, log);
+    replica_version_close(&theirs);
+    return rv == REPLICA_E_AGAIN ? REPLICA_E_BUSY : rv;
+}
+
+static void on_edited(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct merge *merge = context;
+    struct node_mount *mount = merge->waiter->mount;
+    (void)result;
+    (void)n;
+    if (!final)
+        return;
+    if (code == 0) {
+        (void)mount_shared_files_catch_up(mount, merge->waiter->inode);
+        mount_handles_update_source(mount, merge->waiter->inode);
+        mount_pages_drop(mount, merge->waiter->inode);
+    }
+    end_merge(merge, code == REPLICA_E_BUSY ? REPLICA_E_AGAIN : code);
+}
+
+static void request_edit(struct merge *merge, int code)
+{
+    struct node_mount *mount = merge->waiter->mount;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = mount->origin.view, .edit = run_edit, .context = merge};
+    if (code != 0 || mount->mounts->is_stopped)
+        end_merge(merge, code != 0 ? code : REPLICA_E_CANCELLED);
+    else
+        node_request(mount->node, &request, on_edited, merge);
+}
+
+/* Before the edit */
+
+static void run_copy(struct node_job *job)
+{
+    struct merge *merge = (struct merge *)job;
+    merge->code = copy_tail(merge);
+}
+
+static void on_copied(struct node_job *job)
+{
+    request_edit((struct merge *)job, ((struct merge *)job)->code);
+}
+
+static void on_draft(struct node_file_beginning *beginning, int code)
+{
+    struct merge *merge = beginning->context;
+    struct node_workers *workers = node_get_workers(merge->waiter->mount->node);
+    merge->job = (struct node_job){.run = run_copy, .done = on_copied};
+    if (code != 0 || workers == NULL)
+        end_merge(merge, code != 0 ? code : REPLICA_E_CANCELLED);
+    else
+        node_workers_submit(workers, &merge->job);
+}
+
+static int locate_nowhere(struct node_file_tracker *tracker, char *ret_text, struct replica_path *ret_path)
+{
+    (void)tracker;
+    *ret_path = (struct replica_path){strcpy(ret_text, ""), 0};
+    return REPLICA_E_NOTFOUND;
+}
+
+static int begin_draft(struct merge *merge)
+{
+    struct node_mount *mount = merge->waiter->mount;
+    const int rv =
+        node_files_open(node_get_files(mount->node), &mount->origin, &merge->theirs.entry, &merge->merged);
+    if (rv != 0)
+        return rv;
+    merge->nameless = (struct node_file_tracker){.locate = locate_nowhere};
+    merge->beginning = (struct node_file_beginning){.file = merge->merged,
+                                                    .tracker = &merge->nameless,
+                                                    .keep = UINT64_MAX,
+                                                    .offset = merge->theirs.entry.size,
+                                                    .n = size_of(merge->ours) - merge->base.size,
+                                                    .timeout_ms = mounts_read_timeout_ms(mount),
+                                                    .done = on_draft,
+                                                    .context = merge};
+    node_file_begin(&merge->beginning);
+    return 0;
+}
+
+static int begin_merge(struct merge *merge, struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    int rv = view == NULL || mount->mounts->is_stopped
+                 ? REPLICA_E_CANCELLED
+                 : find_versions(merge, view, &merge->base, &merge->theirs);
+    if (rv == 0)
+        rv = mount_file_open(mount, inode, false);
+    if (rv != 0)
+        return rv;
+    merge->ours = inode->file;
+    mount_tracker_init(&merge->tracker, mount, inode);
+    if (size_of(merge->ours) < merge->base.size)
+        return REPLICA_E_MISMATCH;
+    if (size_of(merge->ours) > merge->base.size)
+        return begin_draft(merge);
+    request_edit(merge, 0);
+    return 0;
+}
+
+void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
+                               struct mount_shared_waiter *waiter)
+{
+    struct merge *merge = calloc(1, sizeof *merge);
+    int rv;
+    if (merge == NULL) {
+        waiter->done(waiter, REPLICA_E_NOMEM);
+        return;
+    }
+    waiter->mount = mount;
+    waiter->inode = inode;
+    merge->waiter = waiter;
+    rv = begin_merge(merge, mount, inode);
+    if (rv != 0)
+        end_merge(merge, rv);
+}

@@ -1,0 +1,159 @@
+"""Programs on several nodes race for one name or one file in shared mounts."""
+import errno
+import os
+import sys
+import threading
+import unittest
+
+from remora import Threads, scale
+from shared_mounts import RENAME_NOREPLACE, SharedMounts, at_once, errno_of, read, rename2, write
+from test_mount import FUSE
+
+ROUNDS = scale(3, 200)
+
+
+class Races(SharedMounts):
+    def race(self, call):
+        """Calls call(top) on all nodes at the same time, and returns their errnos."""
+        barrier = threading.Barrier(len(self.tops))
+
+        def run(top):
+            barrier.wait()
+            return errno_of(call, top)
+
+        return at_once(run, self.tops)
+
+    def winner(self, call, lost=errno.EEXIST):
+        errors = self.race(call)
+        self.assertEqual(sorted(errors), [0, lost, lost], self.logs()[-3000:])
+        return self.tops[errors.index(0)]
+
+    def test_an_exclusive_creation_has_one_winner(self):
+        for top in self.tops:
+            write(f"{top}/{os.path.basename(top)}", top.encode())
+        for i in range(ROUNDS):
+            self.winner(lambda top: os.mkdir(f"{top}/d{i}"))
+            won = self.winner(lambda top: write(f"{top}/x{i}", top.encode(), "xb"))
+            self.assertEqual(read(f"{self.a}/x{i}"), won.encode())
+            won = self.winner(lambda top: os.symlink(top, f"{top}/s{i}"))
+            self.assertEqual(os.readlink(f"{self.b}/s{i}"), won)
+            won = self.winner(lambda top: os.link(f"{top}/{os.path.basename(top)}", f"{top}/l{i}"))
+            self.assertEqual(read(f"{self.c}/l{i}"), won.encode())
+
+    def test_a_loser_of_noreplace_keeps_its_file(self):
+        for i in range(ROUNDS):
+            held = {top: os.open(f"{top}/{os.path.basename(top)}", os.O_CREAT | os.O_WRONLY) for top in self.tops}
+            for top, fd in held.items():
+                os.pwrite(fd, top.encode(), 0)
+            won = self.winner(lambda top: rename2(f"{top}/{os.path.basename(top)}", f"{top}/r{i}", RENAME_NOREPLACE))
+            for top, fd in held.items():
+                os.pwrite(fd, b"!", 0)
+                os.close(fd)
+                self.assertEqual(read(f"{self.a}/{f'r{i}' if top == won else os.path.basename(top)}"), b"!" + top.encode()[1:])
+
+    def test_a_file_is_renamed_or_removed_once(self):
+        for i in range(ROUNDS):
+            write(f"{self.a}/f", b"data")
+            won = self.winner(lambda top: os.rename(f"{top}/f", f"{top}/{os.path.basename(top)}"), errno.ENOENT)
+            self.assertEqual(os.listdir(self.b), [os.path.basename(won)])
+            self.winner(lambda top: os.unlink(f"{top}/{os.path.basename(won)}"), errno.ENOENT)
+
+    def test_a_chmod_or_a_creation_does_not_erase_closed_data(self):
+        for i in range(ROUNDS):
+            creator = os.open(f"{self.b}/f{i}", os.O_CREAT | os.O_RDWR)
+            write(f"{self.a}/f{i}", b"first")
+            os.close(creator)
+            self.assertEqual([read(f"{top}/f{i}") for top in self.tops], [b"first"] * 3)
+            calls = {self.a: lambda path: write(path, b"second"), self.b: lambda path: os.chmod(path, 0o600),
+                     self.c: lambda path: os.close(os.open(path, os.O_CREAT | os.O_WRONLY))}
+            self.assertEqual(self.race(lambda top: calls[top](f"{top}/f{i}")), [0, 0, 0])
+            self.assertEqual((read(f"{self.c}/f{i}"), os.stat(f"{self.c}/f{i}").st_mode & 0o777), (b"second", 0o600))
+
+    def test_an_open_creation_does_not_hide_closed_data(self):
+        held = self.open(f"{self.b}/log", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+        os.write(held, b"b\n")
+        write(f"{self.a}/log", b"a\n", "ab")
+        self.assertEqual(read(f"{self.b}/log"), b"a\nb\n")
+        os.write(held, b"B\n")
+        os.close(held)
+        self.assertEqual(read(f"{self.c}/log"), b"a\nb\nB\n")
+
+    def test_readers_of_a_file_that_is_replaced_get_whole_versions(self):
+        def reader(stop):
+            last = 0
+            while not stop.is_set():
+                data = read(f"{self.b}/latest")
+                self.assertEqual(data, data[:1] * (1 + data[0] * 37))
+                self.assertGreaterEqual(data[0], last)
+                last = data[0]
+
+        write(f"{self.a}/latest", b"\0")
+        with Threads(*[reader] * 4):
+            for i in range(1, scale(15, 256)):
+                write(f"{self.a}/new", bytes([i]) * (1 + i * 37))
+                os.rename(f"{self.a}/new", f"{self.a}/latest")
+
+    def test_appends_to_one_log_merge(self):
+        """One node opens the log for each line, one syncs each line, and one only closes it at the end."""
+        def lines(top):
+            return [f"{top} {i} {'x' * (i * 997 % 5000)}\n".encode() for i in range(4 * ROUNDS)]
+
+        def log(top):
+            with open(f"{top}/log", "ab", buffering=0) as file:
+                for line in lines(top):
+                    if top == self.a:
+                        write(f"{top}/log", line, "ab")
+                    else:
+                        file.write(line)
+                    if top == self.b:
+                        os.fsync(file.fileno())
+
+        self.assertEqual(self.race(log), [0, 0, 0])
+        for reader in self.tops:
+            found = read(f"{reader}/log").splitlines(keepends=True)
+            self.assertEqual(len(found), 3 * 4 * ROUNDS)
+            for top in self.tops:
+                self.assertTrue([line for line in found if line.startswith(top.encode())] == lines(top))
+
+    def test_a_large_append_merges_into_a_large_file(self):
+        base, first, second = (os.urandom(n) for n in (2500000, 1000, 3000000))
+        write(f"{self.a}/f", base)
+        held = self.open(f"{self.b}/f", os.O_RDWR | os.O_APPEND)
+        os.write(held, second)
+        write(f"{self.a}/f", first, "ab")
+        os.fsync(held)
+        self.assertTrue(read(f"{self.c}/f") == os.pread(held, 1 << 23, 0) == base + first + second)
+
+    def test_the_last_close_wins_and_the_loss_is_reported(self):
+        first, last = (self.open(f"{top}/config", os.O_CREAT | os.O_WRONLY | os.O_TRUNC) for top in (self.a, self.b))
+        for fd, data in (first, b"first"), (last, b"last"):
+            os.write(fd, data)
+            os.fsync(fd)
+        self.assertEqual(read(f"{self.a}/config"), b"last")
+        self.assertRegex(self.cluster[2].tail(), rf'version_lost volume={self.volume} .*path="config"')
+        os.pwrite(first, b"L", 0)
+        os.close(first)
+        self.assertEqual(read(f"{self.c}/config"), b"Last")
+
+    def test_a_close_commits_no_file_that_is_still_being_written(self):
+        large = self.open(f"{self.a}/large", os.O_CREAT | os.O_WRONLY)
+        os.write(large, bytes(1 << 20))
+        os.close(os.open(f"{self.a}/large", os.O_RDONLY))
+        write(f"{self.a}/small", b"x")
+        os.mkdir(f"{self.a}/d")
+        self.assertEqual(sorted(os.listdir(self.b)), ["d", "small"])
+
+    def test_threads_in_different_directories_share_commits(self):
+        for i in range(16):
+            os.mkdir(f"{self.a}/{i}")
+        before = self.commits()
+        at_once(lambda i: [write(f"{self.a}/{i}/{k}", b"x") for k in range(5)], range(16))
+        self.assertEqual([len(os.listdir(f"{self.b}/{i}")) for i in range(16)], [5] * 16)
+        self.assertLess(self.commits() - before, 16 * 5 // 2)
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

@@ -36,7 +36,7 @@ csi:
   driver: "" # The name of the CSIDriver. The default is RELEASE.csi.
   storageClass:
     enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.
-    name: "" # The name of the release.
+    name: "" # The name of the release. To change the next two values later, delete the StorageClass before `helm upgrade`.
     reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day.
     parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "true".
   # The volumes that the pods of a namespace may mount inline without a Secret. "*" matches all. For example:

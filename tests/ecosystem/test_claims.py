@@ -236,10 +236,10 @@ def test_a_pod_that_starts_before_the_driver_waits_for_it(cluster):
     volume, _ = claim(cluster, space.name, "ReadWriteOnce")
     place_driver("true")
     space.wait_for(lambda: not parts(cluster, "csi"))
-    space.start("early", "grep -c fuse.remora /proc/mounts", volume)
+    space.start("early", "cat /sys/class/bdi/$(stat -c %Hd:%Ld /0)/read_ahead_kb", volume)
     space.wait_event("not found in the list of registered CSI drivers")
     place_driver(None)
-    assert space.output("early") == "1\n"
+    assert space.output("early") == "1024\n"  # as the helper sets it for a mount
     space.end()
 
 
@@ -266,7 +266,7 @@ def test_a_pod_sees_no_error_while_the_parts_are_killed_and_upgraded(cluster):
         old = wait_ready(cluster, component)
         act(old)
         space.wait_for(lambda: wait_ready(cluster, component)["status"]["containerStatuses"][0]["containerID"] != old["status"]["containerStatuses"][0]["containerID"])
-        space.wait_for(lambda: "/dev/fuse" in cluster.run("sh", "-c", "ls -l /proc/$(pidof remora-mountd)/fd"))
+        space.wait_for(lambda: "/fuse\n" in cluster.run("sh", "-c", "ls -l /proc/$(pidof remora-mountd)/fd"))
         wait_for_progress()
 
     space, key = Namespace(cluster, "restarts"), cluster_key(cluster)

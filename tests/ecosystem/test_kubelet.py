@@ -57,7 +57,7 @@ def pod_of(machine, workload, founder, **commands):
             container.update(command=["sh", "-c", commands[container["name"]]], args=[])
             container.pop("readinessProbe", None)
     for volume in spec["volumes"]:
-        if "hostPath" in volume:
+        if "hostPath" in volume and not volume["hostPath"]["path"].startswith("/sys/"):
             volume["hostPath"]["path"] = machine.directory + volume["hostPath"]["path"].removeprefix("/var/lib")
         if volume.pop("ephemeral", None):  # A claim needs a cluster.
             volume["emptyDir"] = {}

@@ -69,7 +69,7 @@ def test_manifest(kubectl, path):
 
 
 def test_a_misspelt_field_is_found(kubectl):
-    with open(MANIFESTS[0], encoding="utf-8") as manifest:
+    with open(next(path for path in MANIFESTS if path.endswith("founders.yaml")), encoding="utf-8") as manifest:
         done = apply(kubectl, "-", input=manifest.read().replace("serviceName:", "servceName:"))
     assert done.returncode != 0
     assert "servceName" in done.stdout
@@ -116,3 +116,23 @@ def test_the_commands_of_the_guide(kubectl, tmp_path):
     assert "runs:/volumes/runs" in kubectl("get", "job/job", "-o", "yaml").stdout
     assert "cannot be changed" in shell(upgrade + "voters.replicas=5").stderr
     assert shell("helm uninstall remora; kubectl delete job/job").returncode == 0
+
+
+def test_the_key_is_created_once_and_only_in_a_cluster(kubectl):
+    def helm(*words):
+        subprocess.run(["helm", *words, "--namespace=keys"], check=True, stdout=subprocess.DEVNULL)
+
+    def keys():
+        return kubectl("get", "secrets", "--namespace=keys", "--field-selector=type=Opaque", "-o", "jsonpath={.items[*].data}").stdout
+
+    assert "Secret" not in chart.render()
+    release = ["keyed", chart.CHART, "--set=image=i"]
+    helm("install", *release, "--create-namespace", "--set=voters.keySecret=mine")
+    helm("uninstall", "keyed")
+    assert keys() == ""
+    helm("install", *release)
+    key = keys()
+    helm("upgrade", *release)
+    helm("uninstall", "keyed")
+    helm("install", *release)
+    assert "cluster.key" in key and keys() == key

@@ -266,6 +266,7 @@ class Driver(unittest.TestCase):
         self.machine.unpublish(writer)
         self.assertEqual(self.committed("/f"), b"data")
 
+    @remora.full("it restarts four times")
     def test_a_mount_outlives_the_node_and_the_helper_one_at_a_time(self):
         def append(letter):
             print(letter, file=pod.stdin, flush=True)
@@ -325,6 +326,7 @@ class Driver(unittest.TestCase):
 
 @NEEDS
 class Crowd(unittest.TestCase):
+    @remora.full("it makes 100 mounts")
     def test_pods_come_and_go_and_leave_nothing_behind(self):
         """Half of them end while there is no quorum."""
         def start_pod(i):
@@ -338,14 +340,14 @@ class Crowd(unittest.TestCase):
                 return machine.unpublish(target)
             return False
 
-        n = remora.scale(10, 100)
-        with Machine(voters=remora.scale(1, 3)) as machine, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        n = 100
+        with Machine(voters=3) as machine, concurrent.futures.ThreadPoolExecutor(16) as pool:
             machine.node.cli("volume", "create", "v")
             machine.unpublish(start_pod(0))
             processes, descriptors = len(machine.node.children() + machine.helper.children()), machine.node.descriptors()
             targets = list(pool.map(start_pod, range(n)))
             list(pool.map(machine.unpublish, targets[: n // 2]))
-            majority = machine.cluster.nodes[: machine.voters // 2 + 1]
+            majority = machine.cluster.nodes[:2]
             with machine.impatient():
                 for voter in majority:
                     voter.pause()

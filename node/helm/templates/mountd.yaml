@@ -38,7 +38,9 @@ spec:
           volumeMounts:
             - { name: pods, mountPath: /pods, mountPropagation: Bidirectional }
             - { name: remora-mountd, mountPath: /run/remora-mountd }
+            - { name: read-ahead, mountPath: /sys/devices/virtual/bdi } # The container's own /sys may be read-only.
       volumes:
         - { name: pods, hostPath: { path: {{ printf "%s/pods" $mountd.kubeletDirectory | quote }}, type: Directory } }
         - { name: remora-mountd, hostPath: { path: /run/remora-pods, type: DirectoryOrCreate } }
+        - { name: read-ahead, hostPath: { path: /sys/devices/virtual/bdi, type: Directory } }
 {{- end }}

@@ -12,7 +12,9 @@ metadata:
   labels: {{ $labels }}
 provisioner: {{ $driver }}
 reclaimPolicy: {{ $csi.storageClass.reclaimPolicy }}
-parameters: {{ toJson $csi.storageClass.parameters }}
+{{- with $csi.storageClass.parameters }}
+parameters: {{ toJson . }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ServiceAccount

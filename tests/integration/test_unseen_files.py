@@ -1,5 +1,7 @@
 """A commit warns when it renames or removes a directory in which other writers have files that its view has not seen."""
 import json
+import os
+import time
 import unittest
 
 import remora
@@ -27,6 +29,32 @@ class UnseenFiles(unittest.TestCase):
         self.api.reload(view)
         self.api.call("fs.remove", view=view, path="step.tmp", recursive=True)
         self.assertEqual(self.api.commit(view)["unseen"], [])
+
+    def test_a_shard_that_is_committed_after_the_rename_of_an_uncommitted_directory_is_reported(self):
+        first, second = self.api.view("v"), self.api.view("v")
+        self.api.write(second, "step.tmp/shard1", b"of another rank")
+        self.api.write(first, "step.tmp/shard0", b"of this rank")
+        self.api.write(first, "scratch/file", b"of this rank")
+        time.sleep(0.01)  # Times are compared in milliseconds.
+        self.api.call("fs.rename", view=first, **{"from": "step.tmp", "to": "step"})
+        self.api.call("fs.remove", view=first, path="scratch", recursive=True)
+        self.assertEqual(self.api.commit(first)["unseen"], [])
+        self.api.write(second, "scratch/file", b"in a later directory of the same name")
+        self.api.commit(second)
+        remora.wait_for("nothing is logged", lambda: 'unseen_files volume=v path="step.tmp"' in self.node.tail())
+        self.assertEqual(self.api.commit(first)["unseen"], ["step.tmp"])
+
+    def test_the_late_writer_is_warned(self):
+        self.node.cli("put", "v", "-", "/step.tmp/shard0", input=b"of another rank")
+        self.api.write(self.api.view("v", label="job"), "step.tmp/shard1", b"of this rank")
+        self.node.cli("mv", "v", "/step.tmp", "/step")
+        self.assertEqual(json.loads(self.node.cli("commit", "v", "--json").stdout)["unseen"], ["step.tmp"])
+
+    def test_a_tree_that_is_removed_and_put_again_is_not_split(self):
+        os.makedirs(f"{self.node.directory}/model/deep")
+        for _ in range(2):
+            self.assertNotIn(b"warning", self.node.cli("put", "v", f"{self.node.directory}/model", "/model").stderr)
+            self.assertNotIn(b"warning", self.node.cli("rm", "-r", "v", "/model").stderr)
 
     def test_a_group_commit_is_not_advised_after_one(self):
         self.rename_over_a_shard(self.api.view("v", label="job"))

@@ -212,8 +212,8 @@ static int has_below(const struct replica_condition_check *check, const struct r
     *reads += 2;
     return name->target == REPLICA_TARGET_OBJECT
                ? 0
-               : map_below_has_bounded(check->map, name->path, check->apply_seq, &(size_t){SIZE_MAX},
-                                       ret_has);
+               : map_below_search(check->map, name->path, check->apply_seq, &(struct replica_buffer){0},
+                                  &(size_t){SIZE_MAX}, ret_has);
 }
 
 static bool is_directory(const struct replica_op *op)

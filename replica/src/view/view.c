@@ -189,9 +189,8 @@ static void free_view(struct replica_view *view)
 {
     view_graft_record_free(view);
     view_ops_free(view);
-    replica_path_set_close(&view->removed);
-    replica_path_set_close(&view->unseen);
     replica_path_set_close(&view->replaced);
+    view_unseen_close(view);
     free(view->bases.items);
     free(view->move);
     free(view->scan);

@@ -17,6 +17,7 @@
 
 #include "metadata/map/map.h"
 #include "replica/layer.h"
+#include "replica/list.h"
 #include "replica/path_set.h"
 #include "replica/view.h"
 #include "replica/view_shown.h"
@@ -110,9 +111,15 @@ struct replica_view {
     struct view_known listed; /* it and all above it are shown as directories */
     struct view_known fresh;  /* the directory that was asked about last: is it new in this view? */
     enum view_freshness freshness;
-    uint64_t undone; /* replica_view_reader_undone */
-    /* replica/view_unseen.h: the directories that the last commit removes, and those that are to be reported */
-    struct replica_path_set removed, unseen;
+    uint64_t undone;                   /* replica_view_reader_undone */
+    struct view_unseen {               /* replica/view_unseen.h */
+        struct replica_list notes;     /* of commits, until the node takes them */
+        size_t finished_n;             /* The first so many are not of the commit in flight. */
+        size_t written_n;              /* So many after those were noted before it began. */
+        struct replica_list dirty;     /* notes of changes that no commit has taken yet */
+        struct replica_path_set whole; /* directories that this commit creates or removes */
+        struct replica_path_set found; /* split directories that are to be reported */
+    } unseen;
     struct view_bases bases;
     struct view_tentative tentative;
     uint64_t kept;                    /* replica_view_shared_kept */
@@ -338,9 +345,19 @@ void view_ops_free(struct replica_view *view);
 /* The directory before which it should be parted if it is too long; of size 0: there is none. */
 struct replica_path view_ops_at(const struct replica_view *view);
 
-/* Remembers the target if the record, which is in the commit in flight, removes a directory. view_unseen.c */
+/* Notes for the search for split directories. view_unseen.c */
+
+/* The record is part of the commit in flight, with that base. */
 void view_unseen_note(struct replica_view *view, const struct replica_target_name *name,
-                      const struct view_record *record);
+                      const struct view_record *record, const struct replica_stamp *base);
+/* The view creates a directory where its snapshot has nothing; `removal` is the stamp of the tombstone there, or zero. */
+void view_unseen_create(struct replica_view *view, struct replica_path directory,
+                        const struct replica_stamp *removal);
+/* The view writes the entry of a removed directory that it still shows. */
+void view_unseen_revive(struct replica_view *view, struct replica_path directory);
+void view_unseen_freeze(struct replica_view *view);
+void view_unseen_thaw(struct replica_view *view);
+void view_unseen_close(struct replica_view *view);
 
 /* What overlay records are found by. view_index.c */
 

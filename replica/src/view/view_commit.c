@@ -35,8 +35,7 @@ static void freeze(struct replica_view *view, uint64_t high, const struct replic
      * bases in one that is not the last any more. */
     if (view->move != NULL && (view->stage <= view->generation || view->move->passed))
         view->move->stale = true;
-    if (view->parts_low == 0)
-        replica_path_set_close(&view->removed);
+    view_unseen_freeze(view);
     memset(&view->frozen, 0, sizeof view->frozen);
     view->frozen.low = view->dirty_low;
     view->frozen.commit = *commit;
@@ -203,7 +202,7 @@ static int flush_op(struct op_builder *builder)
         builder->resolved = rv == 0;
     }
     if (rv == 0)
-        view_unseen_note(builder->view, &name, &builder->record);
+        view_unseen_note(builder->view, &name, &builder->record, &builder->base);
     if (rv != 0 || (is_nothing(builder) && !REPLICA_MUTANT(REMOVE_UNSEEN_FILES)))
         return rv;
     memset(&op, 0, sizeof op);
@@ -390,6 +389,7 @@ int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch 
 {
     assert(view->info.commit != REPLICA_COMMIT_NONE);
     view_ops_free(view);
+    view_unseen_thaw(view);
     view->dirty_low = view->frozen.low;
     view->info.dirty += view->info.committing;
     view->info.commit = REPLICA_COMMIT_NONE;

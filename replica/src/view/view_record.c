@@ -257,12 +257,14 @@ static int find_base(struct replica_view *view, const struct replica_target_name
         return view_record_set_base(view, name, generation, beneath, record);
     if (found != REPLICA_E_NOTFOUND)
         return found;
-    if (name->target == REPLICA_TARGET_PATH && view_lookup_is_fresh(view, name->path))
-        return 0;
     replica_version_init(&version);
-    rv = replica_map_get(&map, name, view->info.options.snapshot, &version);
+    rv = name->target == REPLICA_TARGET_PATH && view_lookup_is_fresh(view, name->path)
+             ? REPLICA_E_NOTFOUND
+             : replica_map_get(&map, name, view->info.options.snapshot, &version);
     if (rv == 0 && !version.tombstone)
         record->base = version.stamp;
+    else if (!record->tombstone && record->entry.kind == REPLICA_KIND_DIRECTORY)
+        view_unseen_create(view, name->path, rv == 0 ? &version.stamp : &(struct replica_stamp){0});
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

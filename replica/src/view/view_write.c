@@ -21,8 +21,10 @@ static int check_directory(struct replica_view *view, struct replica_path full, 
         rv = view_lookup_child(view, full, &version);
         if (rv == 0 && version.entry.kind != REPLICA_KIND_DIRECTORY)
             rv = REPLICA_E_NOTDIR;
-        if (rv == 0 && !written)
+        if (rv == 0 && !written) {
+            view_unseen_revive(view, full);
             rv = view_record_put(view, &target, false, &version.entry, log);
+        }
     }
     replica_version_close(&version);
     replica_version_close(&raw);

@@ -20,8 +20,8 @@ def warn_of_unseen(volume: str, answer: dict[str, Any], in_group: bool = False) 
     )
     for directory in answer.get("unseen", ()):
         _log.warning(
-            "remora://%s/%s was renamed or removed, but other writers have committed files in it that this view had "
-            "not seen, and those stay there; %s",
+            "remora://%s/%s was renamed or removed by a writer that had not seen another writer's files in it, "
+            "and those stay there; %s",
             *(volume, directory, advice),
         )
 

@@ -166,8 +166,8 @@ class Tag:
 @dataclass(frozen=True)
 class Commit:
     """The result of a commit. `lost` lists the paths that another writer committed concurrently. The older of the
-    two versions is kept in the volume's history (`remora log VOL PATH`). `unseen` lists the directories that the commit
-    renamed or removed although other writers have committed files in them; those files stay at their old paths."""
+    two versions is kept in the volume's history (`remora log VOL PATH`). `unseen` lists the directories that one writer
+    renamed or removed without seeing another writer's files in them; those files stay at their old paths."""
 
     id: str
     paths: int

@@ -444,6 +444,7 @@ void node_destroy(struct node **node)
     node_uncommitted_close(gone);
     node_damage_close(gone);
     node_lost_close(gone);
+    replica_view_unseen_close(&gone->unseen);
     node_history_close(gone);
     if (gone->loop != NULL)
         node_loop_destroy(&gone->loop);

@@ -45,6 +45,7 @@
 #include "platform/process/resources.h"
 #include "replica/list.h"
 #include "replica/table.h"
+#include "replica/view_unseen.h"
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -319,7 +320,8 @@ struct node {
     struct node_http *metrics; /* NULL: not asked for */
     struct node_outcomes commits, reloads;
     struct replica_list lost; /* node_lost.c */
-    uint64_t lost_total;      /* paths with a lost version, since the start */
+    struct replica_unseen unseen;
+    uint64_t lost_total; /* paths with a lost version, since the start */
 
     struct node_timer *every_second; /* node_purge.c */
     struct {
@@ -539,7 +541,7 @@ void node_uncommitted_close(struct node *node);
 void node_history_look(struct node *node); /* each second */
 void node_history_close(struct node *node);
 
-/* node_unseen.c: to be called when a commit of the view has succeeded. */
+/* node_unseen.c: to be called when a commit of the view has succeeded, and with NULL each second. */
 void node_unseen_check(struct node *node, const struct replica_id *view);
 
 /* node_lost.c */

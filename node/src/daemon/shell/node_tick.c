@@ -15,6 +15,7 @@ static void on_tick(void *context)
         service->hooks->tick(self);
     node_alarm_look(node);
     node_history_look(node);
+    node_unseen_check(node, NULL);
     (void)node_space_update(node);
     node_full_check(node);
     node_drafts_look(node);

@@ -89,8 +89,8 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
     cli_lost_tell(cli, commit);
     for (size_t i = 0; i < commit->unseen_n; i++)
         cli_warn(
-            "%s was renamed or removed, but other writers have committed files in it that this view had not "
-            "seen, and those stay there; %s",
+            "%s was renamed or removed by a writer that had not seen another writer's files in it, and those "
+            "stay there; %s",
             commit->unseen[i],
             cli_flag(cli, "group") ? "rename or remove a shared directory after the commit, not before it"
                                    : "run `remora reload` before you rename or remove a shared directory, or "

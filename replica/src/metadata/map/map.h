@@ -137,9 +137,10 @@ int map_apply_run_end(struct replica_map_run *run, map_run_fn end, void *context
  * shown. */
 int map_below_has(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,
                   uint64_t seq, bool *ret_has);
-/* The same, but it examines at most *subdirectories_left directories below path, and subtracts them. */
-int map_below_has_bounded(const struct replica_map *map, struct replica_path path, uint64_t seq,
-                          size_t *subdirectories_left, bool *ret_has);
+/* The same in steps: it examines at most *subdirectories_left directories below path, and subtracts them. AGAIN until 0.
+ * position is empty at first, and at the end. */
+int map_below_search(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                     struct replica_buffer *position, size_t *subdirectories_left, bool *ret_has);
 /* The same, for whoever asks for one path after the other, in order. count: where the next directory is that
  * has names; at first of size 0. Most paths come before it, and cost no read. */
 int map_below_has_next(const struct replica_map *map, struct replica_kv_cursor *cursor,

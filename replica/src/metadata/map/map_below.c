@@ -143,17 +143,21 @@ static int has_live(const struct replica_map *map, struct replica_kv_cursor *cur
     return rv == 0 && count > 0 ? check_counted(map, dir, seq, ret_has) : rv;
 }
 
+/* at: as for next_deeper. AGAIN: *subdirectories_left is used up. */
 static int has_below(const struct replica_map *map, struct replica_kv_cursor *cursor,
-                     struct replica_path path, uint64_t seq, size_t *subdirectories_left, bool *ret_has)
+                     struct replica_path path, uint64_t seq, struct map_key *at, size_t *subdirectories_left,
+                     bool *ret_has)
 {
-    struct map_key prefix, at;
+    const struct map_key prefix = begin_deeper(map, path);
     struct replica_path dir;
     int rv = has_live(map, cursor, path, seq, ret_has);
-    if (rv != 0 || *ret_has)
-        return rv;
-    at = prefix = begin_deeper(map, path);
-    while (rv == 0 && !*ret_has && *subdirectories_left > 0 && next_deeper(cursor, &prefix, &at, &dir)) {
-        --*subdirectories_left;
+    if (at->size == 0)
+        *at = prefix;
+    for (; rv == 0 && !*ret_has; --*subdirectories_left) {
+        if (*subdirectories_left == 0)
+            return REPLICA_E_AGAIN;
+        if (!next_deeper(cursor, &prefix, at, &dir))
+            break;
         rv = has_live(map, cursor, dir, seq, ret_has);
     }
     return rv;
@@ -162,17 +166,26 @@ static int has_below(const struct replica_map *map, struct replica_kv_cursor *cu
 int map_below_has(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,
                   uint64_t seq, bool *ret_has)
 {
-    return has_below(map, cursor, path, seq, &(size_t){SIZE_MAX}, ret_has);
+    struct map_key at;
+    at.size = 0;
+    return has_below(map, cursor, path, seq, &at, &(size_t){SIZE_MAX}, ret_has);
 }
 
-int map_below_has_bounded(const struct replica_map *map, struct replica_path path, uint64_t seq,
-                          size_t *subdirectories_left, bool *ret_has)
+int map_below_search(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                     struct replica_buffer *position, size_t *subdirectories_left, bool *ret_has)
 {
     struct replica_kv_cursor *cursor;
-    const int rv = replica_kv_cursor_open(map->kv, &cursor);
+    struct map_key at = {.size = 0};
+    int rv = replica_kv_cursor_open(map->kv, &cursor);
     if (rv != 0)
         return rv;
-    return replica_kv_cursor_end(&cursor, has_below(map, cursor, path, seq, subdirectories_left, ret_has));
+    if (position->size > 0)
+        map_key_append(&at, position->data, position->size);
+    rv = replica_kv_cursor_end(&cursor, has_below(map, cursor, path, seq, &at, subdirectories_left, ret_has));
+    replica_buffer_close(position);
+    if (rv == REPLICA_E_AGAIN && replica_buffer_append(position, at.bytes, at.size) != 0)
+        return REPLICA_E_NOMEM;
+    return rv;
 }
 
 int map_below_count(const struct replica_map *map, struct replica_path path, uint64_t seq, uint64_t max,

@@ -162,11 +162,11 @@ class JuiceFs:
 
 
 @contextlib.contextmanager
-def remora_mounts(cluster, n):
+def remora_mounts(cluster, n, mode="--commit=manual"):
     with cold_caches(cluster, n) as caches, contextlib.ExitStack() as stack:
         for cache in caches:
             os.mkdir(f"{cache.data}.mount")
-            cache.cli("mount", "v", f"{cache.data}.mount", "--commit", "manual")
+            cache.cli("mount", "v", f"{cache.data}.mount", mode)
             stack.callback(subprocess.run, ["umount", "-l", f"{cache.data}.mount"], check=False)
         yield caches, [f"{cache.data}.mount" for cache in caches]
 
@@ -177,12 +177,16 @@ def read_everywhere(tops, name, size):
     assert all(int(reader.communicate()[0]) >= size for reader in readers)
 
 
-def beside_juicefs(bench, what, make, size):
-    import buckets
+def can_run_juicefs():
     if not (shutil.which("juicefs") and shutil.which("redis-server")):
         print("the rows beside JuiceFS are skipped: juicefs or redis-server is not in PATH", file=sys.stderr)
-        return
-    if not is_installed("the rows beside JuiceFS", "minio"):
+        return False
+    return is_installed("the rows beside JuiceFS", "minio")
+
+
+def beside_juicefs(bench, what, make, size):
+    import buckets
+    if not can_run_juicefs():
         return
     with buckets.Minio() as server, bucket_cluster(server) as cluster, contextlib.ExitStack() as stack:
         juicefs, source = JuiceFs(stack, server, cluster.directory), f"{cluster.directory}/source"

@@ -15,8 +15,8 @@ others=$PWD/build/ecosystem
     micromamba create -y -q -p "$others" -c conda-forge python pip setuptools wheel pytest pyyaml msgpack-python fsspec numpy pandas pyarrow \
         pytorch-cpu transformers datasets safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
-# The differential test and the abstract suite need the newest fsspec, also in an environment from an earlier run.
-"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio zarr
+# The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
+"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio zarr accelerate lightning jax orbax-checkpoint
 
 # The CSI conformance tests and the provisioner are published only as Go modules and images.
 build_go() { # PROGRAM MODULE@VERSION

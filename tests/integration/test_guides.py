@@ -190,6 +190,11 @@ class Training(OneNode):
     """tests/python/test_training.py runs the guide's PyTorch programs."""
     page = "guides/training.md"
 
+    def test_the_first_command_publishes_a_file_when_it_is_closed(self):
+        self.stand_in("torchrun", 'shift $(($# - 1)); echo first >"$1/checkpoint"; remora cat runs /checkpoint')
+        self.shell(guides.inline(self.page, "Multi-node training", "remora volume create"),
+                   *guides.commands(self.page, "Multi-node training", {"/runs": f"{self.home}/runs", "trainer-0": "127.0.0.1"}))
+
     def test_eight_ranks_make_one_commit(self):
         create(self.node, "runs")
         self.node.cli("mount", "runs", f"{self.home}/runs", "--commit", "manual")

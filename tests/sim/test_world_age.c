@@ -12,14 +12,16 @@ static void a_fleet_leaves_nothing_behind(void **state)
 {
     static struct age_result result;
     const struct age_options options = {
-        .seed = 1, .sidecars = getenv("REMORA_TEST_LONG") != NULL ? 10000 : 100 + trials(200)};
+        .seed = 1, .sidecars = getenv("REMORA_TEST_LONG") != NULL ? 10000 : 100 + trials(100)};
     (void)state;
     age_run(&options, &result);
     assert_string_equal(result.failure, "");
-    assert_in_range(result.killed, options.sidecars / 4, options.sidecars / 2);
-    assert_true(result.commits > options.sidecars / 4);
+    assert_in_range(result.killed, result.sidecars / 4, result.sidecars / 2);
+    assert_true(result.commits > result.sidecars / 4);
     assert_true(result.group_commits > 0);
     assert_true(result.tags > 0);
+    assert_true(result.rotations > 0);
+    assert_true(result.revocations > 0);
     assert_true(result.purges >= 2 /* one in each volume */);
 }
 

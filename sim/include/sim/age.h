@@ -1,5 +1,6 @@
 /* age: a cluster of three voters in the life of a fleet. Sidecars with ephemeral disks join, read, commit alone or in groups,
- * move tags and leave; a third of them are killed at a random moment. None returns. When all leases and all history have
+ * move tags and leave; a third of them are killed at a random moment. None returns. An operator purges
+ * files, revokes credentials and rotates the cluster key meanwhile. When all leases and all history have
  * expired, each voter must have what a model says is reachable, and little else. */
 #ifndef SIM_AGE_H
 #define SIM_AGE_H
@@ -26,7 +27,8 @@ struct age_row {
 };
 
 struct age_result {
-    uint64_t killed, commits, group_commits, tags, purges;
+    uint64_t sidecars; /* including the young fleet, after which the voters' memory is first measured */
+    uint64_t killed, commits, group_commits, tags, purges, rotations, revocations;
     uint64_t steps, ended_ms;
     uint64_t drained_ms; /* from the last sidecar's end until the rows were counted */
     struct age_row rows[AGE_ROWS_MAX];

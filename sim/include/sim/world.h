@@ -49,10 +49,12 @@ struct world_options {
     size_t nodes;
     size_t founders; /* the first so many: 1, 3 or 5; the others join by their addresses, and are caches … */
     size_t candidates; /* … but for these first so many, founders included, who may vote; 0: founders only */
-    struct world_link link;      /* of all that have no other: world_link_set */
-    struct world_disk disk;      /* likewise: world_disk_set */
-    uint32_t snapshot_entries;   /* of the control log; 0: the shipped value */
-    uint32_t commit_timeout_ms;  /* without progress; of commits and reloads */
+    struct world_link link;     /* of all that have no other: world_link_set */
+    struct world_disk disk;     /* likewise: world_disk_set */
+    uint32_t snapshot_entries;  /* of the control log; 0: the shipped value */
+    uint32_t commit_timeout_ms; /* without progress; of commits and reloads */
+    uint32_t
+        invariants_every; /* A peer's own invariants are checked after one in so many steps; 0: after each. */
     struct world_bucket *bucket; /* borrowed; NULL: no volume may have a bucket */
     void *context;               /* of the functions below; each may be NULL */
     void (*trace)(void *context, const char *line);

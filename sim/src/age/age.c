@@ -11,6 +11,12 @@
 /* Leases have their shipped length of at most 15 minutes. What they release must then expire and be collected. */
 #define DRAIN_MS_MAX (25 * MINUTE_MS)
 #define CONVERGE_MS  (5 * MINUTE_MS)
+/* The voters' memory is first measured after so many sidecars. Tables keep the capacity of their busiest moment, so a long run
+ * needs a young fleet that lasts longer than the leases. */
+#define YOUNG_SHARE 8
+#define YOUNG_MIN   100
+/* The checks of a node's invariants visit the peers of the last 15 minutes, which would take a quarter of the run's time. */
+#define INVARIANTS_EVERY 16
 
 const char *const AGE_VOLUME_NAMES[AGE_VOLUMES] = {"plain", "bucketed"};
 
@@ -33,7 +39,7 @@ static bool begin_cluster(struct age *age)
 {
     struct world *world = age->world;
     for (size_t voter = 0; voter < AGE_VOTERS; voter++)
-        world_node_boot(world, voter);
+        keys_boot(age, voter);
     world_run_for(world, MINUTE_MS);
     for (size_t i = 0; i < AGE_VOLUMES; i++)
         if (world_cluster_create(world, 0, AGE_VOLUME_NAMES[i], &age->volumes[i]) != 0 ||
@@ -46,6 +52,7 @@ static void drain(struct age *age)
 {
     struct age_model model;
     size_t voter;
+    age->result->drained_ms = 0;
     do {
         world_run_for(age->world, MINUTE_MS);
         age->result->drained_ms += MINUTE_MS;
@@ -55,22 +62,39 @@ static void drain(struct age *age)
              world_failure(age->world) == NULL);
 }
 
-static void run_to_end(struct age *age, uint64_t sidecars)
+/* Returns whether all is well so far. */
+static bool check_rows(struct age *age)
 {
     size_t voter;
-    if (!begin_cluster(age))
-        world_fail(age->world, "the cluster does not begin");
-    fleet_run(age, sidecars);
-    if (world_failure(age->world) != NULL)
-        return;
-    drain(age);
-    census_weigh(age);
     const struct age_row *row = census_find_excess(age->result, &voter);
     if (row != NULL)
         world_fail(age->world,
                    "voter %zu has %" PRIu64 " of \"%s\", but the model allows %" PRIu64 " to %" PRIu64, voter,
                    row->found[voter], row->name, row->min, row->max);
-    else if (world_converge(age->world, CONVERGE_MS))
+    return world_failure(age->world) == NULL;
+}
+
+static bool run_fleet(struct age *age, uint64_t sidecars)
+{
+    fleet_run(age, sidecars);
+    if (world_failure(age->world) == NULL)
+        drain(age);
+    return check_rows(age);
+}
+
+static void run_to_end(struct age *age, uint64_t sidecars)
+{
+    uint64_t young[AGE_VOTERS];
+    if (!begin_cluster(age))
+        world_fail(age->world, "the cluster does not begin");
+    if (!run_fleet(age, sidecars / YOUNG_SHARE > YOUNG_MIN ? sidecars / YOUNG_SHARE : YOUNG_MIN))
+        return;
+    census_weigh(age, young);
+    world_run_for(age->world, MINUTE_MS);
+    if (!run_fleet(age, sidecars))
+        return;
+    census_compare_memory(age, young);
+    if (check_rows(age) && world_converge(age->world, CONVERGE_MS))
         (void)oracle_bucket_end(age->world, true);
 }
 
@@ -85,12 +109,14 @@ void age_run(const struct age_options *options, struct age_result *ret_result)
     world_options.seed = options->seed;
     world_options.nodes = AGE_VOTERS + AGE_SLOTS;
     world_options.founders = AGE_VOTERS;
+    world_options.invariants_every = INVARIANTS_EVERY;
     world_options.configure = configure;
     world_options.trace = options->trace;
     world_options.bucket = age.bucket = world_bucket_new(&bucket_options);
     age.world = world_new(&world_options);
 
     run_to_end(&age, options->sidecars);
+    ret_result->sidecars = age.sidecars;
     ret_result->steps = world_steps(age.world);
     ret_result->ended_ms = world_now(age.world);
     if (world_failure(age.world) != NULL)

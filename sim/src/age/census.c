@@ -18,9 +18,6 @@
 /* Of a kind of record that the model does not know. It may exist once for each volume and voter. */
 #define FIXED_MAX         (AGE_VOLUMES * AGE_VOTERS)
 #define OTHER_OBJECTS_MAX 64 /* the last recovery points with their parts, and the claim of the prefix */
-/* Tables keep the capacity of their busiest moment, and some are caches of a fixed size: the bucket's tracker has 2.5 MiB.
- * That leaves less than 100 bytes for each of 10,000 sidecars. */
-#define MEMORY_KEPT_MAX (4 << 20)
 
 static struct age_row *row_of(struct age_result *result, const char *name)
 {
@@ -141,6 +138,7 @@ static void count_tables(struct age_result *result, size_t voter, const struct w
         {"offers", peer->quorum.offers_n + peer->quorum.offered_n, 0},
         {"admissions", peer->quorum.admissions.n, 0},
         {"groups", peer->quorum.groups_n, 0},
+        {"comparisons of revocations", peer->revocation.queue_n, 0},
         {"views", replica_view_table_count(peer->views), 0},
     };
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
@@ -160,6 +158,9 @@ void census_take(struct age *age, const struct age_model *model)
         count_bytes(age, voter, model);
         count_objects(age, voter, model);
         count_tables(age->result, voter, age->world, model);
+        const size_t revoked_n = keys_count_revocations(&age->issued);
+        allow(age->result, "revocations", revoked_n, revoked_n)->found[voter] =
+            keys_count_revocations(&age->keyrings[voter]);
     }
 }
 
@@ -170,17 +171,24 @@ static uint64_t heap_in_use(void)
     return info.uordblks + info.hblkhd;
 }
 
-void census_weigh(struct age *age)
+void census_weigh(struct age *age, uint64_t ret_bytes[AGE_VOTERS])
 {
-    struct age_row *row = row_of(age->result, "bytes of memory that a restart frees");
-    row->max = MEMORY_KEPT_MAX;
     for (size_t voter = 0; voter < AGE_VOTERS; voter++) {
         const uint64_t before = heap_in_use();
         world_node_crash(age->world, voter, true);
-        world_node_boot(age->world, voter);
         const uint64_t after = heap_in_use();
-        row->found[voter] = before > after ? before - after : 0;
+        ret_bytes[voter] = before > after ? before - after : 0;
+        keys_boot(age, voter);
     }
+}
+
+/* The largest counts, because the voters take turns at the duties that need memory. */
+void census_compare_memory(struct age *age, const uint64_t young[AGE_VOTERS])
+{
+    uint64_t max = 0;
+    for (size_t voter = 0; voter < AGE_VOTERS; voter++)
+        max = young[voter] > max ? young[voter] : max;
+    census_weigh(age, allow(age->result, "bytes of memory", 0, max)->found);
 }
 
 const struct age_row *census_find_excess(const struct age_result *result, size_t *ret_voter)

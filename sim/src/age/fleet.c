@@ -7,6 +7,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "sim/purge.h"
+#include "world/inside.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,6 +23,8 @@
 #define CHECKPOINTS_KEPT 60 /* of both volumes together */
 #define REMOVALS_MAX     4  /* by one sidecar */
 #define PURGE_EVERY      50 /* sidecars */
+#define KEY_STAGE_EVERY  40 /* sidecars; a rotation has three stages */
+#define REVOKE_EVERY     4  /* killed sidecars */
 #define SECRET_BYTES     2000
 #define DIRECTORY        "runs"
 #define PATH_SIZE        32
@@ -30,7 +33,7 @@ enum stage { VACANT, JOINING, OPENING, READING, WRITING, COMMITTING, LINGERING, 
 
 struct sidecar {
     size_t node, volume;
-    uint64_t number;
+    uint64_t number, job; /* A job has the number of its first sidecar. */
     enum stage stage;
     enum stage fatal_stage;  /* It is killed soon after it has begun this one. VACANT: it is not killed. */
     uint64_t kill_ms;        /* UINT64_MAX: not known yet */
@@ -47,7 +50,7 @@ struct fleet {
     struct world *world;
     struct gossip_random random;
     struct sidecar sidecars[AGE_SLOTS];
-    uint64_t started, arrival_ms;
+    uint64_t arrival_ms;
 };
 
 static uint64_t roll(struct fleet *fleet, uint64_t bound)
@@ -220,7 +223,7 @@ static void begin_stage(struct fleet *fleet, struct sidecar *sidecar, enum stage
         world_disk_wipe(world, sidecar->node);
         break;
     case JOINING:
-        world_node_boot(world, sidecar->node);
+        keys_boot(fleet->age, sidecar->node);
         break;
     case OPENING:
         sidecar->call = world_view_open_start(world, sidecar->node, &fleet->age->volumes[sidecar->volume]);
@@ -247,7 +250,8 @@ static void advance_sidecar(struct fleet *fleet, struct sidecar *sidecar)
 {
     if (world_now(fleet->world) >= sidecar->kill_ms) {
         world_node_crash(fleet->world, sidecar->node, false);
-        fleet->age->result->killed++;
+        if (++fleet->age->result->killed % REVOKE_EVERY == 0)
+            keys_revoke(fleet->age, (size_t)roll(fleet, AGE_VOTERS));
         begin_stage(fleet, sidecar, VACANT);
     }
     while (is_stage_over(fleet, sidecar) && world_failure(fleet->world) == NULL) {
@@ -268,7 +272,17 @@ static void give_credential(struct fleet *fleet, const struct sidecar *sidecar)
     replica_merkle_hash_bytes(name, strlen(name), &hash);
     memcpy(principal.volumes[0].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);
     principal.volumes_n = principal.every_volume ? 0 : 1;
+    if (!principal.every_volume)
+        principal.tenant = keys_derive(fleet->age, sidecar->job);
     world_set_principal(fleet->world, sidecar->node, &principal);
+}
+
+static void renew_credential(void *context, size_t node)
+{
+    struct fleet *fleet = context;
+    if (node >= AGE_VOTERS)
+        give_credential(fleet, &fleet->sidecars[node - AGE_VOTERS]);
+    gossip_peer_set_principal(world_peer(fleet->world, node), &node_at(fleet->world, node)->principal);
 }
 
 static size_t count_vacant(const struct fleet *fleet)
@@ -286,15 +300,16 @@ static void start_job(struct fleet *fleet, uint64_t size)
     static const enum stage fatal_stages[] = {JOINING,    OPENING,    READING,  COMMITTING,
                                               COMMITTING, COMMITTING, LINGERING};
     const size_t volume = (size_t)roll(fleet, AGE_VOLUMES);
-    const uint64_t first = fleet->started;
-    for (size_t slot = (size_t)roll(fleet, AGE_SLOTS); fleet->started < first + size;
+    const uint64_t first = fleet->age->sidecars;
+    for (size_t slot = (size_t)roll(fleet, AGE_SLOTS); fleet->age->sidecars < first + size;
          slot = (slot + 1) % AGE_SLOTS) {
         struct sidecar *sidecar = &fleet->sidecars[slot];
         if (sidecar->stage != VACANT)
             continue;
         *sidecar = (struct sidecar){.node = AGE_VOTERS + slot,
                                     .volume = volume,
-                                    .number = fleet->started++,
+                                    .number = fleet->age->sidecars++,
+                                    .job = first,
                                     .kill_ms = UINT64_MAX,
                                     .moves_tag = size == 1 && roll(fleet, 10) == 0};
         if (roll(fleet, 3) == 0)
@@ -308,16 +323,18 @@ static void start_job(struct fleet *fleet, uint64_t size)
     }
 }
 
-static void admit_arrivals(struct fleet *fleet, uint64_t sidecars)
+static void admit_arrivals(struct fleet *fleet, uint64_t end)
 {
-    const uint64_t purges = fleet->age->result->purges, left = sidecars - fleet->started;
+    const uint64_t purges = fleet->age->result->purges, left = end - fleet->age->sidecars;
     if (left == 0 || world_now(fleet->world) < fleet->arrival_ms || count_vacant(fleet) < GROUP_SIZE_MAX)
         return;
     const uint64_t size = roll(fleet, 5) == 0 ? 2 + roll(fleet, GROUP_SIZE_MAX - 1) : 1;
     start_job(fleet, size < left ? size : left);
     fleet->arrival_ms = world_now(fleet->world) + roll(fleet, ARRIVAL_MS_MAX);
-    if (fleet->started / PURGE_EVERY > purges)
+    if (fleet->age->sidecars / PURGE_EVERY > purges)
         purge_secret(fleet, &fleet->age->volumes[purges % AGE_VOLUMES]);
+    if (fleet->age->sidecars / KEY_STAGE_EVERY > fleet->age->issued.stage)
+        keys_advance(fleet->age, renew_credential, fleet);
 }
 
 static bool has_answer(void *context)
@@ -335,12 +352,12 @@ static bool has_answer(void *context)
 void fleet_run(struct age *age, uint64_t sidecars)
 {
     struct fleet fleet = {.age = age, .world = age->world};
-    gossip_random_init(&fleet.random, world_seed(age->world), 0);
+    const uint64_t end = age->sidecars + sidecars;
+    gossip_random_init(&fleet.random, world_seed(age->world) + age->sidecars, 0);
     for (size_t i = 0; i < AGE_SLOTS; i++)
         fleet.sidecars[i].kill_ms = UINT64_MAX;
-    while ((fleet.started < sidecars || count_vacant(&fleet) < AGE_SLOTS) &&
-           world_failure(age->world) == NULL) {
-        admit_arrivals(&fleet, sidecars);
+    while ((age->sidecars < end || count_vacant(&fleet) < AGE_SLOTS) && world_failure(age->world) == NULL) {
+        admit_arrivals(&fleet, end);
         uint64_t until_ms = world_now(age->world) + POLL_MS;
         for (size_t i = 0; i < AGE_SLOTS; i++) {
             advance_sidecar(&fleet, &fleet.sidecars[i]);

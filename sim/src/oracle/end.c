@@ -8,12 +8,15 @@
 
 /* A voter tells itself of what is damaged every 30 s, and looks for that every 10 s while it has no room. */
 #define HEALED_MS 42000
+#define DELTAS_BACK                                                                                          \
+    32 /* The puts are nearly in the ledger's order, so a search begins this far before the last result. */
 
 /* Edits that an acknowledged commit had to publish */
 
 struct find_put {
     const struct world_call *put;
     bool found;
+    size_t *delta; /* where in the ledger the last search ended */
 };
 
 static int look_for_put(struct find_put *find, bool tombstone, const struct replica_entry *entry)
@@ -57,10 +60,14 @@ static void look_in_volume(struct world *world, size_t node, size_t volume, stru
     struct replica_path path = {edit_target(find->put), strlen(edit_target(find->put))};
     if (replica_map_history(replica_volume_map(replica), path, look_at_version, find) == REPLICA_E_CORRUPT)
         find->found = true; /* nobody has come upon that damage yet */
+    const size_t first = *find->delta > DELTAS_BACK ? *find->delta - DELTAS_BACK : 0;
     for (size_t i = 0; i < watched->deltas_n && !find->found && (state->swept_seq > 0 || state->base_seq > 0);
-         i++)
-        if (!watched->deltas[i]->lost && replica_vector_covers_dot(&state->applied, &watched->deltas[i]->dot))
-            ledger_each_op(watched->deltas[i], look_at_put_op, find);
+         i++) {
+        *find->delta = (first + i) % watched->deltas_n;
+        const struct delta_seen *delta = watched->deltas[*find->delta];
+        if (!delta->lost && replica_vector_covers_dot(&state->applied, &delta->dot))
+            ledger_each_op(delta, look_at_put_op, find);
+    }
 }
 
 /* Whether all that was ever put into the volume must be found there: not by others than voters, nor by later
@@ -73,12 +80,13 @@ static bool has_all_puts(const struct world *world, size_t node, size_t volume)
            !oracle_is_deleted(world, node, &watched->id);
 }
 
-static void check_due(struct world *world, size_t node)
+static void check_due(struct world *world, size_t node, size_t volume)
 {
+    size_t delta = 0;
     for (size_t i = 0; i < world->oracle->due_n; i++) {
         const struct world_call *put = world->oracle->due[i];
-        struct find_put find = {.put = put};
-        if (!has_all_puts(world, node, put->volume))
+        struct find_put find = {.put = put, .delta = &delta};
+        if (put->volume != volume || !has_all_puts(world, node, volume))
             continue;
         look_in_volume(world, node, put->volume, &find);
         if (!find.found)
@@ -270,7 +278,8 @@ bool world_converge(struct world *world, uint64_t ms)
         if (!rest_counts(world, i))
             continue;
         check_acknowledged(world, i);
-        check_due(world, i);
+        for (size_t volume = 0; volume < world->oracle->volumes_n; volume++)
+            check_due(world, i, volume);
         check_node(world, i);
         check_bytes(world, i);
         last = i;

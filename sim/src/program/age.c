@@ -55,8 +55,10 @@ int verb_age(int argc, char **argv)
     age_run(&options, &result);
     print_rows(&result);
     printf("%" PRIu64 " sidecars, %" PRIu64 " killed; %" PRIu64 " commits, %" PRIu64
-           " group commits, %" PRIu64 " tag moves, %" PRIu64 " purges\n",
-           options.sidecars, result.killed, result.commits, result.group_commits, result.tags, result.purges);
+           " group commits, %" PRIu64 " tag moves, %" PRIu64 " purges, %" PRIu64 " key rotations, %" PRIu64
+           " revocations\n",
+           result.sidecars, result.killed, result.commits, result.group_commits, result.tags, result.purges,
+           result.rotations, result.revocations);
     printf("%" PRIu64 " steps of nodes in %" PRIu64 " virtual minutes; counted %" PRIu64
            " minutes after the last sidecar\n",
            result.steps, result.ended_ms / 60000, result.drained_ms / 60000);

@@ -305,7 +305,8 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
         return;
     if (is_batch(&world->update))
         node->batch++;
-    gossip_peer_check_invariants(node->peer);
+    if (world->options.invariants_every == 0 || world_steps(world) % world->options.invariants_every == 0)
+        gossip_peer_check_invariants(node->peer);
     oracle_after_step(world, at);
     if (world->options.after_step != NULL)
         world->options.after_step(world->options.context, at);

@@ -35,6 +35,8 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
 {
     (void)context, (void)node;
     options->control.replace_ms = 15000;
+    options->replication.digest_ms =
+        60000; /* With thousands of volumes, each is in a periodic digest as rarely. */
 }
 
 static size_t count_replaced(struct world *world)

@@ -39,6 +39,10 @@ void quorum_report(struct gossip_quorum *quorum, struct attached_volume *attache
     report.current &= readers_list_is_handed_over(quorum->replication->readers, volume);
     if (time.now_ms >= voting->report_at_ms || is_news(voting, &report)) {
         gossip_control_report(quorum->control, &report, update);
+        if (report.phase == GOSSIP_PHASE_LEARNING &&
+            !gossip_configuration_is_voter(&volume->configuration, &quorum->table->self))
+            digest_send_of(quorum->replication, attached,
+                           update); /* The answer says what there is to copy. */
         voting->reported = report;
         voting->report_at_ms = time.now_ms + REPORT_MS;
     }

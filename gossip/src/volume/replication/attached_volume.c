@@ -58,7 +58,7 @@ static int compare_with_attached(const void *volume, const void *item)
     return replica_id_compare(volume, &(*(struct attached_volume *const *)item)->id);
 }
 
-static size_t position(const struct attached_volume_table *table, const struct replica_id *volume)
+size_t attached_volume_position(const struct attached_volume_table *table, const struct replica_id *volume)
 {
     return replica_array_lower_bound(table->items, table->n, sizeof(struct attached_volume *), volume,
                                      compare_with_attached);
@@ -75,7 +75,7 @@ bool attached_volume_table_derives(const struct attached_volume_table *table, co
 struct attached_volume *attached_volume_find(const struct attached_volume_table *table,
                                              const struct replica_id *volume)
 {
-    size_t at = position(table, volume);
+    size_t at = attached_volume_position(table, volume);
     return at < table->n && replica_id_equal(&table->items[at]->id, volume) ? table->items[at] : NULL;
 }
 
@@ -83,7 +83,7 @@ static int insert(struct attached_volume_table *table, struct attached_volume *a
 {
     assert(attached_volume_find(table, &attached->id) == NULL); /* two would write the same records */
     return replica_array_insert(&table->items, &table->n, &table->capacity, sizeof(struct attached_volume *),
-                                position(table, &attached->id), &attached);
+                                attached_volume_position(table, &attached->id), &attached);
 }
 
 static int attach(struct attached_volume_table *table, const struct replica_id *volume,
@@ -156,7 +156,7 @@ void attached_volume_leave(struct attached_volume_table *table, struct attached_
                            void (*close_voting)(struct attached_voting *voting), struct replica_kv_batch *log)
 {
     const struct record_key before = record_key('A', &attached->id), key = record_key('E', &attached->id);
-    const size_t at = position(table, &attached->id);
+    const size_t at = attached_volume_position(table, &attached->id);
     assert(replica_id_is_zero(&table->leaving));
     assert(table->items[at] == attached);
     replica_kv_batch_delete(log, before.bytes, sizeof before.bytes);

@@ -136,6 +136,8 @@ void attached_volume_table_init(struct attached_volume_table *table, struct repl
 void attached_volume_table_close(struct attached_volume_table *table,
                                  void (*close_voting)(struct attached_voting *voting));
 
+/* The volume's index in `items`, or where it would be inserted. */
+size_t attached_volume_position(const struct attached_volume_table *table, const struct replica_id *volume);
 /* NULL: the volume is not attached. */
 struct replica_volume *attached_volume_replica(const struct attached_volume_table *table,
                                                const struct replica_id *id);

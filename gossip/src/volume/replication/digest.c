@@ -20,15 +20,15 @@ static void pack_digest_volume(const struct attached_volume *attached, struct re
     REPLICA_ENCODE(fingerprints, replication_wire_fingerprint, &own.fingerprint);
 }
 
-/* Of as many volumes as find place, from the first one on. */
+/* Of up to `max` volumes, from the first one on. */
 static void send_digest(struct gossip_replication *replication, const struct replica_id *to, size_t first,
-                        bool answer, struct gossip_update *update)
+                        size_t max, bool answer, struct gossip_update *update)
 {
     struct replica_buffer payload = {0}, volumes = {0}, promise = {0}, fingerprints = {0};
     struct digest digest = {.is_answer = answer};
     size_t n = 0;
     assert(first < replication->table->n);
-    for (size_t i = 0; i < replication->table->n && n < DIGEST_VOLUMES_MAX; i++) {
+    for (size_t i = 0; i < replication->table->n && n < max; i++) {
         const struct attached_volume *attached =
             replication->table->items[(first + i) % replication->table->n];
         if (replication_is_told(replication, attached, to) && !attached->audit.unchecked) {
@@ -59,14 +59,23 @@ void digest_send(struct gossip_replication *replication, struct gossip_update *u
     first = gossip_random_below(&replication->random, replication->table->n);
     if (!subscription_spares_digest(replication, &replication->table->items[first]->id) &&
         replication_pick_told(replication, replication->table->items[first], &to))
-        send_digest(replication, &to, first, false, update);
+        send_digest(replication, &to, first, DIGEST_VOLUMES_MAX, false, update);
 }
 
 void digest_send_to(struct gossip_replication *replication, const struct replica_id *to,
                     struct gossip_update *update)
 {
     if (replication->table->n > 0)
-        send_digest(replication, to, gossip_random_below(&replication->random, replication->table->n), false,
+        send_digest(replication, to, gossip_random_below(&replication->random, replication->table->n),
+                    DIGEST_VOLUMES_MAX, false, update);
+}
+
+void digest_send_of(struct gossip_replication *replication, const struct attached_volume *attached,
+                    struct gossip_update *update)
+{
+    struct replica_id to;
+    if (!attached->audit.unchecked && replication_pick_told(replication, attached, &to))
+        send_digest(replication, &to, attached_volume_position(replication->table, &attached->id), 1, false,
                     update);
 }
 
@@ -137,7 +146,7 @@ int digest_receive(struct gossip_replication *replication, const struct gossip_r
     const size_t n = digest.volumes.n / DIGEST_VOLUME_ITEMS;
     struct replica_pack_reader ahead = digest.volumes.reader;
     struct digest_volume theirs;
-    bool behind = false;
+    struct replica_id lagging = {{0}}; /* the first volume in which the sender is behind */
     for (size_t i = 0; rv == 0 && i < n; i++)
         rv = REPLICA_READ(&ahead, replication_wire_digest_volume, &theirs);
     if (rv == 0 && digest.promise.n > 0)
@@ -147,10 +156,13 @@ int digest_receive(struct gossip_replication *replication, const struct gossip_r
         theirs.has_fingerprint =
             digest.fingerprints.n == n * DIGEST_FINGERPRINT_ITEMS &&
             REPLICA_READ(&digest.fingerprints.reader, replication_wire_fingerprint, &theirs.fingerprint) == 0;
+        bool behind = false;
         rv = take_digest_volume(replication, event, &theirs, &behind, update);
+        if (behind && replica_id_is_zero(&lagging))
+            lagging = theirs.volume;
     }
-    if (rv == 0 && !digest.is_answer && behind)
+    if (rv == 0 && !digest.is_answer && !replica_id_is_zero(&lagging))
         send_digest(replication, &event->message.from->store,
-                    gossip_random_below(&replication->random, replication->table->n), true, update);
+                    attached_volume_position(replication->table, &lagging), DIGEST_VOLUMES_MAX, true, update);
     return rv;
 }

@@ -114,6 +114,9 @@ void deltas_push_records(const struct attached_volume *attached, const struct re
 
 /* digest.c: one to somebody, about as many volumes as find place. */
 void digest_send(struct gossip_replication *replication, struct gossip_update *update);
+/* A digest of this volume alone. With many volumes, the periodic ones reach it only now and then. */
+void digest_send_of(struct gossip_replication *replication, const struct attached_volume *attached,
+                    struct gossip_update *update);
 void digest_send_to(struct gossip_replication *replication, const struct replica_id *to,
                     struct gossip_update *update);
 int digest_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,

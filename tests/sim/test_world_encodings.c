@@ -1,18 +1,26 @@
-/* Messages and records of release 0.2 whose descriptions are private to a module. A real node has to accept each of them.
- * The other reference encodings are in the unit tests called test_*_encodings. */
+/* Messages and records whose descriptions are private to a module. A real node has to accept each of them. The other reference
+ * encodings are in the unit tests called test_*_encodings, and tests/messages.py checks that no type of message lacks one. */
 #include "bucket_support.h"
 
 #include "bucket/bucket.h"
 #include "cluster/control/control.h"
 #include "cluster/member/member.h"
+#include "gossip/followers.h"
+#include "gossip/readers.h"
+#include "gossip/revocation.h"
 #include "gossip/survey.h"
 #include "replica/kv_memory.h"
-#include "retention/retention.h"
+#include "replica/number.h"
+#include "retention/holdings.h"
+#include "transfer/swarm.h"
 #include "volume/replication/image.h"
 #include "volume/replication/subscription.h"
 
 /* An id that consists of one of these bytes stands for an id of the test's cluster. */
 enum { ID_SENDER = 0xa1, ID_RECEIVER, ID_CLUSTER, ID_VOLUME };
+
+/* The two messages that carry calls to a bucket's voter. As a module, BUCKET_ENVELOPE stands for these and not for a call. */
+enum { BUCKET_ENVELOPE = -1, MESSAGE_ASK = 1, MESSAGE_ANSWER };
 
 static const struct reference {
     int module;
@@ -160,6 +168,103 @@ static const struct reference {
      "c410d8edbb662ccc41fdeb2fab80d60ac6d49300c418a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1000000000000000103"},
     {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_WIPED,
      "c4103308b07ed0d7dab417d3e95c64b768c1c41000000000000000000000000000000000c3"},
+    {GOSSIP_MODULE_MEMBER, MEMBER_ACK,
+     "9696c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c41d990100a0a0b37463703a2f2f31302e302e302e353a37303030a0"
+     "a0000f0000cf00000100000000009001c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c2c40090"},
+    {GOSSIP_MODULE_MEMBER, MEMBER_NACK,
+     "9696c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c41d990101a0a0b37463703a2f2f31302e302e302e333a37303030a0"
+     "a0000f0000cf00000100000000009003c410e08344bcf83cae06cd11335ee52f2ba1c2c40090"},
+    {GOSSIP_MODULE_MEMBER, MEMBER_NEWS,
+     "9696c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c41d990101a0a0b37463703a2f2f31302e302e302e313a37303030a0"
+     "a0000f0000cf00000100000000009000c41000000000000000000000000000000000c2c4009196c410a2a2a2a2a2a2a2"
+     "a2a2a2a2a2a2a2a2a2c41d990100a0a0b37463703a2f2f31302e302e302e353a37303030a0a0000f0000cf0000010000"
+     "00000090"},
+    {GOSSIP_MODULE_MEMBER, MEMBER_WELCOME,
+     "9696c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c41d990101a0a0b37463703a2f2f31302e302e302e323a37303030a0"
+     "a0000f0000cf000001000000000090cfc73c134d0b87ab4bc41000000000000000000000000000000000c2c4009196c4"
+     "10a2a2a2a2a2a2a2a2a2a2a2a2a2a2a2a2c41d990100a0a0b37463703a2f2f31302e302e302e353a37303030a0a0000f"
+     "0000cf000001000000000090"},
+    {GOSSIP_MODULE_MEMBER, MEMBER_TWIN,
+     "9696c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c41d990101a0a0b37463703a2f2f31302e302e302e333a37303030a0"
+     "a0000f0000cf00000100000000009000c410a2a2a2a2a2a2a2a2a2a2a2a2a2a2a2a2c2c4009196c410a2a2a2a2a2a2a2"
+     "a2a2a2a2a2a2a2a2a2c41d990101a0a0b37463703a2f2f31302e302e302e323a37303030a0a0000f0000cf0000010000"
+     "00000090"},
+    {GOSSIP_MODULE_CONTROL, CONTROL_REGISTRY,
+     "97c410a3a3a3a3a3a3a3a3a3a3a3a3a3a3a3a3cf0000000100000001cf0000000100000002cf000000010000000100cc"
+     "c7c4c797cf0000000100000002cf0000000100000001cf000000010000000094cf00000001000000000491c410a1a1a1"
+     "a1a1a1a1a1a1a1a1a1a1a1a1a190009091dc0010c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a66d6f64656c7302cf00"
+     "00018bcfe56eadc410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1c20003cf0000000100000001cf00000001000000000491"
+     "c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1cf0000000100000000909300c4188098617ddc3dcf2afab328962456c30a"
+     "00000000000000010100"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE,
+     "95c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4cf8f9d7e92b3a9bb0c01ce000afc8091c4281a2a4d3d694e4ac0358fc2"
+     "321a5d4719af3ec1b7113cc75a3ad564eb41d6344200000000000186a0"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_LEASED,
+     "94cf8f9d7e92b3a9bb0c01c41001000000000000000000000000000000c2"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER_ASK,
+     "94ce003d18d3c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4c4100000000000000000000000000000000000"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_HANDOVER,
+     "95ce006ae38c009502c41857915eccbc53db8dffa8182745ea95a7000000000000000201c41875182a1b036078f92b65"
+     "2001bdc2dc6700000000000000020195c4109ec30caf6bc6269177885e740866aed2c410000000000000000000000000"
+     "00000000d920396563333063616636626336323639313737383835653734303836366165643295c410a4a4a4a4a4a4a4"
+     "a4a4a4a4a4a4a4a4a4cf66e83508677b08dc03ce000a7f8091c4281a2a4d3d694e4ac0358fc2321a5d4719af3ec1b711"
+     "3cc75a3ad564eb41d6344200000000000186a0c29192c4056d6f64656cc2"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWERS_ASK,
+     "92c410f1d9f2295374d202f24825ce05c9181ac410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4"},
+    {GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWERS,
+     "92c410f1d9f2295374d202f24825ce05c9181a9193009300c4181535dd39855d1a20e4dc090456334b17000000000000"
+     "000102a0"},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_ASK,
+     "93c41000000000000000010000000000000000c420d1be0ce087b77eae44f969e4968ea5dbf13bea3f7e621fcad3958b"
+     "646e992f35c4103c736e97a2390c39500d77e814ab6931"},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_REPORT, "96c41000000000000000010000000000000000010000a0a0"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_RECORD,
+     "94c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a401049196c410bb3914b6026661f9a1947ed6bb17b158d9206262333931"
+     "34623630323636363166396131393437656436626231376231353800c3c2c2"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_RECORDED,
+     "94c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a401049196c410bb3914b6026661f9a1947ed6bb17b158d9206262333931"
+     "34623630323636363166396131393437656436626231376231353800c3c2c2"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_LIST,
+     "95c410fffffffffffe746d0000000000000000c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a40104c41000000000000000"
+     "000000000000000000"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_PAGE,
+     "94c4102283f572d423dfd1e25e691061744295c41000000000000000000000000000000000c410000000000000000000"
+     "000000000000009596c410a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1a1d92031353335646433393835356431613230653464"
+     "6330393034353633333462313700c2c2c396c41029a0a3e71a2c3035c9551569ab6c3710d92032396130613365373161"
+     "3263333033356339353531353639616236633337313000c2c2c396c4102cb3cbb5b255230cb3096bf96ba3f5a9d92032"
+     "6362336362623562323535323330636233303936626639366261336635613900c2c2c396c410a2a2a2a2a2a2a2a2a2a2"
+     "a2a2a2a2a2a2d920376431636535373564313738356465353937646434646264336133366666346500c2c2c396c410e0"
+     "8344bcf83cae06cd11335ee52f2ba1d92065303833343462636638336361653036636431313333356565353266326261"
+     "3100c2c2c3"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_FORGET, "94c410000000000001a06c0000000000000000c20091a56361636865"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_FORGOTTEN,
+     "92c410000000000001760d00000000000000009196c41000000000000000000000000000000000b2756e7265636f7264"
+     "65642d72656164657273cdc4cec2c3c2"},
+    {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_DIGEST,
+     "92c41000000000000000010000000000000000c41000000000000000000000000000000000"},
+    {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_LIST, "92c410000000000000000100000000000000009140"},
+    {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_PUSH, "92c410050000000000000000000000000000009105"},
+    {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_STORED, "91c41005000000000000000000000000000000"},
+    {GOSSIP_MODULE_QUORUM, QUORUM_VOUCH_ASK,
+     "92c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a491"
+     "c4280102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f200000000000011170"},
+    {GOSSIP_MODULE_SWARM, SWARM_WAIT, "90"},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_STATUS, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_FLUSH, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_COLLECT, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_STOP_STATE, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_DUTY, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_DRAIN, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_DATA_KEY, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_DISSENT, ""},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_EVACUATE,
+     "c4200707070707070707070707070707070708080808080808080808080808080808"},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_SUSPECT,
+     "93c41007070707070707070707070707070707"
+     "c4280102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f200000000000011170c2"},
+    {GOSSIP_MODULE_BUCKET, BUCKET_METHOD_WITNESS, "91c41007070707070707070707070707070707"},
+    {BUCKET_ENVELOPE, MESSAGE_ANSWER,
+     "94c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4c4100707070707070707070707070707070700c400"},
 };
 
 /* The control log and the registry of a voter whose cluster has one volume. */
@@ -215,15 +320,19 @@ static bool is_accepted(struct test_three *three, size_t to, const struct refere
     replace_id(&bytes, ID_RECEIVER, world_store(three->world, to));
     replace_id(&bytes, ID_CLUSTER, gossip_control_cluster(gossip_peer_control(peer)));
     replace_id(&bytes, ID_VOLUME, three->volume);
-    bytes.size -= cut;
+    const bool has_payload = bytes.size > 0;
+    bytes.size -= has_payload ? replica_min(cut, bytes.size) : 0;
     replica_pack_array(&call, 4);
     replica_pack_id(&call, &three->volume);
     replica_pack_id(&call, &(struct replica_id){{1}});
     replica_pack_int(&call, reference->type);
     replica_pack_bin(&call, bytes.data, bytes.size);
+    call.size -= has_payload ? 0 : cut;
     test_sound(three->world);
-    world_say(three->world, to, &from, (enum gossip_module)reference->module,
-              is_call ? 1 /* ASK */ : (uint8_t)reference->type, is_call ? &call : &bytes, NULL);
+    world_say(three->world, to, &from,
+              reference->module == BUCKET_ENVELOPE ? GOSSIP_MODULE_BUCKET
+                                                   : (enum gossip_module)reference->module,
+              is_call ? MESSAGE_ASK : (uint8_t)reference->type, is_call ? &call : &bytes, NULL);
     replica_buffer_close(&bytes);
     replica_buffer_close(&call);
     return gossip_peer_malformed(peer) == refused;
@@ -237,6 +346,42 @@ static size_t find_follower(const struct world *world)
     return replica_id_equal(&status.leader, &first) ? 1 : 0;
 }
 
+/* The shell's part of two protocols, for a node without mounts, keys or revocations. */
+
+static bool next_mount(void *context, size_t *cursor, struct followers_mount *ret_mount)
+{
+    (void)context, (void)cursor, (void)ret_mount;
+    return false;
+}
+
+static bool accepts_key(void *context, const struct replica_id *key)
+{
+    (void)context, (void)key;
+    return false;
+}
+
+static struct replica_id digest_revocations(void *context, const struct replica_id *key)
+{
+    (void)context;
+    return *key;
+}
+
+static int merge_revocations(void *context, struct replica_pack_reader *list)
+{
+    (void)context, (void)list;
+    return REPLICA_E_DENIED;
+}
+
+static void attach_shell(const struct gossip_peer *peer)
+{
+    static const struct gossip_revocation_set set = {
+        .accepts = accepts_key, .digest = digest_revocations, .merge = merge_revocations};
+    static struct gossip_followers followers;
+    followers = (struct gossip_followers){gossip_peer_rpc(peer), gossip_peer_views(peer), next_mount, NULL};
+    gossip_followers_serve(&followers);
+    gossip_revocation_attach(gossip_peer_revocation(peer), &set, NULL);
+}
+
 /* The refusal of a truncated copy shows that the message has reached its decoder. */
 static void every_message_is_accepted(void **state)
 {
@@ -247,6 +392,7 @@ static void every_message_is_accepted(void **state)
         struct test_bucket test;
         test_bucket_default(&test, 1 /* seed */, 3 /* nodes */);
         const size_t to = find_follower(test.three.world);
+        attach_shell(world_peer(test.three.world, to));
         const bool is_decoded = !is_accepted(&test.three, to, each, 2);
         if (!is_decoded || !is_accepted(&test.three, to, each, 0)) {
             print_error("message %d of module %d was %s\n", each->type, each->module,

@@ -1,4 +1,5 @@
 /* The records and calls of buckets keep the bytes that the previous release wrote. */
+#include "bucket/bucket.h"
 #include "bucket/format/bucket_record.h"
 #include "bucket/format/bucket_wire.h"
 #include "gossip/bucket_check.h"
@@ -85,7 +86,9 @@ static void calls_for_urls_have_their_reference_encodings(void **state)
     struct bucket_signature signature;
     struct bucket_grant grant;
     (void)state;
+    assert_int_equal(BUCKET_METHOD_READ_URLS, 1);
     EXPECT_CALL(bucket_wire_read_urls, &objects, "91c410c3e0432bdc5983178906018bcfe57baac3");
+    assert_int_equal(BUCKET_METHOD_CONFIRM, 15);
     EXPECT_CALL(bucket_wire_confirm, &objects, "91c410e958f252742b48c8c1b9018bcfe5a298");
     assert_int_equal(objects.n, 1);
     EXPECT_CALL(
@@ -94,6 +97,7 @@ static void calls_for_urls_have_their_reference_encodings(void **state)
         "642f73333a2f2f706c616e2f76302f646174612f64376533323564656636363964393866326161393031386263666535"
         "62303032cd07cf");
     assert_int_equal(signature.valid_ms, 1999);
+    assert_int_equal(BUCKET_METHOD_WRITE_URL, 2);
     EXPECT_CALL(
         bucket_wire_write_url, &request,
         "93ce002000bf3fc430174351dc87ed3e45f1dc6850c49898cc20ffe73a157f51de307e8f4f17ed600a00000000000000"
@@ -117,6 +121,7 @@ static void registrations_have_their_reference_encodings(void **state)
     struct bucket_registered registered;
     struct gossip_bucket_collected collected;
     (void)state;
+    assert_int_equal(BUCKET_METHOD_REGISTER, 3);
     EXPECT_CALL(
         bucket_wire_register, &request,
         "9400c410804b89a47650e4780ef8018bcfe583f9c410b9eaa6b79f8c2165efa00afe310195bec43f93ad72656d6f7261"
@@ -128,6 +133,7 @@ static void registrations_have_their_reference_encodings(void **state)
         "92019197c428130e4e1274e021c489f39416204b198b7749ba3485420d1c9ef3e0f45e70230f00000000006000000502"
         "c2c41070eb5de66a094659afe9018bcfe56f573fc41000000000000000000000000000000000");
     assert_int_equal(request.inherited.n, 1);
+    assert_int_equal(BUCKET_METHOD_COPY, 4);
     EXPECT_CALL(
         bucket_wire_copy, &copy,
         "95c410a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5a5c41070eb5de66a094659afe9018bcfe56f57ce0020003f3f9197c42813"

@@ -1,8 +1,12 @@
 /* Messages of replication, quorum and the swarm that an earlier release has sent. Each must decode to the same values, and
  * encode to the same bytes. */
 #include "replica_support.h"
+#include "transfer/swarm.h"
 #include "transfer/swarm_wire.h"
+#include "versions/image/image.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/replication/image.h"
+#include "volume/replication/replication.h"
 
 #include <stdlib.h>
 
@@ -47,6 +51,7 @@ static void replication_digest_is_unchanged(void **state)
 {
     struct digest m = {0};
     (void)state;
+    assert_int_equal(MESSAGE_DIGEST, 1);
     EXPECT_WHOLE(replication_wire_digest, &m,
                  "94c393c4102c9e3400cc28fd24ae9f75cce63bbcf29102910294c4102c9e3400cc28fd24ae9f75cce63b"
                  "bcf202cf018bcfe578d900000092cfdbd238973a2b148acff5fd641f8b5cb664");
@@ -60,6 +65,7 @@ static void replication_pull_is_unchanged(void **state)
 {
     struct pull m = {0};
     (void)state;
+    assert_int_equal(MESSAGE_PULL, 2);
     EXPECT_VOLUME(replication_wire_pull, &m, "94c4109cc3395a29128f9a75fb408ff4ee5b1d9100c3c2");
     assert_int_equal(m.uncommitted, true);
     assert_int_equal(m.lost, false);
@@ -69,6 +75,8 @@ static void replication_deltas_is_unchanged(void **state)
 {
     struct deltas m = {0};
     (void)state;
+    assert_int_equal(MESSAGE_DELTAS, 3);
+    assert_int_equal(MESSAGE_PUSH, 4); /* It has the same fields. */
     EXPECT_VOLUME(replication_wire_deltas, &m,
                   "94c4102283f572d423dfd3e25e6910f4ee5b1d9300c4181535dd39855d1a20e4dc090456334b17000000"
                   "000000000102c291c4b3dc0010c4102283f572d423dfd3e25e6910f4ee5b1dc410f2a9ee880057f9f776"
@@ -85,6 +93,7 @@ static void replication_image_pull_is_unchanged(void **state)
 {
     struct image_place m = {0};
     (void)state;
+    assert_int_equal(MESSAGE_IMAGE_PULL, 6);
     EXPECT_VOLUME(replication_wire_image_pull, &m,
                   "94c410dc634a1f23e809e2165b35591f3ddcde06c4016bcf018bcfe5844c0000");
     assert_int_equal(m.apply_seq, 6);
@@ -92,10 +101,44 @@ static void replication_image_pull_is_unchanged(void **state)
     assert_int_equal(m.floor, 111411200474742784);
 }
 
+/* The part is an array of the next position and the items. */
+static void replication_image_part_is_unchanged(void **state)
+{
+    const struct gossip_message message = message_of(
+        "94c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a402c40092c4016b929365c4080100736563726574c45296c3c418018bcf"
+        "e60686000027bbd9a61319b58452e9e61585e447c5c418018bcfe58ca700002ec69b2ffbd445b9ca2cce39a998fa9bc4"
+        "1064fc0dbf09a6e48403be716ed9183529cf0000018bcfe60686c09365c43f012e72656d6f72617e3566306339616531"
+        "623764332f7075726765730030303030303030303030303030303037303030303030303030303030303030302d30c48c"
+        "96c2c418018bcfe60686000027bbd9a61319b58452e9e61585e447c5c418000000000000000000000000000000000000"
+        "000000000000c41064fc0dbf09a6e48403be716ed9183529cf0000018bcfe60686980100000000c43092ac757365722e"
+        "64696765737473c4206a3082cd3c4c8db6f71cc67fadbf95c7b8cd94a0bf306009e88283d130913ab200c400");
+    struct replica_pack_reader reader;
+    struct replica_id volume;
+    struct image_place m = {0};
+    struct image_item item;
+    const uint8_t *next;
+    size_t n;
+    (void)state;
+    assert_int_equal(MESSAGE_IMAGE_PART, 7);
+    assert_int_equal(volume_message_open(&message, 4, 4, &reader, &volume), 0);
+    assert_int_equal(REPLICA_READ(&reader, replication_wire_image_part, &m), 0);
+    assert_int_equal(m.apply_seq, 2);
+    assert_int_equal(replica_pack_read_array(&reader, 2, &n), 0);
+    assert_int_equal(replica_pack_read_bin(&reader, 1, &next, &n), 0);
+    assert_int_equal(*next, POSITION_COMMITS);
+    assert_int_equal(replica_pack_read_array(&reader, 2, &n), 0);
+    while (n-- > 0) {
+        assert_int_equal(REPLICA_READ(&reader, image_code_item, &item), 0);
+        assert_int_equal(item.kind, POSITION_MAP);
+    }
+    assert_int_equal(replica_pack_reader_finish(&reader), 0);
+}
+
 static void quorum_prepare_is_unchanged(void **state)
 {
     struct quorum_prepare m = {0};
     (void)state;
+    assert_int_equal(QUORUM_PREPARE, 1);
     EXPECT_VOLUME(quorum_wire_prepare, &m,
                   "98c410c3559adf4788e12c48d7c7a6755fc5ab0104c4b69cc410c3559adf4788e12c48d7c7a6755fc5ab"
                   "c41014378f86bb6bf25c388b1b71bd17c2919100c410f84e06606b9cea710f29066c42bf70b1cf000001"
@@ -115,6 +158,7 @@ static void quorum_prepared_is_unchanged(void **state)
 {
     struct quorum_prepared m = {0};
     (void)state;
+    assert_int_equal(QUORUM_PREPARED, 2);
     EXPECT_VOLUME(quorum_wire_prepared, &m,
                   "9fc4100bbec4d50f33f21092ce6bd982bc9e9bc410c31d03a4c975b9a4476d37726ec4688b03040100cf"
                   "018bcfe635ba0000cf0000018bcfe6364bc4180000000000000000000000000000000000000000000000"
@@ -138,6 +182,7 @@ static void quorum_mint_is_unchanged(void **state)
 {
     struct quorum_mint m = {0};
     (void)state;
+    assert_int_equal(QUORUM_MINT, 3);
     EXPECT_VOLUME(quorum_wire_mint, &m,
                   "95c410a6f0de1a914bb91f28377c6ef209cc19c410fadec2a524ddd24e384ec0f5347c72100104cf018b"
                   "cfe5830a0000");
@@ -151,6 +196,7 @@ static void quorum_outcome_is_unchanged(void **state)
 {
     struct quorum_outcome m = {0};
     (void)state;
+    assert_int_equal(QUORUM_OUTCOME, 4);
     EXPECT_VOLUME(quorum_wire_outcome, &m,
                   "96c41078b984488240b0c88f6c8d7eba420b16c4100f31cfec45c8718c3f46741a3b04f9c600c418a0cc"
                   "c98ae724755e1add94faec985c470000000000000001019102");
@@ -191,6 +237,7 @@ static void quorum_replicate_is_unchanged(void **state)
 {
     struct quorum_replicate m = {0};
     (void)state;
+    assert_int_equal(QUORUM_REPLICATE, 5);
     EXPECT_VOLUME(quorum_wire_replicate, &m,
                   "94c410c6c2fef7c399dcc101e99c1125bc28b20104c4b19dc410c6c2fef7c399dcc101e99c1125bc28b2"
                   "c410f0e6bc48e2c2efa1b1f36e8864b1506a9100c410e20c82aa67abcff6617c2b1737c29330cf000001"
@@ -206,6 +253,7 @@ static void quorum_ask_is_unchanged(void **state)
 {
     struct quorum_ask m = {0};
     (void)state;
+    assert_int_equal(QUORUM_ASK, 6);
     EXPECT_VOLUME(quorum_wire_ask, &m,
                   "94c4102283f572d423dfd3e25e6910f4ee5b1dcf00006c9cef63dd729300c4181535dd39855d1a20e4dc"
                   "090456334b17000000000000000102c4101535dd39855d1a20e4dc090456334b17");
@@ -218,6 +266,7 @@ static void quorum_held_is_unchanged(void **state)
 {
     struct quorum_held m = {0};
     (void)state;
+    assert_int_equal(QUORUM_HELD, 8);
     EXPECT_VOLUME(quorum_wire_held, &m,
                   "99c410927904096f60f40370e2d1535395cd05cf0000db17ead56d4802049302c418c33922a2e1660967"
                   "f2ddb30eb0fb7a7e0000000000000002019102c4107485a7a4056b7fefeecc70ad2ec538a0cfdbd23897"
@@ -236,6 +285,7 @@ static void quorum_refused_is_unchanged(void **state)
 {
     struct quorum_refused m = {0};
     (void)state;
+    assert_int_equal(QUORUM_REFUSED, 9);
     EXPECT_VOLUME(quorum_wire_refused, &m, "93c410f956311d62547d54391e44ebdc615debcf000067e26484615cf9");
     assert_int_equal(m.round, 114222046667100);
     assert_int_equal(m.code, -7);
@@ -245,6 +295,7 @@ static void quorum_return_is_unchanged(void **state)
 {
     struct quorum_question m = {0};
     (void)state;
+    assert_int_equal(QUORUM_RETURN, 11);
     EXPECT_VOLUME(quorum_wire_return, &m,
                   "94c410bc1f1d24739d17696da5336a26064881cf000044fd9800e0bccf0000018bcfe57321c41061f951"
                   "7660b9e6165049b948bf41c302");
@@ -257,6 +308,7 @@ static void quorum_heard_is_unchanged(void **state)
 {
     struct quorum_heard m = {0};
     (void)state;
+    assert_int_equal(QUORUM_HEARD, 12);
     EXPECT_VOLUME(quorum_wire_heard, &m,
                   "dc0010c4102c9e3400cc28fd24ae9f75cce63bbcf2cf0000755e265d6faa9508c418843ddb7cb693802a"
                   "9e1e711abde5db38000000000000000801c418c7321c142711ab196f1d40d054b2ee4b00000000000000"
@@ -285,6 +337,7 @@ static void quorum_group_join_is_unchanged(void **state)
 {
     struct group_join m = {0};
     (void)state;
+    assert_int_equal(QUORUM_GROUP_JOIN, 18);
     EXPECT_VOLUME(quorum_group_wire_join, &m,
                   "9fc4100bbec4d50f33f21092ce6bd982bc9e9bc410121790258153a05aa6061247619e6ccacf00000001"
                   "0000000103a276310190c4107d23c28f35ee2ab81cce1bf24783c429c4102e01af4398d27fb6ed4ffd45"
@@ -304,6 +357,7 @@ static void quorum_group_news_is_unchanged(void **state)
 {
     struct group_news m = {0};
     (void)state;
+    assert_int_equal(QUORUM_GROUP_NEWS, 19);
     EXPECT_VOLUME(quorum_group_wire_news, &m,
                   "9ec410d4c20eadd991e05f44a7e5a924072dccc41004132f38af3250a3cde6977aa4dee8b3cf00000001"
                   "0000000603c4104edbaf51b4cadc5b7464192567faa2df0d0500a0c418ffa8bb6c2f3222e3abe34942f8"
@@ -323,6 +377,7 @@ static void swarm_connect_is_unchanged(void **state)
 {
     struct swarm_holdings m = {0};
     (void)state;
+    assert_int_equal(SWARM_CONNECT, 1);
     EXPECT_WHOLE(swarm_wire_connect, &m,
                  "95c4103eef571cd7b0e880b1d34287afee222ec42860e89348df2ce356e8f5a3a57d10dc342c99cedb26"
                  "6873475d8e5b411bd31ccc0000000000320eb3c401020601");
@@ -336,6 +391,7 @@ static void swarm_map_is_unchanged(void **state)
 {
     struct swarm_holdings m = {0};
     (void)state;
+    assert_int_equal(SWARM_MAP, 2);
     EXPECT_WHOLE(swarm_wire_map, &m,
                  "96c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
                  "b302c40102900401");
@@ -349,6 +405,7 @@ static void swarm_have_is_unchanged(void **state)
 {
     struct swarm_have m = {0};
     (void)state;
+    assert_int_equal(SWARM_HAVE, 3);
     EXPECT_WHOLE(swarm_wire_have, &m,
                  "94c4282e0e0a03de6261485526ac34d8352594f44d2a4825b604a5484adcbe5d99a2ce00000000002df4"
                  "7fc2910001");
@@ -361,6 +418,7 @@ static void swarm_ask_is_unchanged(void **state)
 {
     struct swarm_ask m = {0};
     (void)state;
+    assert_int_equal(SWARM_ASK, 4);
     EXPECT_WHOLE(swarm_wire_ask, &m,
                  "99c410a9ce066d7a51fbe805f9e5660a71241bc4282e0e0a03de6261485526ac34d8352594f44d2a4825"
                  "b604a5484adcbe5d99a2ce00000000002df47f9102c40100c30090c2c2");
@@ -374,6 +432,7 @@ static void swarm_refuse_is_unchanged(void **state)
 {
     struct swarm_refusal m = {.items = (struct swarm_item[SWARM_ASK_MAX]){{.code = 0}}};
     (void)state;
+    assert_int_equal(SWARM_REFUSE, 5);
     EXPECT_WHOLE(swarm_wire_refuse, &m,
                  "929193c4287b31a646d2d26332802964c5dea6684d4a3719fec45eddf9fad7e2436b3f0e2c0000000000"
                  "01117002f690");
@@ -385,6 +444,7 @@ static void swarm_cancel_is_unchanged(void **state)
 {
     struct swarm_item m = {0};
     (void)state;
+    assert_int_equal(SWARM_CANCEL, 6);
     EXPECT_WHOLE(swarm_wire_cancel, &m,
                  "92c4289380600cf7c5c5f0890d94dd7c5fd9176204c1476849ae3263eafddb87018e9200000000000160"
                  "0602");
@@ -395,6 +455,7 @@ static void swarm_wish_is_unchanged(void **state)
 {
     struct swarm_ask m = {0};
     (void)state;
+    assert_int_equal(SWARM_WISH, 7);
     EXPECT_WHOLE(swarm_wire_wish, &m,
                  "95c4103eef571cd7b0e880b1d34287afee222ec42834ad373db398c9c20c8cebf366a4847ae72b07997f"
                  "5d71d48757418b81d542f8000000000026bba50190c3");
@@ -407,6 +468,7 @@ static void swarm_turn_is_unchanged(void **state)
 {
     struct swarm_given m = {0};
     (void)state;
+    assert_int_equal(SWARM_TURN, 8);
     EXPECT_WHOLE(swarm_wire_turn, &m,
                  "96c4282e0e0a03de6261485526ac34d8352594f44d2a4825b604a5484adcbe5d99a2ce00000000002df4"
                  "7f030000019100");
@@ -423,6 +485,7 @@ int main(void)
         cmocka_unit_test(replication_pull_is_unchanged),
         cmocka_unit_test(replication_deltas_is_unchanged),
         cmocka_unit_test(replication_image_pull_is_unchanged),
+        cmocka_unit_test(replication_image_part_is_unchanged),
         cmocka_unit_test(quorum_prepare_is_unchanged),
         cmocka_unit_test(quorum_prepared_is_unchanged),
         cmocka_unit_test(quorum_mint_is_unchanged),

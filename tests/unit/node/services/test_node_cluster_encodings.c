@@ -5,7 +5,7 @@
 #include "daemon/audit/message.h"
 #include "gossip/lease.h"
 #include "services/bench/message.h"
-#include "services/overview/sheet.h"
+#include "services/overview/inside.h"
 
 #include <stdio.h>
 
@@ -187,6 +187,7 @@ static void test_lease_request(void **state)
                                          .ttl_ms = 500,
                                          .note = {2, "hi"}};
     (void)state;
+    assert_int_equal(GOSSIP_LEASE_REQUEST, 1);
     EXPECT_ENCODING(gossip_lease_code_request, &value,
                     "970901c41002000000000000000000000000000000c41003000000000000000000000000000000c41004"
                     "000000000000000000000000000000cd01f4c4026869");
@@ -197,6 +198,7 @@ static void test_lease_answer(void **state)
     struct gossip_lease_answer value = {
         .number = 9, .state = GOSSIP_LEASE_HELD, .store = {{3}}, .note = {2, "hi"}};
     (void)state;
+    assert_int_equal(GOSSIP_LEASE_ANSWER, 2);
     EXPECT_ENCODING(gossip_lease_code_answer, &value, "940902c41003000000000000000000000000000000c4026869");
 }
 
@@ -204,6 +206,7 @@ static void test_bench_ask(void **state)
 {
     struct bench_ask value = {.test = 7, .sent_us = 8, .phase = BENCH_PHASE_SEND, .duration_ms = 1000};
     (void)state;
+    assert_int_equal(BENCH_MESSAGE_ASK, 1);
     EXPECT_ENCODING(bench_message_code_ask, &value, "94070802cd03e8");
 }
 
@@ -218,6 +221,7 @@ static void test_bench_answer(void **state)
                                  .sender = BENCH_SENDER_BROKEN,
                                  .reading = {11, 12, 13, 14}};
     (void)state;
+    assert_int_equal(BENCH_MESSAGE_ANSWER, 2);
     EXPECT_ENCODING(bench_message_code_answer, &value, "9b07080201090a030b0c0d0e");
 }
 
@@ -225,6 +229,7 @@ static void test_overview_question(void **state)
 {
     struct node_sheet_question value = {9, 1, {{.volume = {{2}}, .content.length = 3}}};
     (void)state;
+    assert_int_equal(OVERVIEW_ASK, 1);
     EXPECT_ENCODING(node_sheet_code_question, &value,
                     "92099192c41002000000000000000000000000000000c428000000000000000000000000000000000000"
                     "00000000000000000000000000000000000000000003");
@@ -249,6 +254,7 @@ static void test_overview_sheet(void **state)
                                  .from = {{.store = {{11}}, .rate = 12, .bytes = 13}}}}}};
     struct replica_buffer bytes = {0};
     (void)state;
+    assert_int_equal(OVERVIEW_SHEET, 2);
     node_sheet_pack(&bytes, 9, &value, may_know, NULL, &(struct node_sheet_haves){{{.whole = true}}, 1});
     expect_hex(&bytes, "9709010203c39199c4280000000000000000000000000000000000000000000000000000000000000000"
                        "0000000000000004c41005000000000000000000000000000000a3612f620607080a029193c4100b0000"
@@ -263,6 +269,34 @@ static void test_audit_head(void **state)
     (void)state;
     audit_message_pack(&value, &bytes);
     expect_hex(&bytes, "9301c41002000000000000000000000000000000c4026869");
+}
+
+static void test_audit_messages(void **state)
+{
+    static const struct {
+        enum audit_message_type type;
+        uint8_t number;
+        const char *bytes, *hex;
+    } references[] = {
+        {AUDIT_MESSAGE_HEAD, 1, "0123456789abcdef0123456789abcdef",
+         "9301c41002000000000000000000000000000000c4203031323334353637383961626364656630313233343536373839616"
+         "263646566"},
+        {AUDIT_MESSAGE_STORED, 2, "", "9301c41002000000000000000000000000000000c400"},
+        {AUDIT_MESSAGE_ASK_HEADS, 3, "", "9301c41002000000000000000000000000000000c400"},
+        {AUDIT_MESSAGE_HEADS, 4, "\x80", "9301c41002000000000000000000000000000000c40180"},
+        {AUDIT_MESSAGE_ASK_NODES, 5, "", "9301c41002000000000000000000000000000000c400"},
+        {AUDIT_MESSAGE_NODES, 6, "\x80", "9301c41002000000000000000000000000000000c40180"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof references / sizeof *references; i++) {
+        struct audit_message value = {
+            references[i].type, 1, {{2}}, (const uint8_t *)references[i].bytes, strlen(references[i].bytes)};
+        struct replica_buffer bytes = {0};
+        audit_message_pack(&value, &bytes);
+        assert_true(audit_message_read(references[i].number, bytes.data, bytes.size, &value));
+        assert_int_equal(value.type, references[i].type);
+        expect_hex(&bytes, references[i].hex);
+    }
 }
 
 int main(void)
@@ -281,6 +315,7 @@ int main(void)
         cmocka_unit_test(test_overview_question),
         cmocka_unit_test(test_overview_sheet),
         cmocka_unit_test(test_audit_head),
+        cmocka_unit_test(test_audit_messages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -212,12 +212,14 @@ static void conditional_commits_are_unchanged(void **state)
     struct quorum_outcome outcome = {0};
     struct quorum_depose depose = {0};
     (void)state;
+    assert_int_equal(QUORUM_SEQUENCE, 22);
     EXPECT_VOLUME(quorum_wire_sequence, &sequence,
                   "98c41011111111111111111111111111111111c410222222222222222222222222222222220204cd03e8"
                   "9300c41833333333333333333333333333333333000000000000000105c2c41000000000000000000000"
                   "000000000000");
     assert_int_equal(sequence.ticket, 1000);
     assert_int_equal(sequence.seen.entries[0].seq, 5);
+    assert_int_equal(QUORUM_CONFLICT, 23);
     EXPECT_VOLUME(quorum_wire_conflict, &conflict,
                   "98c41011111111111111111111111111111111c4102222222222222222222222222222222202cd03e800"
                   "9300c4183333333333333333333333333333333300000000000000010503a86469722f6c6f636b");
@@ -229,6 +231,7 @@ static void conditional_commits_are_unchanged(void **state)
                   "33000000000000000105cd03e9");
     assert_int_equal(outcome.hlc, 1001);
     assert_false(outcome.may_be_forgotten);
+    assert_int_equal(QUORUM_DEPOSE, 24);
     EXPECT_VOLUME(quorum_wire_depose, &depose, "92c4101111111111111111111111111111111102");
     assert_int_equal(depose.epoch, 2);
 }

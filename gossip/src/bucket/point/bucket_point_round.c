@@ -102,7 +102,8 @@ static int put_point(struct gossip_bucket *bucket, struct point_round *round)
     memcpy(point->name, entry->name, sizeof point->name);
     point->version = entry->version;
     point->voters_wanted = entry->voters_wanted;
-    point->features = entry->features;
+    point->features =
+        entry->features & GOSSIP_VOLUME_FEATURES; /* Others concern only this cluster's control log. */
     point->created_ms = entry->created_ms;
     point->history_ms = entry->history_ms;
     point->frees_history = entry->frees_history;

@@ -116,6 +116,24 @@ static int check_set(const struct gossip_control *control, const struct control_
     return rv;
 }
 
+/* A store of unknown version does not hold this up: the sequencer is replaced because it is gone, perhaps for so long that
+ * membership has forgotten it. */
+static int check_reordering(const struct gossip_control *control, const struct control_proposal *proposal,
+                            struct replica_id *ret_older)
+{
+    struct gossip_seats members;
+    gossip_configuration_seats(&control->members, &members);
+    for (size_t i = 0; i < proposal->voters_n + members.n; i++) {
+        const struct replica_id *store =
+            i < proposal->voters_n ? &proposal->voters[i] : &members.stores[i - proposal->voters_n];
+        if (control_feature_is_lacking(control, store, proposal->features)) {
+            *ret_older = *store;
+            return REPLICA_E_REFUSED;
+        }
+    }
+    return control->role == CONTROL_LEADING && are_seats_pending(control, NULL) ? REPLICA_E_BUSY : 0;
+}
+
 static int check_voters(const struct gossip_control *control, const struct control_proposal *proposal,
                         struct replica_id *ret_older)
 {
@@ -123,7 +141,7 @@ static int check_voters(const struct gossip_control *control, const struct contr
     if (control->role == CONTROL_LEADING && control_feature_is_pending(control))
         return REPLICA_E_BUSY;
     if (proposal->features != 0) /* It replaces the sequencer. */
-        return check_set(control, proposal, ret_older);
+        return check_reordering(control, proposal, ret_older);
     return volume == NULL
                ? 0
                : check_stores(control, proposal->voters, proposal->voters_n,

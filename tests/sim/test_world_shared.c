@@ -255,11 +255,10 @@ static void an_idle_refresh_takes_one_round_trip_and_writes_nothing(void **state
 
 /* The sequencer has minted a commit, and its sync takes long. If it told a refresh of that dot, the power loss would break
  * its word. */
-static void a_refresh_shows_nothing_that_a_power_loss_can_take(void **state)
+static void lose_power_while_refreshing(uint64_t seed)
 {
     const struct world_disk slow = {.sync = {2000, 2000}};
-    (void)state;
-    begin(1);
+    begin(seed);
     see(B, "file", NULL);
     see(B, "file", NULL);
     write_text(A, "file", "closed");
@@ -281,6 +280,14 @@ static void a_refresh_shows_nothing_that_a_power_loss_can_take(void **state)
         world_node_boot(three.world, voter);
     }
     end();
+}
+
+/* A power loss keeps a drawn part of what was not synced. */
+static void a_refresh_shows_nothing_that_a_power_loss_can_take(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 8; seed++)
+        lose_power_while_refreshing(seed);
 }
 
 /* One winner */
@@ -639,6 +646,43 @@ static void a_group_commit_is_refused(void **state)
     end();
 }
 
+static int unshare(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_follow(view, 0, log);
+    return 0;
+}
+
+static void waiting_calls_fail_once_the_view_is_not_shared(void **state)
+{
+    (void)state;
+    begin(1);
+    write_text(A, "file", "closed");
+    struct world_call *first = publish(A, "file"), *second = change(A, WORLD_MKDIR, "directory", NULL);
+    assert_int_equal(world_edit(three.world, A, &three.views[A], unshare, NULL), 0);
+    assert_int_equal(await(first), 0);
+    assert_int_equal(await(second), REPLICA_E_REFUSED);
+    end();
+}
+
+static void a_cancelled_rename_is_undone(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_int_equal(await(change(A, WORLD_MKDIR, "tmp", NULL)), 0);
+    for (char path[] = "tmp/0"; path[4] <= '9'; path[4]++)
+        write_text(A, path, "written");
+    world_run_for(three.world, 100);
+    struct world_call *call = change(A, WORLD_RENAME, "tmp", "final");
+    assert_true(replica_view_shared_is_tentative(view_of(A)));
+    world_call_cancel(three.world, call);
+    assert_int_equal(await(publish(A, "tmp/9")), 0);
+    see(B, "tmp/9", "written");
+    see(B, "tmp/0", NULL);
+    see(A, "final", NULL);
+    end();
+}
+
 /* Scale */
 
 #define RANKS 512
@@ -760,6 +804,8 @@ int main(void)
         cmocka_unit_test(a_crash_at_any_write_keeps_or_undoes_a_rename),
         cmocka_unit_test(a_failed_fence_is_not_retried),
         cmocka_unit_test(a_group_commit_is_refused),
+        cmocka_unit_test(waiting_calls_fail_once_the_view_is_not_shared),
+        cmocka_unit_test(a_cancelled_rename_is_undone),
         cmocka_unit_test(ranks_on_64_nodes_save_a_checkpoint_within_two_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -50,30 +50,25 @@ static int rebase(struct view_change *change, struct replica_stamp base)
     return rewrite(change, &change->newest.entry, change->newest.kept, base);
 }
 
-/* Visits the target's versions in the snapshot, newest first, until `is_wanted` accepts one. Errors: NOTFOUND. */
-static int find_version(const struct view_change *change, const struct replica_target_name *name,
-                        uint64_t after_seq,
-                        bool (*is_wanted)(const struct view_change *change, const struct replica_version *),
-                        struct replica_version *ret_version)
-{
-    const struct replica_map map = view_map(change->view);
-    uint64_t seq = change->view->info.options.snapshot;
-    for (size_t i = 0; i < VERSIONS_MAX && seq > after_seq; i++) {
-        const int rv = replica_map_get(&map, name, seq, ret_version);
-        if (rv != 0)
-            return rv;
-        if (ret_version->apply_seq > after_seq && is_wanted(change, ret_version))
-            return 0;
-        seq = ret_version->apply_seq - (ret_version->apply_seq > 0);
-    }
-    return REPLICA_E_NOTFOUND;
-}
-
 /* Files */
 
 static bool is_base(const struct view_change *change, const struct replica_version *version)
 {
     return replica_stamp_compare(&version->stamp, &change->base) == 0;
+}
+
+/* Errors: NOTFOUND. */
+static int find_base(const struct view_change *change, struct replica_version *ret_version)
+{
+    const struct replica_map map = view_map(change->view);
+    uint64_t seq = change->view->info.options.snapshot;
+    for (size_t i = 0; i < VERSIONS_MAX && seq > 0; i++) {
+        const int rv = replica_map_get(&map, &change->name, seq, ret_version);
+        if (rv != 0 || is_base(change, ret_version))
+            return rv;
+        seq = ret_version->apply_seq - (ret_version->apply_seq > 0);
+    }
+    return REPLICA_E_NOTFOUND;
 }
 
 /* The common ancestor. A file that both sides have created counts as empty, with our attributes, so that theirs stay.
@@ -86,7 +81,7 @@ int view_merge_find_ancestor(const struct view_change *change, struct replica_ve
         ancestor->entry.size = 0;
         return 0;
     }
-    const int rv = find_version(change, &change->name, 0, is_base, ancestor);
+    const int rv = find_base(change, ancestor);
     if (rv != 0 || ancestor->entry.kind != REPLICA_KIND_FILE)
         ancestor->entry = (struct replica_entry){0};
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -239,10 +234,9 @@ static int merge_versions(struct view_change *change, const struct replica_versi
     if (kind == REPLICA_KIND_FILE && theirs->entry.kind == REPLICA_KIND_FILE)
         return merge_files(change, theirs, ret_stays);
     if (kind == REPLICA_KIND_DIRECTORY && theirs->entry.kind == REPLICA_KIND_DIRECTORY)
-        return rewrite(change,
-                       replica_stamp_is_zero(&change->base) && !is_tentative(change) ? &theirs->entry
-                                                                                     : &change->newest.entry,
-                       false, theirs->stamp);
+        return replica_stamp_is_zero(&change->base) && !is_tentative(change)
+                   ? view_record_forget_dirty(change->view, &change->name, change->log)
+                   : rebase(change, theirs->stamp);
     if (kind != 0 && replica_entry_equal(&change->newest.entry, &theirs->entry))
         return rebase(change, theirs->stamp);
     return theirs->entry.kind == REPLICA_KIND_DIRECTORY
@@ -271,12 +265,6 @@ static int merge_target(struct view_change *change, uint64_t high, bool *ret_sta
 
 /* Directories */
 
-static bool is_no_directory(const struct view_change *change, const struct replica_version *version)
-{
-    (void)change;
-    return version->tombstone || version->entry.kind != REPLICA_KIND_DIRECTORY;
-}
-
 /* Writes the entry of a directory that is missing. Errors: EXISTS (it is not, or a file has its name; the map then shows
  * both). */
 static int revive(const struct view_change *change, struct replica_path dir, uint64_t high)
@@ -302,24 +290,27 @@ static int revive(const struct view_change *change, struct replica_path dir, uin
     return rv;
 }
 
-static bool is_created(const struct view_change *change, const struct replica_version *version)
-{
-    return is_no_directory(change, version) || replica_stamp_is_zero(&version->base);
-}
-
 /* The history counts, and not only the newest version, because another stranded file may have revived the directory. An
- * image has no history, so a second creation counts as a removal too. Errors: NOTFOUND (it was not removed). */
+ * image has no history, so a version that does not build on its predecessor counts as a removal too. Errors: NOTFOUND (it was
+ * not removed). */
 static int find_removal(const struct view_change *change, struct replica_path parent)
 {
     const struct replica_map map = view_map(change->view);
     const struct replica_target_name name = view_name_of(parent);
-    const uint64_t since = change->write_since - 1;
     struct replica_version version = {0};
-    int rv = replica_map_get(&map, &name, since, &version);
-    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
-        rv = find_version(change, &name, since,
-                          rv == 0 && !is_no_directory(change, &version) ? is_created : is_no_directory,
-                          &version);
+    struct replica_stamp base = {0};
+    uint64_t seq = change->view->info.options.snapshot;
+    int rv = 0;
+    for (size_t i = 0; rv == 0; i++) {
+        rv = i < VERSIONS_MAX ? replica_map_get(&map, &name, seq, &version) : REPLICA_E_NOTFOUND;
+        const bool is_directory = !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY;
+        const bool is_later = version.apply_seq >= change->write_since;
+        if (rv != 0 || (is_directory ? i > 0 && replica_stamp_compare(&base, &version.stamp) != 0 : is_later))
+            break;
+        rv = is_later ? 0 : REPLICA_E_NOTFOUND;
+        base = version.base;
+        seq = version.apply_seq - 1;
+    }
     replica_version_close(&version);
     return rv;
 }

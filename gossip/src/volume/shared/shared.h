@@ -131,7 +131,9 @@ int shared_conditions_add(void *context, struct replica_view *view, const struct
 bool shared_conditions_is_fenced(const struct shared_view *state);
 
 int shared_refresh_continue(struct shared_view *state);
-/* Moves the snapshot to what this node has applied. The view must not be tentative. */
+/* Whether the node is still rebuilding its map up to the view's snapshot, which shows too little meanwhile. */
+bool shared_refresh_is_ahead(const struct shared_view *state);
+/* Moves the snapshot to what this node has applied, unless it is ahead. The view must not be tentative. */
 int shared_refresh_move(struct shared_view *state);
 
 #endif

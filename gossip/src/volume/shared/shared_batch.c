@@ -392,9 +392,13 @@ static int begin_publications(struct shared_view *state)
 
 static int begin_batch(struct shared_view *state)
 {
-    REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link)
-        if (is_ready(state, call))
+    REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link) {
+        if (!(replica_view_info(state->view)->options.flags & REPLICA_VIEW_SHARED))
+            shared_fail_call(state, &state->queue, call, REPLICA_E_REFUSED,
+                             "the view has been mounted again without --shared; written data is kept");
+        else if (is_ready(state, call))
             return call->kind == GOSSIP_PEER_CHANGE ? begin_changes(state) : begin_publications(state);
+    }
     return 0;
 }
 
@@ -418,7 +422,7 @@ int shared_batch_continue(struct shared_view *state)
                quorum_writer_find(state->shared->quorum, &state->id) == NULL) {
         rv = clean_up(state);
         watch_period(state);
-        if (rv == 0)
+        if (rv == 0 && !shared_refresh_is_ahead(state))
             rv = begin_batch(state);
     }
     watch_period(state);

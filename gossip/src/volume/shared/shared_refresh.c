@@ -17,13 +17,24 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
            replica_volume_find(attached->volume, commit, applied, &found) == 0;
 }
 
+bool shared_refresh_is_ahead(const struct shared_view *state)
+{
+    const struct replica_view_options *options = &replica_view_info(state->view)->options;
+    const struct attached_volume *attached =
+        attached_volume_find(state->shared->quorum->table, &options->volume);
+    const struct replica_volume_state *volume =
+        attached == NULL ? NULL : replica_volume_state(attached->volume);
+    return volume != NULL && volume->applied_seq < options->snapshot &&
+           !replica_vector_covers(&volume->applied, &options->vector);
+}
+
 int shared_refresh_move(struct shared_view *state)
 {
     const struct replica_view_options *options = &replica_view_info(state->view)->options;
     struct attached_volume *attached = attached_volume_find(state->shared->quorum->table, &options->volume);
     struct gossip_update *update = state->shared->running->update;
     assert(!replica_view_shared_is_tentative(state->view));
-    if (attached == NULL) {
+    if (attached == NULL || shared_refresh_is_ahead(state)) {
         state->is_sweeping = false;
         return 0;
     }

@@ -65,6 +65,10 @@ struct world;
     X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(PURGED, "a committed version was purged")                                                              \
     X(PURGE_CONFIRMED, "a survey confirmed a purge")                                                         \
+    X(SHARED_VISIBLE, "a rank saw the files that others had closed")                                         \
+    X(SHARED_LOST, "a rank lost the race for a name")                                                        \
+    X(SHARED_STRANDED, "a file's directory was renamed before its close")                                    \
+    X(APPEND_MERGED, "an append was repeated on newer data")                                                 \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

@@ -14,6 +14,7 @@
 #define STORE_PERCENT      30    /* of the plans have faults of the store of contents */
 #define VERSIONS_PERCENT   8     /* have a growing file of several chunks, which is slow to hash */
 #define GROUPS_PERCENT     35    /* of the plans have group commits */
+#define RACES_PERCENT      30
 #define PURGES_PERCENT     25
 #define CONDITIONS_PERCENT 0
 
@@ -29,7 +30,8 @@ enum stream {
     STREAM_BUCKET,
     STREAM_PURGES,
     STREAM_KEPT,
-    STREAM_CONDITIONS
+    STREAM_CONDITIONS,
+    STREAM_RACES
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -214,6 +216,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_CONDITIONS);
     if (chance(&drawing, CONDITIONS_PERCENT))
         draw_conditions(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_RACES);
+    if (chance(&drawing, RACES_PERCENT))
+        draw_races(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

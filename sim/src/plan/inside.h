@@ -53,8 +53,9 @@ struct run {
     struct voters_asked *asked;                 /* of each step that is one */
     struct kept_file kept[PLAN_KEPT_MAX];
     size_t kept_n;
-    struct bulk *bulks; /* likewise */
-    bool *active;       /* of each step that is a fault: it has begun and is not over */
+    struct races *races; /* NULL: none has begun */
+    struct bulk *bulks;  /* likewise */
+    bool *active;        /* of each step that is a fault: it has begun and is not over */
     struct view {
         struct replica_id id;      /* zero: not open */
         struct world_call *opened; /* the answer may still come; NULL: was not asked for */
@@ -78,6 +79,15 @@ void plan_kept_open(struct run *run, size_t node, const struct replica_id *view,
 void plan_kept_watch(struct run *run);
 /* Reads the leased ones, once all faults are over. */
 void plan_kept_read(struct run *run);
+
+/* race.c. The ranks make their next calls only while plan_race_run_until runs the world, which returns once all have ended. */
+void plan_race_begin(struct run *run, size_t step, const struct replica_id *volume);
+void plan_race_run_until(struct run *run, uint64_t at_ms);
+/* Fails the world unless all ranks end within so many ms. */
+void plan_race_finish(struct run *run, uint64_t ms);
+/* Judges the races, once the cluster is at rest. */
+void plan_race_end(struct run *run);
+void plan_race_close(struct run *run);
 
 /* They overlap as they like: what is wrong follows from all that go on. False: the atlas leaves it out. */
 bool fault_begin(struct run *run, size_t step);

@@ -63,6 +63,20 @@ enum plan_setting {
         SETTINGS_N
 };
 
+/* What the ranks of a race in shared views contest (race.h). */
+#define PLAN_RANKS_MAX 8
+enum plan_race {
+    PLAN_RACE_CREATE,
+    PLAN_RACE_LINK,
+    PLAN_RACE_NOREPLACE,
+    PLAN_RACE_RENAME,
+    PLAN_RACE_CHMOD,
+    PLAN_RACE_MOVE,
+    PLAN_RACE_APPEND,
+    PLAN_RACE_OVERWRITE,
+    PLAN_RACES
+};
+
 /* X(SYMBOL, name, min, max) of what steps take. */
 #define PLAN_FIELDS(X)                                                                                       \
     X(NODE, "node", 0, PLAN_NODES_MAX - 1)                                                                   \
@@ -90,6 +104,7 @@ enum plan_setting {
     X(LATE, "late", 0, 100)                                                                                  \
     X(RATE, "rate", 1, 1000000)                                                                              \
     X(HOW, "how", 0, 2)                                                                                      \
+    X(RACE, "kind", 0, PLAN_RACES - 1)                                                                       \
     X(RANKS, "ranks", 1, 256)                                                                                \
     X(RANK, "rank", 0, 255)
 
@@ -128,6 +143,8 @@ enum plan_field {
       FIELD_NODE, FIELD_VOLUME, FIELD_HOW)                                                                   \
     X(CLAIM, "claim", "if a file is unchanged, it is written (0) or removed (1), or another is written (2)", \
       FIELD_NODE, FIELD_VOLUME, FIELD_NAME, FIELD_HOW)                                                       \
+    X(RACE, "race", "ranks on the node and on these others race in shared views", FIELD_NODE, FIELD_NODES,   \
+      FIELD_VOLUME, FIELD_RACE, FIELD_BYTES)                                                                 \
     X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \
     X(UNTAG, "untag", "a tag is deleted", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)                              \
     X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \

@@ -75,6 +75,7 @@ static void run_moment(struct run *run, const struct moment *moment)
 {
     const struct plan_step *step = &run->plan->steps[moment->step];
     uint64_t at_ms = run->began_ms + moment->at_ms;
+    plan_race_run_until(run, at_ms);
     if (at_ms > world_now(run->world))
         world_run_for(run->world, at_ms - world_now(run->world));
     if (moment->ends) {
@@ -221,8 +222,10 @@ static void run_phases(struct run *run)
         plan_recovery_end(run);
         return;
     }
+    plan_race_finish(run, CONVERGE_MS);
     if (!world_converge(run->world, CONVERGE_MS))
         return;
+    plan_race_end(run);
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
     if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
         read_back(run);
@@ -265,6 +268,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     if (run.watch->record != NULL)
         plan_record_end(run.watch->record);
     plan_recovery_close(&run);
+    plan_race_close(&run);
     world_destroy(&run.world);
     world_bucket_destroy(&run.bucket);
     free(run.active);

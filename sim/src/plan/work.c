@@ -294,6 +294,9 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         if (*joined != NULL)
             world_call_cancel(run->world, *joined);
         break;
+    case STEP_RACE:
+        plan_race_begin(run, at, &replica_view_info(world_view_find(run->world, node, view))->options.volume);
+        break;
     case STEP_KEEP:
         plan_kept_open(run, node, view, path);
         break;

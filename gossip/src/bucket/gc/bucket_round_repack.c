@@ -2,6 +2,7 @@
  * archiver's store, so it is verified on the way. */
 #include "bucket/gc/bucket_round.h"
 
+#include "replica/backlog.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
@@ -100,17 +101,32 @@ int bucket_round_repack_share(void *context, struct bucket_group *group)
     return rv != 0 ? rv : round->edits.op_count >= ROUND_EDITS_MAX;
 }
 
+/* Data that was written again after its object had been retired is in the backlog, which uploads it anyway. */
+static int is_left_to_backlog(const struct bucket_round *round, const struct bucket_group *group,
+                              bool *ret_is)
+{
+    const struct replica_content_id *content = &group->locations[0].extent.content;
+    *ret_is = false;
+    if (round->mode != BUCKET_COLLECT_USUAL ||
+        replica_contents_state(round->bucket->contents, content) < REPLICA_CONTENTS_FILLED)
+        return 0;
+    round->bucket->update->reads++;
+    return replica_backlog_has(bucket_replica(round->bucket, round->volume), content, ret_is);
+}
+
 static int select_group(void *context, struct bucket_group *group)
 {
     struct bucket_round *round = context;
     uint32_t next_page = 0;
-    bool is_affected;
+    bool is_affected, is_in_backlog = false;
     int rv = mark_leaving(round, group, &is_affected);
+    if (rv == 0 && is_affected)
+        rv = is_left_to_backlog(round, group, &is_in_backlog);
     for (size_t i = 0; rv == 0 && is_affected && i < group->n; i++) {
         struct replica_location *location = &group->locations[i];
         if (!is_to_move(round, group, location) || bucket_usage_is_replaced(group, location))
             continue;
-        if (is_missing(round, location)) {
+        if (is_missing(round, location) || is_in_backlog) {
             keep_object(round, location);
             continue;
         }

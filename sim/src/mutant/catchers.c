@@ -259,7 +259,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =
         "test_world_purge/an_uncommitted_rename_does_not_bring_the_data_back",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
-    [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights/a_voters_word_needs_a_voters_credential",
+    [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights_quorum/a_voters_word_needs_a_voters_credential",
 };
 
 const char *mutant_catchers_test(enum replica_mutant mutant)

@@ -16,7 +16,7 @@
 #define GROUPS_PERCENT     35    /* of the plans have group commits */
 #define RACES_PERCENT      30
 #define PURGES_PERCENT     25
-#define CONDITIONS_PERCENT 0
+#define CONDITIONS_PERCENT 40
 
 enum stream {
     STREAM_SETTINGS = 300,

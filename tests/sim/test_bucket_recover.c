@@ -433,9 +433,34 @@ static void power_is_lost_at_any_moment(void **state)
         lose_power_at_each_write(seed);
 }
 
+/* A change of the sequencer enables that feature, which recovery refuses in every release. */
+static void a_point_omits_the_feature_of_the_sequencer(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin(&test, 1);
+    const struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET,
+        .name =
+            gossip_control_volume(gossip_peer_control(world_peer(test.three.world, 0)), &test.three.volume)
+                ->name,
+        .features = GOSSIP_FEATURE_LIFETIMES};
+    assert_int_equal(world_call_wait(test.three.world, world_cluster_control(test.three.world, 0, &request)),
+                     0);
+    world_run_for(test.three.world, 5000);
+    test_bucket_publish(&test, 0, "later", 1000, 3);
+    flush(&test);
+    lose_cluster(&test, 2);
+    assert_int_equal(world_call_wait(test.three.world, start_recovery(test.three.world, 0, 0, false)), 0);
+    open_views(&test);
+    test_bucket_see(&test, 0, "later", 1000, 3);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_point_omits_the_feature_of_the_sequencer),
         cmocka_unit_test(a_volume_comes_back_twice),
         cmocka_unit_test(a_time_selects_an_earlier_state),
         cmocka_unit_test(a_live_owner_needs_force_and_loses_nothing_archived),

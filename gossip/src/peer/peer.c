@@ -11,6 +11,7 @@
 #include "gossip/bucket_wipe.h"
 #include "gossip/lease.h"
 #include "gossip/metadata.h"
+#include "gossip/peer_locks.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "replica/error.h"
@@ -166,7 +167,7 @@ static uint64_t zone_of(void *context, const struct replica_id *store)
 
 /* Making and unmaking */
 
-static int request_for_bucket(void *context, const struct gossip_peer_request *request)
+static int request_for_module(void *context, const struct gossip_peer_request *request)
 {
     struct gossip_peer *peer = context;
     const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
@@ -194,9 +195,28 @@ static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_option
                                          .quorum = &peer->quorum,
                                          .retention = &peer->retention,
                                          .principal = &peer->principal,
-                                         .request = request_for_bucket,
+                                         .request = request_for_module,
                                          .request_context = peer};
     return bucket_new(&wiring, options->seed, &peer->bucket);
+}
+
+static int set_fence(void *context, const struct replica_id *view, const struct replica_condition *fence)
+{
+    struct gossip_peer *peer = context;
+    return shared_set_fence(&peer->shared, view, fence);
+}
+
+static void make_locks(struct gossip_peer *peer, const struct gossip_peer_options *options)
+{
+    peer->locks = (struct gossip_locks){.self = peer->self,
+                                        .running = &peer->running,
+                                        .rpc = &peer->rpc,
+                                        .table = &peer->table,
+                                        .views = peer->views,
+                                        .request = request_for_module,
+                                        .set_fence = set_fence,
+                                        .context = peer};
+    lock_init(&peer->locks, options->seed);
 }
 
 static int make_retention(struct gossip_peer *peer, const struct gossip_peer_options *options)
@@ -282,6 +302,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                        peer->control, peer->views, &options->principal, options->seed);
     peer->edits.quorum = &peer->quorum;
     shared_init(&peer->shared, &peer->quorum, &peer->edits, &peer->running);
+    make_locks(peer, options);
     peer->replication.readers = &peer->readers;
     peer->quorum.rpc = &peer->rpc;
     peer->readiness.quorum = &peer->quorum;
@@ -351,6 +372,7 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     attached_volume_table_close(&(*peer)->table, quorum_voter_close);
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
+    lock_close(&(*peer)->locks);
     shared_close(&(*peer)->shared);
     view_edits_close(&(*peer)->edits);
     quorum_readiness_close(&(*peer)->readiness);
@@ -371,6 +393,11 @@ struct gossip_rpc *gossip_peer_rpc(const struct gossip_peer *peer)
 struct gossip_leases *gossip_peer_leases(const struct gossip_peer *peer)
 {
     return peer->leases;
+}
+
+struct gossip_locks *gossip_peer_locks(const struct gossip_peer *peer)
+{
+    return (struct gossip_locks *)&peer->locks;
 }
 
 struct gossip_revocation *gossip_peer_revocation(const struct gossip_peer *peer)

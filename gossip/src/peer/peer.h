@@ -10,6 +10,7 @@
 #include "retention/retention.h"
 #include "retention/survey.h"
 #include "volume/local/view_edits.h"
+#include "volume/lock/lock.h"
 #include "volume/quorum/quorum_readiness.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
@@ -44,6 +45,7 @@ struct gossip_peer {
     struct gossip_random random;
     struct view_edits edits;
     struct gossip_shared shared;
+    struct gossip_locks locks;
     uint64_t malformed;
     bool ended; /* its store has lost what it had synced, and has said so */
     struct gossip_retention retention;

@@ -35,6 +35,7 @@ void gossip_peer_check_invariants(const struct gossip_peer *peer)
     readers_table_check_invariants(&peer->readers);
     quorum_check_invariants(&peer->quorum);
     shared_check_invariants(&peer->shared);
+    lock_check_invariants(&peer->locks);
     replica_view_check_invariants(peer->views);
     retention_check_invariants(&peer->retention);
     swarm_check_invariants(peer->swarm);

@@ -325,6 +325,8 @@ static int start_modules(struct gossip_peer *peer, const struct gossip_peer_even
     if (rv == 0)
         rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_START, event, NULL, update);
     if (rv == 0)
+        rv = lock_start(&peer->locks);
+    if (rv == 0)
         rv = shared_start(&peer->shared);
     update->again = true;
     return rv;
@@ -336,6 +338,8 @@ static int timer_of_failed(struct gossip_peer *peer, const struct gossip_peer_ev
     int rv = to_member(peer, GOSSIP_MEMBER_EVENT_TIMER, event, update);
     if (rv == 0)
         rv = retention_opened_continue(&peer->retention, event->time.now_ms, update);
+    if (rv == 0)
+        rv = lock_tick(&peer->locks);
     gossip_revocation_tick(&peer->revocation);
     return rv != 0 ? rv : to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
 }
@@ -365,6 +369,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
         rv = to_control(peer, GOSSIP_CONTROL_EVENT_TIMER, event, NULL, NULL, update);
     if (rv == 0)
         rv = replication_timer(peer, event, update);
+    if (rv == 0)
+        rv = lock_tick(&peer->locks);
     if (rv == 0)
         rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
@@ -544,6 +550,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     }
     if (rv == 0)
         rv = finish_step(peer, event, update);
+    lock_arbiter_take_answers(&peer->locks);
     bucket_call_take_answers(peer->bucket);
     gossip_rpc_end_step(&peer->rpc);
     if (update->renew && !peer->ended) {

@@ -248,6 +248,19 @@
     X(CLEAN_WITHOUT_POINT, "a superseded base is deleted only after another point")                          \
     X(CLAIM_WITHOUT_LIST, "a claim wins only if no rival is listed after it")                                \
     X(ANNOUNCE_WITHOUT_CHECK, "the claims are listed between an announcement and its deletion")
+#define REPLICA_MUTANT_TABLE_LOCK(X)                                                                         \
+    X(LOCK_GRANT_OVER_CONFLICT, "a request is granted only if no lock is in its way")                        \
+    X(LOCK_WITHOUT_REFRESH, "a holder reloads before its program gets the lock")                             \
+    X(LOCK_RELEASE_BEFORE_COMMIT, "a lock is released once the holder's changes are committed")              \
+    X(LOCK_RELEASE_AFTER_FAILURE, "a release whose commit fails ends the session")                           \
+    X(LOCK_WITHOUT_FENCE, "a holder's commits carry its fencing token")                                      \
+    X(LOCK_FREE_WITHOUT_REVOKING, "a silent holder's locks end once its record is removed")                  \
+    X(LOCK_RECOVER_WHILE_HELD, "a view commits nothing while a program has a lost lock")                     \
+    X(LOCK_FORGET_AT_RESTART, "what was written under a lock is set aside after a restart")                  \
+    X(LOCK_GRANT_BEFORE_RECLAIM, "a new arbiter waits for the claims of all sessions")                       \
+    X(LOCK_OBEY_FORMER_ARBITER, "a holder ignores the grants of earlier arbiters")                           \
+    X(LOCK_TAKE_OLD_CLAIMS, "an arbiter ignores claims that it has seen replaced")                           \
+    X(LOCK_OVERTAKE, "a request yields to an earlier one")
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
@@ -276,6 +289,7 @@
     REPLICA_MUTANT_TABLE_STORE(X)                                                                            \
     REPLICA_MUTANT_TABLE_BUCKET(X)                                                                           \
     REPLICA_MUTANT_TABLE_POINTS(X)                                                                           \
+    REPLICA_MUTANT_TABLE_LOCK(X)                                                                             \
     REPLICA_MUTANT_TABLE_PURGE(X)                                                                            \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 

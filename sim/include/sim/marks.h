@@ -69,6 +69,9 @@ struct world;
     X(SHARED_LOST, "a rank lost the race for a name")                                                        \
     X(SHARED_STRANDED, "a file's directory was renamed before its close")                                    \
     X(APPEND_MERGED, "an append was repeated on newer data")                                                 \
+    X(LOCKED_INCREMENT, "an increment under a file lock was acknowledged")                                   \
+    X(LOCKS_LOST, "a holder lost its file locks")                                                            \
+    X(LOCK_TAKEN_OVER, "a lock was granted while its former holder still believed in it")                    \
     X(LEADER_CHANGED, "the control log got a second leader")                                                 \
     X(LEADER_CUT_ENTRIES, "a member cut entries off its control log that another leader had not")
 

@@ -254,6 +254,25 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SURVEY_OF_MEMBERS_ONLY] =
         "test_world_readers/an_offline_reader_is_awaited_across_restarts",
     [REPLICA_MUTANT_RETURN_WITHOUT_PURGE] = "test_world_readers/a_forgotten_node_purges_before_it_serves",
+    [REPLICA_MUTANT_LOCK_GRANT_OVER_CONFLICT] = "test_world_locks/each_holder_sees_the_increment_of_the_last",
+    [REPLICA_MUTANT_LOCK_WITHOUT_REFRESH] = "test_world_locks/each_holder_sees_the_increment_of_the_last",
+    [REPLICA_MUTANT_LOCK_RELEASE_BEFORE_COMMIT] =
+        "test_world_locks/a_release_whose_commit_fails_loses_the_lock",
+    [REPLICA_MUTANT_LOCK_RELEASE_AFTER_FAILURE] =
+        "test_world_locks/a_release_whose_commit_fails_loses_the_lock",
+    [REPLICA_MUTANT_LOCK_WITHOUT_FENCE] =
+        "test_world_locks/the_commit_of_a_revoked_holder_is_refused_and_kept",
+    [REPLICA_MUTANT_LOCK_FREE_WITHOUT_REVOKING] =
+        "test_world_locks/the_commit_of_a_revoked_holder_is_refused_and_kept",
+    [REPLICA_MUTANT_LOCK_RECOVER_WHILE_HELD] =
+        "test_world_locks/nothing_is_committed_while_a_program_believes_in_a_lost_lock",
+    [REPLICA_MUTANT_LOCK_FORGET_AT_RESTART] =
+        "test_world_locks/a_restart_sets_aside_what_a_dead_program_wrote",
+    [REPLICA_MUTANT_LOCK_GRANT_BEFORE_RECLAIM] = "test_world_locks/locks_outlive_their_arbiter",
+    [REPLICA_MUTANT_LOCK_OBEY_FORMER_ARBITER] =
+        "test_world_locks/a_late_grant_of_a_former_arbiter_is_ignored",
+    [REPLICA_MUTANT_LOCK_TAKE_OLD_CLAIMS] = "test_world_locks/a_late_list_of_claims_frees_no_lock",
+    [REPLICA_MUTANT_LOCK_OVERTAKE] = "test_world_locks/overlapping_readers_do_not_starve_a_writer",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =

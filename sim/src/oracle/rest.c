@@ -3,6 +3,8 @@
  * failure. */
 #include "oracle/promises.h"
 
+#include "world/locks.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -123,6 +125,8 @@ static bool node_is_quiet(struct quiet *quiet, size_t node)
         if (!volume_is_quiet(quiet, node, v))
             return false;
     quiet->why = bounds_at_rest(world, node);
+    if (quiet->why == NULL && rest_counts_all(world))
+        quiet->why = locks_at_rest(world, node);
     return quiet->why == NULL;
 }
 

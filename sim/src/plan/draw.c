@@ -31,7 +31,8 @@ enum stream {
     STREAM_PURGES,
     STREAM_KEPT,
     STREAM_CONDITIONS,
-    STREAM_RACES
+    STREAM_RACES,
+    STREAM_LOCKS = 340
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -40,7 +41,7 @@ static bool is_drawn_apart(int kind)
     return kind == STEP_CLONE || kind == STEP_NARROW || kind == STEP_RANGE || kind == STEP_CACHE ||
            kind == STEP_TEAR || kind == STEP_EIO || kind == STEP_ENOSPC || kind == STEP_JOIN ||
            kind == STEP_CANCEL || kind == STEP_WITHDRAW || (kind >= STEP_COMMIT_IF && kind <= STEP_PURGE) ||
-           plan_is_bucket_fault((enum plan_kind)kind);
+           kind == STEP_LOCK || plan_is_bucket_fault((enum plan_kind)kind);
 }
 
 void draw_weights(struct drawing *drawing, const uint64_t usual[STEPS_N], int zero_percent)
@@ -219,6 +220,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_RACES);
     if (chance(&drawing, RACES_PERCENT))
         draw_races(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_LOCKS);
+    if (chance(&drawing, (int)ret_plan->settings[SETTING_LOCKS]))
+        draw_locks(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

@@ -53,9 +53,10 @@ struct run {
     struct voters_asked *asked;                 /* of each step that is one */
     struct kept_file kept[PLAN_KEPT_MAX];
     size_t kept_n;
-    struct races *races; /* NULL: none has begun */
-    struct bulk *bulks;  /* likewise */
-    bool *active;        /* of each step that is a fault: it has begun and is not over */
+    struct races *races;      /* NULL: none has begun */
+    struct bulk *bulks;       /* likewise */
+    bool *active;             /* of each step that is a fault: it has begun and is not over */
+    struct replica_id locked; /* the volume whose locks programs have taken; zero: none */
     struct view {
         struct replica_id id;      /* zero: not open */
         struct world_call *opened; /* the answer may still come; NULL: was not asked for */
@@ -73,6 +74,10 @@ void work_begin(struct run *run, size_t step);
 bool work_once_more(struct run *run);
 /* Reads all files of each volume, where they are not kept if there is such a place. */
 void read_back(struct run *run);
+
+void plan_locks_start(struct run *run, const struct plan_step *step, const struct replica_id *view);
+/* Once all faults are over: a lock can be taken. False: see world_failure. */
+bool plan_locks_end(struct run *run);
 
 void plan_kept_open(struct run *run, size_t node, const struct replica_id *view, const char *path);
 /* Notes which of these files are leased now. */

@@ -48,6 +48,7 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(GROUP, "group", 0, 1, 0, "all nodes form a cache group")                                               \
     X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \
+    X(LOCKS, "locks", 0, 100, 15, "per cent of the seeds whose plans have programs that take file locks")    \
     X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \
     X(BUCKET, "bucket", 0, 1, 0, "there is an object store; the settings below need it")                     \
     X(ATTACHED, "attached", 0, 1, 1, "volumes have a bucket from the beginning")                             \
@@ -152,6 +153,8 @@ enum plan_field {
     X(COLLECT, "collect", "the bucket's garbage is collected now", FIELD_NODE, FIELD_VOLUME)                 \
     X(SECRET, "secret", "a file that purges erase is written", FIELD_NODE, FIELD_VOLUME, FIELD_BYTES)        \
     X(PURGE, "purge", "that file is purged with all its versions", FIELD_NODE, FIELD_VOLUME)                 \
+    X(LOCK, "lock", "a program locks some bytes for so many ms; the bits of fill say how", FIELD_NODE,       \
+      FIELD_CHUNK, FIELD_CHUNKS, FIELD_FILL, FIELD_MORE)                                                     \
     /* Faults: all from here on. */                                                                          \
     X(STOP, "stop", "processes end in order, telling the others", FIELD_NODES, FIELD_FOR)                    \
     X(KILL, "kill", "processes die; their disks lose nothing", FIELD_NODES, FIELD_FOR)                       \

@@ -3,6 +3,7 @@
 #include "plan/inside.h"
 
 #include "plan/text.h"
+#include "sim/locks.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -227,8 +228,10 @@ static void run_phases(struct run *run)
         return;
     plan_race_end(run);
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
-    if (work_once_more(run) && world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
+    if (work_once_more(run) && plan_locks_end(run) && world_converge(run->world, CONVERGE_MS) &&
+        plan_bucket_end(run))
         read_back(run);
+    world_locks_check(run->world);
     plan_kept_read(run);
     world_range_await_reads(run->world, CONVERGE_MS);
 }

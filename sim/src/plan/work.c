@@ -297,6 +297,9 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
     case STEP_RACE:
         plan_race_begin(run, at, &replica_view_info(world_view_find(run->world, node, view))->options.volume);
         break;
+    case STEP_LOCK:
+        plan_locks_start(run, step, view);
+        break;
     case STEP_KEEP:
         plan_kept_open(run, node, view, path);
         break;

@@ -9,6 +9,7 @@
  *   space.c    a disk of limited size, with the shipped ledger
  *   range.c    reads of ranges of contents
  *   open.c     files that stay open
+ *   locks.c    programs that take file locks
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
@@ -62,6 +63,7 @@ enum event_kind {
     EVENT_SPACE,   /* the next round of the operations that wait for space */
     EVENT_LEFT,
     EVENT_RENEW,
+    EVENT_LOCKS, /* programs that use locks continue */
     EVENT_BUCKET /* the next stage of an order */
 };
 
@@ -304,6 +306,7 @@ struct world {
     struct world_call **calls; /* by token - 1 */
     size_t calls_n, calls_capacity;
     struct oracle *oracle;
+    struct world_locks *locks; /* NULL: no program has used any */
     uint64_t hash;
     bool failed;
     char failure[FAILURE_MAX];

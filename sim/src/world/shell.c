@@ -4,6 +4,7 @@
 #include "gossip/cache.h"
 #include "gossip/purge.h"
 #include "replica/error.h"
+#include "world/locks.h"
 
 #include <assert.h>
 #include <string.h>
@@ -228,6 +229,7 @@ static void carry_out_failed(struct world *world, size_t at)
     for (size_t i = 0; i < world->update.uploads_n; i++)
         network_upload(world, at, &world->update.uploads[i]);
     send_all(world, at);
+    locks_after_step(world, at);
 }
 
 /* Whether anything of it has to be durable or may wait for it. */
@@ -317,6 +319,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     sync_if_needed(world, at);
     storage_after_step(world, at);
     space_after_step(node);
+    locks_after_step(world, at);
     if (gossip_purge_begin_wipe(node->peer)) /* The oracles look only at records and contents. */
         gossip_purge_end_wipe(node->peer, true);
     if (world->update.renew)
@@ -449,13 +452,14 @@ static void left(struct world *world, const struct event *event)
 void shell_event(struct world *world, const struct event *event)
 {
     static void (*const handlers[])(struct world * world, const struct event *event) = {
-        [EVENT_WAKE] = wake,       [EVENT_MESSAGE] = message,
-        [EVENT_PIECE] = piece,     [EVENT_UPLOADED] = uploaded,
-        [EVENT_SYNCED] = synced,   [EVENT_MAP_SYNCED] = map_synced,
-        [EVENT_SETTLE] = settle,   [EVENT_SETTLED] = settled,
-        [EVENT_DAMAGED] = damaged, [EVENT_SPACE] = space_event,
-        [EVENT_LEFT] = left,       [EVENT_RENEW] = renew,
-        [EVENT_FLUSH] = flush,     [EVENT_BUCKET] = transfer_event,
+        [EVENT_WAKE] = wake,         [EVENT_MESSAGE] = message,
+        [EVENT_PIECE] = piece,       [EVENT_UPLOADED] = uploaded,
+        [EVENT_SYNCED] = synced,     [EVENT_MAP_SYNCED] = map_synced,
+        [EVENT_SETTLE] = settle,     [EVENT_SETTLED] = settled,
+        [EVENT_DAMAGED] = damaged,   [EVENT_SPACE] = space_event,
+        [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,
+        [EVENT_FLUSH] = flush,       [EVENT_BUCKET] = transfer_event,
+        [EVENT_LOCKS] = locks_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

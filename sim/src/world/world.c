@@ -1,5 +1,6 @@
 /* Making, running, faults. */
 #include "world/inside.h"
+#include "world/locks.h"
 
 #include "replica/error.h"
 
@@ -152,6 +153,7 @@ void world_destroy(struct world **ref)
         free_call(world->calls[i]);
     free(world->calls);
     oracle_destroy(&world->oracle);
+    locks_close(world);
     gossip_update_close(&world->update);
     gossip_directory_destroy(&world->directory);
     free(world);

@@ -6,6 +6,7 @@
 #include "daemon/shell/node_internal.h"
 
 #include "backends/bucket/counters.h"
+#include "daemon/shell/node_locks.h"
 #include "gossip/bucket_status.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
@@ -488,6 +489,7 @@ void node_metrics_write(void *context, struct replica_buffer *page)
         "Paths at which a commit of this node conflicted with another writer, and a version was lost.",
         node->lost_total);
     write_outcomes(page, "reload", &node->reloads);
+    node_locks_write_metrics(node, page);
     write_volumes(page, node);
     write_archives(page, node);
     write_store(page, node);

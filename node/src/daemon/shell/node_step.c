@@ -12,6 +12,7 @@
 
 #include "daemon/shell/node_orders.h"
 #include "gossip/lease.h"
+#include "gossip/peer_locks.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
 
@@ -254,6 +255,7 @@ static void carry_out(struct node *node, bool is_edit)
         node_log(NODE_LOG_WARNING, "sends_dropped", "reason=\"more than %zu bytes wait for the disk\"",
                  GOSSIP_OUTBOX_BYTES_MAX);
     gossip_lease_deliver(gossip_peer_leases(node->peer));
+    gossip_lock_deliver(gossip_peer_locks(node->peer));
     carry_out_orders(node);
     if (node->failed == 0 && (durable || node->update.sync || node->contents_dirty))
         request_sync(node);

@@ -2,6 +2,7 @@
  * late. */
 #include "daemon/shell/node_internal.h"
 
+#include "daemon/shell/node_locks.h"
 #include "replica/contents_files.h"
 
 #define TICK_MS 1000
@@ -27,6 +28,7 @@ static void on_tick(void *context)
     node_damage_look(node);
     node_map_tidy(node, now_ms);
     node_purge_check(node);
+    node_locks_check(node);
     node_space_tell(node, now_ms);
     node_uncommitted_check(node, NULL);
     node_loop_timer_set(node->every_second, now_ms + TICK_MS);

@@ -9,7 +9,7 @@
 #include "fs/mount/hidden.h"
 #include "fs/mount/life.h"
 #include "fs/mount/session.h"
-#include "fs/mount/shared.h"
+#include "fs/mount/shared_locks.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 
@@ -148,6 +148,7 @@ static void begun(struct node_job *job)
         return;
     }
     mount->state = MOUNT_LIVE;
+    mount_shared_locks_loss_watch(mount);
     mount->is_opening = false;
     mount_remembered_note_served(mount->mounts);
     node_log(NODE_LOG_INFO, "mounted", "path=\"%s\" volume=%s", mount->path, mount->volume_name);

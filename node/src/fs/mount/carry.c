@@ -17,6 +17,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared_locks.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 
@@ -255,6 +256,7 @@ static int resume_mount(struct node_mount *mount)
     mount_stale_find(mount, false);
     node_log(NODE_LOG_INFO, "mount_resumed", "path=\"%s\" volume=%s inodes=%zu handles=%zu", mount->path,
              mount->volume_name, mount->inodes.n, (size_t)mount->handles.n);
+    mount_shared_locks_loss_watch(mount);
     rv = mount_session_resume(mount);
     mount_cache_end_change(mount, NULL);
     mount_follow_wake(mount);

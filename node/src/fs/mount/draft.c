@@ -204,7 +204,9 @@ void mount_draft_change(const struct mount_change *change)
         return;
     }
     now.file = now.inode->file;
-    if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
+    if (now.inode->is_set_aside)
+        code = REPLICA_E_IO;
+    else if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
         code = REPLICA_E_STALE;
     else if (!now.takes_privileges)
         code = now.act(&now);

@@ -13,6 +13,7 @@
 #include "fs/mount/life.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared_locks.h"
 
 #include "fs/mountd/client.h"
 #include "platform/process/log.h"
@@ -296,6 +297,7 @@ void node_mounts_stop(struct node_mounts *mounts)
         if (mount->state == MOUNT_LIVE && is_followed)
             leave_to_next(mount, is_in_process);
         mount_session_end(mount);
+        mount_shared_locks_loss_end(mount);
         if (mount->state == MOUNT_LIVE && mount->options.fd < 0 && !is_followed)
             (void)mount_point_detach(mount->path, true);
     }

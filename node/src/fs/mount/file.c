@@ -235,7 +235,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         mount_defer_on_open(inode, info);
         info->fh = mount_request;
         info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
-        info->noflush = mount->options.read_only;
+        info->noflush = mount->options.read_only && !mount->options.shared;
         info->direct_io = mount_shared_bypasses_cache(mount, info);
         if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
             mount_handles_close(mount, info->fh);

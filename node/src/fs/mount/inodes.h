@@ -90,8 +90,9 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
-    bool is_overwritten;    /* In a shared mount: its uncommitted writes are not only appends. */
-    bool may_merge;         /* The same: the view has its uncommitted version. */
+    bool is_overwritten;       /* In a shared mount: its uncommitted writes are not only appends. */
+    bool may_merge;            /* The same: the view has its uncommitted version. */
+    _Atomic bool is_set_aside; /* Its writes were made under a lost lock (shared_locks.h). */
     _Atomic bool is_behind; /* Another node has changed the file, and `file` is the old version (shared.h). */
     bool saved_parity;      /* equal to mount_inodes.saved_parity once a rewrite has saved it */
     uint16_t restored_flags;  /* of its record, until mount_inodes_saved_release */
@@ -325,6 +326,9 @@ struct mount_writable {
 };
 int mount_inodes_hold_writable(struct mount_inodes *inodes, struct mount_writable *ret_files);
 void mount_inodes_leave_writable(struct mount_inodes *inodes, struct mount_writable *files);
+
+/* Takes the lock. In a shared mount, the key comes from the path (shared_locks.h). */
+void mount_inodes_lineage_set_key(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t key);
 
 /* The same bytes have another name from now on. */
 void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes);

@@ -75,3 +75,11 @@ void inodes_lineage_close(struct mount_inodes *inodes, const struct mount_inode 
     if (inode->elder_of != NULL && --inode->elder_of->elders == 0)
         inodes_memory_give(&inodes->memory, inode->elder_of);
 }
+
+void mount_inodes_lineage_set_key(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t key)
+{
+    pthread_mutex_lock(&inodes->lock);
+    inode->lock_key = key;
+    mount_inodes_saved_update(inodes, inode);
+    pthread_mutex_unlock(&inodes->lock);
+}

@@ -38,7 +38,8 @@ static uint16_t saved_flags(const struct mount_inode *inode)
            (inode->is_mtime_moving ? RECORD_IS_MTIME_MOVING : 0) |
            (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
            (inode->is_overwritten ? RECORD_IS_OVERWRITTEN : 0) |
-           (inode->is_retained ? RECORD_IS_RETAINED : 0) | (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0);
+           (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) | (inode->is_retained ? RECORD_IS_RETAINED : 0) |
+           (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0);
 }
 
 static struct record_inode encode_inode(const struct mount_inode *inode)
@@ -141,6 +142,7 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
     inode->restored_flags = record.flags;
     inode->is_mtime_moving = record.flags & RECORD_IS_MTIME_MOVING;
     inode->is_overwritten = record.flags & RECORD_IS_OVERWRITTEN;
+    inode->is_set_aside = record.flags & RECORD_IS_SET_ASIDE;
     inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
     INODE_FIELDS(RECORD_RESTORE)
 }

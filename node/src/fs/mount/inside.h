@@ -182,8 +182,9 @@ struct node_mount {
     struct mount_follow follow;
     struct mount_shared shared;
     struct mount_versions versions;
-    struct replica_list tails;     /* grow.c; under the lock of inodes */
-    struct mount_growth *growth;   /* grow.c; loop only */
+    struct replica_list tails;               /* grow.c; under the lock of inodes */
+    struct mount_growth *growth;             /* grow.c; loop only */
+    struct mount_shared_locks *shared_locks; /* NULL unless a shared mount is served; loop only */
     struct replica_buffer anchors; /* numbers of the directories that anchor.c has marked; loop only */
 
     struct fuse_session *session;

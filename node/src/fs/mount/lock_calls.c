@@ -1,8 +1,10 @@
 /* The kernel's requests about locks. A request that must wait stays in a list, and is answered by the thread that frees its
- * range. In a read-only mount all fcntl locks are shared ones, so the kernel keeps those itself, and no close is flushed. */
+ * range. In a read-only mount all fcntl locks are shared ones, so the kernel keeps those itself, and no close is flushed.
+ * A shared mount passes its requests on to shared_locks.c, even if it is read-only. */
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared_locks.h"
 #include "fs/mount/state.h"
 #include "replica/list.h"
 
@@ -117,10 +119,32 @@ static void enter_table(struct node_mount *mount, const struct mount_lock *wante
     pthread_mutex_lock(&mount->locks.mutex);
 }
 
-static void set_lock(fuse_req_t req, const struct mount_lock *wanted, bool waits)
+static void pass_on(fuse_req_t req, fuse_ino_t number, enum mount_lock_action action,
+                    const struct mount_lock *wanted)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    if (mount->locks.n > 0 && wanted->type != F_UNLCK && action != MOUNT_LOCK_WAIT)
+        mount_barrier_wait(
+            mount); /* As in enter_table; another inode may have the key that this one will get. */
+    mount_shared_locks_request(mount, req, number, action, wanted);
+}
+
+static bool has_locks(struct node_mount *mount, uint64_t key)
+{
+    pthread_mutex_lock(&mount->locks.mutex);
+    const bool has = mount_locks_has_key(&mount->locks, key);
+    pthread_mutex_unlock(&mount->locks.mutex);
+    return has;
+}
+
+static void set_lock(fuse_req_t req, fuse_ino_t number, const struct mount_lock *wanted, bool waits)
 {
     struct node_mount *mount = fuse_req_userdata(req);
     int error;
+    if (mount->options.shared) {
+        pass_on(req, number, waits ? MOUNT_LOCK_WAIT : MOUNT_LOCK_TRY, wanted);
+        return;
+    }
     if (waits) /* Before the request is in the list: libfuse may call the function at once, and uses req afterwards. */
         fuse_req_interrupt_func(req, interrupt_waiter, &mount->locks);
     enter_table(mount, wanted);
@@ -151,7 +175,7 @@ void mount_lock_calls_on_setlk(fuse_req_t req, fuse_ino_t number, struct fuse_fi
                                struct flock *lock, int waits)
 {
     const struct mount_lock wanted = range_of(req, number, info, lock);
-    set_lock(req, &wanted, waits);
+    set_lock(req, number, &wanted, waits);
 }
 
 void mount_lock_calls_on_getlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
@@ -160,6 +184,10 @@ void mount_lock_calls_on_getlk(fuse_req_t req, fuse_ino_t number, struct fuse_fi
     struct node_mount *mount = fuse_req_userdata(req);
     const struct mount_lock wanted = range_of(req, number, info, lock), *held;
     struct flock found = {.l_type = F_UNLCK};
+    if (mount->options.shared) {
+        pass_on(req, number, MOUNT_LOCK_TEST, &wanted);
+        return;
+    }
     enter_table(mount, &wanted);
     held = mount_locks_conflict(&mount->locks, &wanted);
     if (held != NULL)
@@ -180,24 +208,29 @@ void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_fi
     struct mount_lock wanted = range_of(req, number, info, &whole);
     wanted.owner = wanted.handle;
     wanted.is_flock = true;
+    wanted.pid = fuse_req_ctx(req)->pid;
     wanted.may_be_released = mount->options.read_only;
-    set_lock(req, &wanted, !(operation & LOCK_NB));
+    set_lock(req, number, &wanted, !(operation & LOCK_NB));
 }
 
 void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
     if (mount->locks.n > 0) {
-        const uint64_t key = key_of(mount, mount_file_inode(req, number));
+        const struct mount_lock closed = {.key = key_of(mount, mount_file_inode(req, number)),
+                                          .owner = info->lock_owner,
+                                          .handle = info->fh};
+        if (mount->options.shared && has_locks(mount, closed.key)) {
+            mount_shared_locks_request(mount, req, number, MOUNT_LOCK_FLUSH, &closed);
+            return;
+        }
         pthread_mutex_lock(&mount->locks.mutex);
-        (void)mount_state_change_locks(
-            mount, RECORD_FLUSH,
-            &(struct mount_lock){.key = key, .owner = info->lock_owner, .handle = info->fh});
-        grant_waiters(mount, key);
+        (void)mount_state_change_locks(mount, RECORD_FLUSH, &closed);
+        grant_waiters(mount, closed.key);
         pthread_mutex_unlock(&mount->locks.mutex);
     }
     /* After ENOSYS, kernels before 5.16, which ignore FOPEN_NOFLUSH, send no further flush either. */
-    fuse_reply_err(req, mount->options.read_only ? ENOSYS : 0);
+    fuse_reply_err(req, mount->options.read_only && !mount->options.shared ? ENOSYS : 0);
 }
 
 void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode *inode, uint64_t handle)
@@ -207,7 +240,11 @@ void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode
         return;
     key = key_of(mount, inode);
     pthread_mutex_lock(&mount->locks.mutex);
+    const size_t held_n = mount->locks.n;
     (void)mount_state_change_locks(mount, RECORD_RELEASE, &(struct mount_lock){.key = key, .handle = handle});
     grant_waiters(mount, key);
+    if (mount->options.shared && mount->locks.n != held_n)
+        mount_shared_locks_request(mount, NULL, inode->number, MOUNT_LOCK_RELEASED,
+                                   &(struct mount_lock){.key = key});
     pthread_mutex_unlock(&mount->locks.mutex);
 }

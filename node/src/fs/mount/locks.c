@@ -12,14 +12,14 @@ void mount_locks_init(struct mount_locks *locks)
     pthread_mutex_init(&locks->mutex, NULL);
 }
 
-static struct replica_list *bucket_of(struct mount_locks *locks, uint64_t key)
+struct replica_list *mount_locks_bucket(struct mount_locks *locks, uint64_t key)
 {
     return &locks->buckets[key % MOUNT_LOCKS_BUCKETS];
 }
 
 static void remove_lock(struct mount_locks *locks, struct mount_lock *gone)
 {
-    replica_list_remove(bucket_of(locks, gone->key), &gone->link);
+    replica_list_remove(mount_locks_bucket(locks, gone->key), &gone->link);
     locks->n--;
     free(gone);
 }
@@ -29,7 +29,7 @@ static void insert_lock(struct mount_locks *locks, struct mount_lock *memory, co
 {
     *memory = *lock;
     memory->link = (struct replica_link){0};
-    replica_list_prepend(bucket_of(locks, lock->key), &memory->link);
+    replica_list_prepend(mount_locks_bucket(locks, lock->key), &memory->link);
     locks->n++;
 }
 
@@ -57,7 +57,7 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
     const struct mount_lock *conflict = NULL;
     if (wanted->type == F_UNLCK)
         return NULL;
-    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, wanted->key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->owner != wanted->owner && overlaps(held, wanted) &&
             (held->type == F_WRLCK || wanted->type == F_WRLCK) &&
             (conflict == NULL || held->first <= conflict->first))
@@ -70,7 +70,7 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
 static void clear_range(struct mount_locks *locks, struct mount_lock *wanted, struct mount_lock **spare)
 {
     const struct mount_lock range = *wanted;
-    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, range.key), link) {
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, range.key), link) {
         struct mount_lock tail = *held;
         const bool is_own = is_same_kind(held, &range) && held->owner == range.owner;
         if (is_own && held->type == range.type && held->first <= range.last + 1 &&
@@ -128,7 +128,7 @@ int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted)
 
 void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, uint64_t handle)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, key), link) {
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link) {
         held->may_be_released |= held->handle == handle;
         if (held->key == key && !held->is_flock && held->owner == owner)
             remove_lock(locks, held);
@@ -137,15 +137,23 @@ void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, 
 
 void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handle)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link)
         if (held->handle == handle)
             remove_lock(locks, held);
 }
 
 bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, bucket_of(locks, wanted->key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->handle != wanted->handle && held->may_be_released)
+            return true;
+    return false;
+}
+
+bool mount_locks_has_key(struct mount_locks *locks, uint64_t key)
+{
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link)
+        if (held->key == key)
             return true;
     return false;
 }

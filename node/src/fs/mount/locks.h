@@ -1,7 +1,8 @@
 /* locks: the flock(2) and fcntl(2) locks of a mount, with the semantics that Linux gives them.
  *
  * The kernel could keep them itself, but it keeps them by inode, and each version of a file is an inode of its own. Here
- * they are kept by a key that outlives a reload (inodes_lineage.c). Locks are local to the mount.
+ * they are kept by a key that outlives a reload (inodes_lineage.c). Locks are local to the mount,
+ * unless it is shared (shared_locks.h).
  *
  * This is the table alone; lock_calls.c serves the kernel from it. Callers hold `mutex`. */
 #ifndef NODE_MOUNT_LOCKS_H
@@ -40,6 +41,10 @@ struct mount_locks {
 
 void mount_locks_init(struct mount_locks *locks);
 void mount_locks_close(struct mount_locks *locks);
+
+/* The list that has the locks of a key, among others. */
+struct replica_list *mount_locks_bucket(struct mount_locks *locks, uint64_t key);
+bool mount_locks_has_key(struct mount_locks *locks, uint64_t key);
 
 /* The lock of another owner that is in the way of `wanted`; borrowed. NULL: there is none. */
 const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const struct mount_lock *wanted);

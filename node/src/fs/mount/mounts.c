@@ -8,7 +8,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
-#include "fs/mount/shared.h"
+#include "fs/mount/shared_locks.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 #include "fs/mount/versions.h"
@@ -123,6 +123,7 @@ void mounts_unlist(struct node_mount *mount)
     assert(mount->state != MOUNT_GONE);
     replica_list_remove(&mount->mounts->all, &mount->link);
     mount->state = MOUNT_GONE;
+    mount_shared_locks_loss_end(mount);
     mount_follow_stop(mount);
     mount_picture_withdraw(mount);
     mounts_let_go(mount);

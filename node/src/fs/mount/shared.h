@@ -116,6 +116,8 @@ bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inod
 /* Ends when all that was written to the file before this call is committed. The caller keeps the mount and the inode. */
 void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
                                 struct mount_shared_waiter *waiter);
+/* The files that have uncommitted changes, for mount_inodes_leave_writable. Errors: NOMEM. */
+int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files);
 /* Switches an open file to the version in the picture. Errors: STALE (it has been removed or replaced), those of
  * node_files_open. */
 int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *inode);

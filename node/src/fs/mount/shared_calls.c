@@ -32,9 +32,17 @@ static void end_call(struct call *call, int error)
     free(call);
 }
 
+static void start_publish(struct mount_wait *wait)
+{
+    struct call *call = (struct call *)wait;
+    mount_shared_files_publish(wait->mount, call->inode, &call->waiter);
+}
+
 static void on_waited(struct mount_shared_waiter *waiter, int code)
 {
     struct call *call = waiter->context;
+    if (code == 0 && call->wait.start == start_publish && call->inode->is_set_aside)
+        code = REPLICA_E_IO;
     if (code == 0 && call->wait.req != NULL)
         call->resume(call);
     else
@@ -62,12 +70,6 @@ static void begin_call(fuse_req_t req, fuse_ino_t number, const struct call *cal
 static void start_refresh(struct mount_wait *wait)
 {
     mount_shared_refresh(wait->mount, &((struct call *)wait)->waiter);
-}
-
-static void start_publish(struct mount_wait *wait)
-{
-    struct call *call = (struct call *)wait;
-    mount_shared_files_publish(wait->mount, call->inode, &call->waiter);
 }
 
 /* Attributes */
@@ -197,6 +199,12 @@ void mount_shared_calls_publish(fuse_req_t req, struct mount_inode *inode,
     begin_call(req, inode->number, &(struct call){.resume = resume_reply, .reply = reply}, start_publish);
 }
 
+/* The commit of a file that was set aside fails. */
+static bool needs_commit(struct node_mount *mount, const struct mount_inode *inode)
+{
+    return inode->is_set_aside || mount_shared_files_is_due(mount, inode, true);
+}
+
 static void resume_flush(struct call *call)
 {
     mount_lock_calls_on_flush(mount_wait_take(&call->wait), call->inode->number, &call->info);
@@ -209,7 +217,7 @@ static void on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *i
 {
     struct node_mount *mount = fuse_req_userdata(req);
     const struct mount_handle *handle = mount_handles_find(mount, info->fh);
-    if (handle != NULL && handle->is_writer && mount_shared_files_is_due(mount, handle->inode, true))
+    if (handle != NULL && handle->is_writer && needs_commit(mount, handle->inode))
         begin_call(req, number, &(struct call){.resume = resume_flush, .info = *info}, start_publish);
     else
         mount_lock_calls_on_flush(req, number, info);
@@ -225,7 +233,7 @@ static void on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fu
 {
     (void)data_only;
     (void)info;
-    if (mount_shared_files_is_due(fuse_req_userdata(req), mount_file_inode(req, number), true))
+    if (needs_commit(fuse_req_userdata(req), mount_file_inode(req, number)))
         begin_call(req, number, &(struct call){.resume = resume_fsync}, start_publish);
     else
         fuse_reply_err(req, 0);

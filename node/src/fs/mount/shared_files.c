@@ -3,7 +3,6 @@
  * From its first write until a commit that began after its last one, a file has a mount_unpublished. A file has one commit
  * under way at a time, and callers that come meanwhile share the next one. */
 #include "fs/mount/handles.h"
-#include "fs/mount/notifier.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
@@ -267,6 +266,21 @@ void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *in
         begin_commit(file);
 }
 
+int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    struct mount_writable files = {.inodes =
+                                       calloc(mount->shared.unpublished.n + 1, sizeof(struct mount_inode *))};
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (files.inodes != NULL) {
+            files.inodes[files.n++] = file->inode;
+            file->inode->users++;
+        }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    *ret_files = files;
+    return files.inodes == NULL ? REPLICA_E_NOMEM : 0;
+}
+
 /* Without a close */
 
 /* Lock held. A file without writers has had a store into a mapping after its close, or a failed commit. */
@@ -379,14 +393,9 @@ static struct mount_shared_waiter *waiter_of_job(struct node_job *job)
     return (struct mount_shared_waiter *)((char *)job - offsetof(struct mount_shared_waiter, job));
 }
 
-static void run_page_drop(struct node_job *job)
+static void follow_page_drop(struct node_job *job)
 {
-    const struct mount_shared_waiter *waiter = waiter_of_job(job);
-    struct replica_buffer notices;
-    replica_buffer_init(&notices);
-    mount_notifier_add_inode(&notices, waiter->inode->number, true);
-    mount_session_notify(waiter->mount, &notices);
-    replica_buffer_close(&notices);
+    (void)job;
 }
 
 static void end_page_drop(struct node_job *job)
@@ -395,20 +404,32 @@ static void end_page_drop(struct node_job *job)
     waiter->done(waiter, 0);
 }
 
-/* A file that was removed keeps its bytes. Nobody waits for the drops of mount_pages_drop, so one more follows them. */
+/* The empty job takes the same way as the one of mount_pages_drop, so it ends after it. The kernel discards the size in a GETATTR
+ * reply that crosses a drop, so no drop may be under way when the program continues. */
+static void await_page_drop(void *context)
+{
+    struct mount_shared_waiter *waiter = context;
+    struct node_workers *notifier = node_get_notifier(waiter->mount->node);
+    if (notifier == NULL)
+        waiter->done(waiter, REPLICA_E_CANCELLED);
+    else
+        node_workers_submit(notifier, &waiter->job);
+}
+
+/* A file that was removed keeps its bytes. */
 static void on_own_changes(struct mount_shared_waiter *first, int code)
 {
     struct mount_shared_waiter *waiter = first->context;
-    struct node_workers *notifier = node_get_notifier(waiter->mount->node);
     free(first);
     if (code == 0 && (code = mount_shared_files_catch_up(waiter->mount, waiter->inode)) == REPLICA_E_STALE)
         code = 0;
-    if (code != 0 || notifier == NULL || waiter->inode->drops == 0) {
+    if (code != 0 || waiter->inode->drops == 0) {
         waiter->done(waiter, code);
         return;
     }
-    waiter->job = (struct node_job){.run = run_page_drop, .done = end_page_drop};
-    node_workers_submit(notifier, &waiter->job);
+    waiter->job = (struct node_job){
+        .run = follow_page_drop, .done = end_page_drop, .post = {.call = await_page_drop, .context = waiter}};
+    node_loop_post(node_get_loop(waiter->mount->node), &waiter->job.post);
 }
 
 void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,

@@ -197,6 +197,7 @@ struct scan {
         replica_catalog_object_fn *object;
         replica_catalog_retired_fn *retired;
         replica_catalog_lost_fn *lost;
+        catalog_entry_fn *entry;
     } visit;
     void *context;
     const struct replica_content_id *content; /* If it is not NULL, other contents are skipped. */
@@ -232,6 +233,26 @@ static int scan_directory(struct scan *scan)
             MAP_VERSION_SIZE; /* The position must precede the versions that this name gets later. */
     }
     return replica_scan_end(&records);
+}
+
+static int take_by_id(struct scan *scan, struct replica_path name, const struct replica_version *version)
+{
+    struct replica_id id;
+    return read_name(name, &id) ? scan->visit.entry(scan->context, &id, version) : 0;
+}
+
+int catalog_each_by_id(const struct replica_map *map, uint64_t seq, const char *directory, size_t *reads,
+                       catalog_entry_fn *visit, void *context)
+{
+    return scan_directory(&(struct scan){.map = map,
+                                         .seq = seq,
+                                         .directory = directory,
+                                         .prefix = "",
+                                         .max = SIZE_MAX,
+                                         .reads = reads,
+                                         .take = take_by_id,
+                                         .visit.entry = visit,
+                                         .context = context});
 }
 
 static int look_up_retirement(const struct scan *scan, const struct replica_id *id,

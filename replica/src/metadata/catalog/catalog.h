@@ -23,6 +23,12 @@ void catalog_code_object(struct replica_codec *c, struct replica_object *object)
 int catalog_location_entry(const struct replica_location *location, struct replica_buffer *value,
                            char ret_path[CATALOG_PATH_SIZE]);
 
+/* Visits the live entries of a directory whose names are ids. Errors: CORRUPT, IO, NOMEM, and the visitor's. */
+typedef int catalog_entry_fn(void *context, const struct replica_id *id,
+                             const struct replica_version *version);
+int catalog_each_by_id(const struct replica_map *map, uint64_t seq, const char *directory, size_t *reads,
+                       catalog_entry_fn *visit, void *context);
+
 enum catalog_change {
     CATALOG_CHANGE_ADDITION, /* of an object or a location */
     CATALOG_CHANGE_MARK,

@@ -2,13 +2,14 @@
 
 #include "metadata/catalog/catalog.h"
 #include "metadata/volume/volume.h"
+#include "replica/catalog_lock.h"
 
 #include <string.h>
 
 int bookkeeping_count_entries(const struct replica_volume *volume, size_t *reads, uint64_t *ret_n)
 {
-    static const char *const DIRECTORIES[] = {CATALOG_OBJECTS, CATALOG_LOCATIONS, CATALOG_RETIRED,
-                                              CATALOG_LOST, REPLICA_PURGE_RECORDS};
+    static const char *const DIRECTORIES[] = {CATALOG_OBJECTS, CATALOG_LOCATIONS,     CATALOG_RETIRED,
+                                              CATALOG_LOST,    REPLICA_CATALOG_LOCKS, REPLICA_PURGE_RECORDS};
     uint64_t all = 0;
     for (size_t i = 0; i < sizeof DIRECTORIES / sizeof DIRECTORIES[0]; i++) {
         const struct replica_path directory = {DIRECTORIES[i], strlen(DIRECTORIES[i])};

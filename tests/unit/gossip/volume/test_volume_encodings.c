@@ -4,6 +4,7 @@
 #include "transfer/swarm.h"
 #include "transfer/swarm_wire.h"
 #include "versions/image/image.h"
+#include "volume/lock/lock_wire.h"
 #include "volume/quorum/quorum_group.h"
 #include "volume/replication/image.h"
 #include "volume/replication/replication.h"
@@ -376,6 +377,34 @@ static void quorum_group_news_is_unchanged(void **state)
     assert_int_equal(m.outcome.byte_count, 93539);
 }
 
+static void lock_claims_is_unchanged(void **state)
+{
+    struct lock_claim claims[2];
+    struct lock_claims m = {.claims = claims};
+    (void)state;
+    assert_int_equal(GOSSIP_LOCK_CLAIMS, 3);
+    EXPECT_WHOLE(lock_wire_claims, &m,
+                 "99c41001010101010101010101010101010101c41002020202020202020202020202020202c410030303"
+                 "030303030303030303030303030709c418000000000000000504040404040404040404040404040404c2"
+                 "c3929901000b0c00cf7fffffffffffffff0dc3c39902010e0f0a1310c2c2");
+    assert_true(m.generation == 7 && m.seq == 9 && m.token.hlc == 5 && m.has_waited && m.n == 2);
+    assert_true(claims[1].mode == GOSSIP_LOCK_WAIT && claims[1].lock.key == 14 && claims[1].lock.last == 19);
+}
+
+static void lock_status_is_unchanged(void **state)
+{
+    struct lock_decision decisions[2];
+    struct lock_status m = {.decisions = decisions};
+    (void)state;
+    assert_int_equal(GOSSIP_LOCK_STATUS, 4);
+    EXPECT_WHOLE(lock_wire_status, &m,
+                 "98c41001010101010101010101010101010101c41002020202020202020202020202020202c410000000"
+                 "00000000000000000000000000000709c418000000000000000504040404040404040404040404040404"
+                 "929202019903030b0000cf7fffffffffffffff00c3c3");
+    assert_true(m.standing == LOCK_SERVED && m.generation == 7 && m.seq == 9 && m.n == 2);
+    assert_true(decisions[0].verdict == LOCK_GRANTED && decisions[1].conflict.is_exclusive);
+}
+
 static void swarm_connect_is_unchanged(void **state)
 {
     struct swarm_holdings m = {0};
@@ -502,6 +531,8 @@ int main(void)
         cmocka_unit_test(quorum_heard_is_unchanged),
         cmocka_unit_test(quorum_group_join_is_unchanged),
         cmocka_unit_test(quorum_group_news_is_unchanged),
+        cmocka_unit_test(lock_claims_is_unchanged),
+        cmocka_unit_test(lock_status_is_unchanged),
         cmocka_unit_test(swarm_connect_is_unchanged),
         cmocka_unit_test(swarm_map_is_unchanged),
         cmocka_unit_test(swarm_have_is_unchanged),

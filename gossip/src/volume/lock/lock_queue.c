@@ -1,0 +1,282 @@
+/* Waiting requests are granted in the order of their arrival. A request therefore yields to an earlier one that it conflicts
+ * with, even if no lock is in its way; otherwise overlapping readers would starve a writer.
+ *
+ * Linux does not yield, and programs rely on that: the holder of a shared lock may wait for a child that takes another one. So
+ * the yielding requests are let through whenever the earlier one has waited for 2 s, 4 s, 8 s and so on. That ends such a deadlock,
+ * and the intervals grow until they outlast the readers. */
+#include "volume/lock/lock_queue.h"
+
+#include "replica/mutant.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define YIELD_MS_MIN 2000
+#define SILENT_MS    3500 /* Three renewals. A grant to a dead waiter would cost the others a whole lease. */
+#define CYCLE_MAX    10   /* waiters in a deadlock that is still detected, as in Linux */
+
+struct lock_file {
+    struct replica_slot slot;
+    uint64_t key;
+    struct replica_list granted, undecided; /* oldest first */
+    struct replica_link changed;
+};
+
+struct lock_entry {
+    struct replica_link in_party, in_file;
+    struct lock_party *party;
+    struct lock_file *file; /* NULL once it is refused, or only a test */
+    struct lock_claim claim;
+    enum lock_verdict verdict;
+    struct gossip_lock conflict;
+    uint64_t came_ms;
+    bool has_waited; /* It has been checked for a deadlock. */
+};
+
+/* Entries */
+
+static void mark_changed(struct lock_queue *queue, struct lock_file *file)
+{
+    if (!replica_list_is_linked(&file->changed))
+        replica_list_append(&queue->changed, &file->changed);
+}
+
+static struct lock_file *ensure_file(struct lock_queue *queue, uint64_t key)
+{
+    const uint64_t hash = gossip_mix(queue->seed ^ key);
+    REPLICA_TABLE_MATCHES (struct lock_file, known, &queue->files, slot, hash)
+        if (known->key == key)
+            return known;
+    struct lock_file *file = calloc(1, sizeof *file);
+    if (file == NULL || replica_table_add(&queue->files, &file->slot, hash) != 0) {
+        free(file);
+        return NULL;
+    }
+    file->key = key;
+    return file;
+}
+
+static void free_if_unused(struct lock_queue *queue, struct lock_file *file)
+{
+    if (file->granted.n > 0 || file->undecided.n > 0)
+        return;
+    replica_list_remove(&queue->changed, &file->changed);
+    replica_table_remove(&queue->files, &file->slot);
+    free(file);
+}
+
+static struct replica_list *list_of(const struct lock_entry *entry)
+{
+    return entry->verdict == LOCK_GRANTED ? &entry->file->granted : &entry->file->undecided;
+}
+
+static int add_entry(struct lock_queue *queue, struct lock_party *party, struct replica_link *before,
+                     const struct lock_claim *claim, uint64_t now_ms)
+{
+    struct lock_entry *entry = malloc(sizeof *entry);
+    struct lock_file *file = entry == NULL ? NULL : ensure_file(queue, claim->lock.key);
+    if (file == NULL) {
+        free(entry);
+        return REPLICA_E_NOMEM;
+    }
+    *entry = (struct lock_entry){.party = party,
+                                 .file = file,
+                                 .claim = *claim,
+                                 .verdict = claim->mode == LOCK_MODE_HELD ? LOCK_GRANTED : LOCK_UNDECIDED,
+                                 .came_ms = now_ms};
+    replica_list_insert(&party->entries, before, &entry->in_party);
+    replica_list_append(list_of(entry), &entry->in_file);
+    mark_changed(queue, file);
+    queue->n++;
+    return 0;
+}
+
+static void remove_entry(struct lock_queue *queue, struct lock_entry *entry)
+{
+    replica_list_remove(&entry->party->entries, &entry->in_party);
+    if (entry->file != NULL) {
+        replica_list_remove(list_of(entry), &entry->in_file);
+        mark_changed(queue, entry->file);
+        free_if_unused(queue, entry->file);
+    }
+    queue->n--;
+    free(entry);
+}
+
+int lock_queue_set(struct lock_queue *queue, struct lock_party *party, const struct lock_claim *claims,
+                   size_t n, uint64_t now_ms)
+{
+    size_t i = 0;
+    int rv = 0;
+    if (queue->n - party->entries.n + n > LOCK_QUEUE_MAX)
+        return REPLICA_E_LIMIT;
+    REPLICA_LIST_EACH (struct lock_entry, entry, &party->entries, in_party) {
+        while (rv == 0 && i < n && claims[i].number < entry->claim.number)
+            rv = add_entry(queue, party, &entry->in_party, &claims[i++], now_ms);
+        if (i < n && claims[i].number == entry->claim.number)
+            entry->claim.mode = claims[i++].mode;
+        else
+            remove_entry(queue, entry);
+    }
+    while (rv == 0 && i < n)
+        rv = add_entry(queue, party, NULL, &claims[i++], now_ms);
+    return rv;
+}
+
+void lock_queue_close(struct lock_queue *queue)
+{
+    assert(queue->n == 0);
+    assert(queue->files.n == 0);
+    replica_table_close(&queue->files);
+}
+
+/* Verdicts */
+
+static bool is_same_owner(const struct lock_entry *a, const struct lock_entry *b)
+{
+    return a->party == b->party && a->claim.lock.owner == b->claim.lock.owner;
+}
+
+static bool entries_conflict(const struct lock_entry *a, const struct lock_entry *b)
+{
+    const struct gossip_lock *x = &a->claim.lock, *y = &b->claim.lock;
+    return x->is_flock == y->is_flock && (x->is_exclusive || y->is_exclusive) && x->first <= y->last &&
+           y->first <= x->last && !is_same_owner(a, b);
+}
+
+static const struct lock_entry *find_blocker(const struct lock_entry *request)
+{
+    REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
+        if (entries_conflict(held, request))
+            return held;
+    return NULL;
+}
+
+/* What the owner of that lock is waiting for, or NULL. */
+static const struct lock_entry *find_next_blocker(const struct lock_entry *held)
+{
+    REPLICA_LIST_EACH (struct lock_entry, other, &held->party->entries, in_party)
+        if (other->verdict == LOCK_UNDECIDED && other->has_waited && !other->claim.lock.is_flock &&
+            is_same_owner(other, held))
+            return find_blocker(other);
+    return NULL;
+}
+
+static bool closes_cycle(const struct lock_entry *request, const struct lock_entry *blocker)
+{
+    for (int i = 0; i < CYCLE_MAX && blocker != NULL && !is_same_owner(blocker, request); i++)
+        blocker = find_next_blocker(blocker);
+    return blocker != NULL && is_same_owner(blocker, request);
+}
+
+static bool is_party_silent(const struct lock_entry *entry, uint64_t now_ms)
+{
+    return now_ms > entry->party->heard_ms + SILENT_MS;
+}
+
+/* Whether the process that makes the request has a lock for which `earlier` is waiting. */
+static bool keeps_waiting(const struct lock_entry *request, const struct lock_entry *earlier)
+{
+    REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
+        if (held->party == request->party && entries_conflict(held, earlier) &&
+            (is_same_owner(held, request) || held->claim.lock.pid == request->claim.lock.pid))
+            return true;
+    return false;
+}
+
+static bool must_yield(const struct lock_entry *request, uint64_t now_ms)
+{
+    REPLICA_LIST_EACH (struct lock_entry, earlier, &request->file->undecided, in_file) {
+        if (earlier == request)
+            break;
+        uint64_t age_ms = YIELD_MS_MIN;
+        while (earlier->came_ms + age_ms <= request->came_ms)
+            age_ms *= 2;
+        if (entries_conflict(earlier, request) && !is_party_silent(earlier, now_ms) &&
+            now_ms < earlier->came_ms + age_ms && !keeps_waiting(request, earlier))
+            return true;
+    }
+    return false;
+}
+
+static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_ms)
+{
+    const struct lock_entry *blocker =
+        REPLICA_MUTANT(LOCK_GRANT_OVER_CONFLICT) ? NULL : find_blocker(request);
+    const enum gossip_lock_mode mode = request->claim.mode;
+    if (blocker == NULL && mode != GOSSIP_LOCK_WAIT)
+        return mode == GOSSIP_LOCK_TEST ? LOCK_FREE : LOCK_GRANTED;
+    if (blocker == NULL)
+        return is_party_silent(request, now_ms) ||
+                       (must_yield(request, now_ms) && !REPLICA_MUTANT(LOCK_OVERTAKE))
+                   ? LOCK_UNDECIDED
+                   : LOCK_GRANTED;
+    blocker->party->is_blocking = true;
+    if (mode != GOSSIP_LOCK_WAIT) {
+        request->conflict = blocker->claim.lock;
+        request->conflict.owner = 0;
+        request->conflict.pid = blocker->party == request->party ? request->conflict.pid : 0;
+        return LOCK_BUSY;
+    }
+    if (!request->has_waited && !request->claim.lock.is_flock && closes_cycle(request, blocker))
+        return LOCK_DEADLOCK;
+    request->has_waited = true;
+    return LOCK_UNDECIDED;
+}
+
+static void decide_file(struct lock_file *file, uint64_t now_ms)
+{
+    REPLICA_LIST_EACH (struct lock_entry, request, &file->undecided, in_file) {
+        request->verdict = judge_request(request, now_ms);
+        if (request->verdict == LOCK_UNDECIDED)
+            continue;
+        replica_list_remove(&file->undecided, &request->in_file);
+        if (request->verdict == LOCK_GRANTED)
+            replica_list_append(&file->granted, &request->in_file);
+        else
+            request->file = NULL;
+        request->party->has_news = true;
+    }
+}
+
+void lock_queue_touch_all(struct lock_queue *queue)
+{
+    REPLICA_TABLE_EACH (struct lock_file, file, &queue->files, slot)
+        if (file->undecided.n > 0)
+            mark_changed(queue, file);
+}
+
+void lock_queue_decide(struct lock_queue *queue, uint64_t now_ms)
+{
+    while (queue->changed.n > 0) {
+        struct lock_file *file = REPLICA_ITEM(replica_list_pop(&queue->changed), struct lock_file, changed);
+        decide_file(file, now_ms);
+        free_if_unused(queue, file);
+    }
+}
+
+size_t lock_queue_decisions(const struct lock_party *party, struct lock_decision *ret_decisions)
+{
+    size_t n = 0;
+    REPLICA_LIST_EACH (struct lock_entry, entry, &party->entries, in_party)
+        if (entry->claim.mode != LOCK_MODE_HELD && entry->verdict != LOCK_UNDECIDED) {
+            assert(n < GOSSIP_LOCK_HELD_MAX); /* The decoder admits no more requests. */
+            ret_decisions[n++] = (struct lock_decision){entry->claim.number, entry->verdict, entry->conflict};
+        }
+    return n;
+}
+
+void lock_queue_check_invariants(const struct lock_queue *queue)
+{
+    size_t n = 0;
+    REPLICA_TABLE_EACH (struct lock_file, file, &queue->files, slot) {
+        assert(file->granted.n + file->undecided.n > 0);
+        REPLICA_LIST_EACH (struct lock_entry, held, &file->granted, in_file)
+            assert(held->verdict == LOCK_GRANTED && held->file == file);
+        REPLICA_LIST_EACH (struct lock_entry, request, &file->undecided, in_file)
+            assert(request->verdict == LOCK_UNDECIDED && request->file == file);
+        n += file->granted.n + file->undecided.n;
+    }
+    assert(n <= queue->n);
+    assert(queue->n <= LOCK_QUEUE_MAX);
+}

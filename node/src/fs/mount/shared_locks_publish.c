@@ -1,0 +1,56 @@
+/* The commit of all written files. Each is published as its close would do it, so that its appends are merged; the core puts
+ * them into one commit. */
+#include "fs/mount/shared_locks.h"
+
+#include <stdlib.h>
+
+struct publication {
+    struct mount_shared_waiter *waiter;
+    struct mount_writable files;
+    size_t left;
+    int code; /* the first failure */
+    struct mount_shared_waiter parts[];
+};
+
+static void end_part(struct publication *all, int code)
+{
+    struct mount_shared_waiter *waiter = all->waiter;
+    all->code = all->code != 0 ? all->code : code;
+    if (--all->left > 0)
+        return;
+    code = all->code;
+    mount_inodes_leave_writable(&waiter->mount->inodes, &all->files);
+    free(all);
+    waiter->done(waiter, code);
+}
+
+static void on_published(struct mount_shared_waiter *part, int code)
+{
+    end_part(part->context, code);
+}
+
+static void publish_files(void *context)
+{
+    struct mount_shared_waiter *waiter = context;
+    struct mount_writable files = {0};
+    const int rv = mount_shared_files_hold(waiter->mount, &files);
+    struct publication *all = rv != 0 ? NULL : malloc(sizeof *all + files.n * sizeof *all->parts);
+    if (all == NULL) {
+        mount_inodes_leave_writable(&waiter->mount->inodes, &files);
+        waiter->done(waiter, REPLICA_E_NOMEM);
+        return;
+    }
+    *all = (struct publication){.waiter = waiter, .files = files, .left = files.n + 1};
+    for (size_t i = 0; i < files.n; i++) {
+        all->parts[i] = (struct mount_shared_waiter){.done = on_published, .context = all};
+        mount_shared_files_publish(waiter->mount, files.inodes[i], &all->parts[i]);
+    }
+    end_part(all, 0);
+}
+
+void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter)
+{
+    waiter->mount = mount;
+    if (!node_mounts_flush(mount->mounts, &mount->origin.view, publish_files, waiter))
+        publish_files(waiter);
+}

@@ -1,0 +1,276 @@
+"""flock and fcntl locks exclude the programs of all shared mounts, and a holder that has lost its lock cannot publish."""
+import contextlib
+import errno
+import fcntl
+import glob
+import os
+import random
+import signal
+import sqlite3
+import struct
+import subprocess
+import sys
+import time
+import unittest
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+
+from remora import READY_S, Cluster, free_ports, full, scale, wait_for
+from restarts import Service, needs_resend
+from shared_mounts import SharedMounts, errno_of, read, write
+from test_mount import FUSE, mounted
+
+PROGRAMS = os.path.join(os.path.dirname(__file__), "lock_programs.py")
+FLOCK = "hhqqi4x"
+EX, SH, UN, NB = fcntl.LOCK_EX, fcntl.LOCK_SH, fcntl.LOCK_UN, fcntl.LOCK_NB
+
+
+def lock_range(fd, kind, start, length, command=fcntl.F_OFD_SETLK):
+    return struct.unpack(FLOCK, fcntl.fcntl(fd, command, struct.pack(FLOCK, kind, 0, start, length, 0)))
+
+
+def conflict(fd, kind, start, length):
+    """The type, start and length of the lock that is in the way, or None."""
+    kind, _, start, length, _ = lock_range(fd, kind, start, length, fcntl.F_OFD_GETLK)
+    return None if kind == fcntl.F_UNLCK else (kind, start, length)
+
+
+def metric(node, name):
+    with urllib.request.urlopen(f"http://{node.arguments[node.arguments.index('--metrics') + 1]}/metrics") as page:
+        return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
+
+
+def start_program(name, top, rounds, **options):
+    return subprocess.Popen([sys.executable, PROGRAMS, name, top, str(rounds)], **{"stdout": subprocess.PIPE, **options})
+
+
+class LockingMounts(SharedMounts):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(3)
+        for node, port in zip(cls.cluster.nodes, free_ports(3)):
+            node.arguments += ["--metrics", f"127.0.0.1:{port}"]
+        cls.enterClassContext(cls.cluster)
+
+    def open_all(self, data=b""):
+        write(f"{self.a}/f", data)
+        return [self.open(f"{top}/f", os.O_RDWR) for top in self.tops]
+
+    def wait_in_thread(self, number, function, *arguments):
+        """Returns the future of a call that waits at that node."""
+        pool = ThreadPoolExecutor(1)
+        future = pool.submit(function, *arguments)
+        pool.shutdown(wait=False)
+        wait_for("the call waits", lambda: metric(self.cluster[number], "remora_locks_waiting") == 1)
+        return future
+
+
+class Semantics(LockingMounts):
+    def test_flock_excludes_other_nodes_and_other_descriptors(self):
+        a, b, c = self.open_all()
+        again = self.open(f"{self.a}/f", os.O_RDONLY)
+        fcntl.flock(a, EX)
+        self.assertEqual([errno_of(fcntl.flock, fd, SH | NB) for fd in (b, again)], [errno.EAGAIN] * 2)
+        self.assertEqual(metric(self.cluster[1], "remora_locks_held"), 1)
+        fcntl.flock(a, SH)
+        fcntl.flock(b, SH | NB)
+        self.assertEqual(errno_of(fcntl.flock, c, EX | NB), errno.EAGAIN)
+        upgrade = self.wait_in_thread(1, fcntl.flock, a, EX)
+        fcntl.flock(b, UN)
+        upgrade.result(READY_S)
+        os.close(a)
+        fcntl.flock(again, EX | NB)
+
+    def test_ranges_conflict_split_and_are_reported(self):
+        a, b, c = self.open_all()
+        lock_range(a, fcntl.F_WRLCK, 10, 20)
+        lock_range(b, fcntl.F_RDLCK, 30, 0)
+        fcntl.flock(c, EX | NB)
+        self.assertEqual(errno_of(lock_range, c, fcntl.F_RDLCK, 29, 2), errno.EAGAIN)
+        self.assertEqual([conflict(c, fcntl.F_RDLCK, 0, 0), conflict(c, fcntl.F_WRLCK, 99, 1), conflict(c, fcntl.F_RDLCK, 99, 1)],
+                         [(fcntl.F_WRLCK, 10, 20), (fcntl.F_RDLCK, 30, 0), None])
+        lock_range(a, fcntl.F_UNLCK, 15, 5)
+        lock_range(c, fcntl.F_WRLCK, 15, 5)
+        self.assertEqual([conflict(b, fcntl.F_RDLCK, start, 1) for start in (14, 15, 20)],
+                         [(fcntl.F_WRLCK, 10, 5), (fcntl.F_WRLCK, 15, 5), (fcntl.F_WRLCK, 20, 10)])
+
+    def test_any_close_ends_the_fcntl_locks_of_a_process(self):
+        a, b, _ = self.open_all()
+        fcntl.lockf(a, EX)
+        self.assertEqual(errno_of(fcntl.lockf, b, EX | NB), errno.EAGAIN)
+        read(f"{self.a}/f")
+        fcntl.lockf(b, EX | NB)
+
+    def test_a_deadlock_between_nodes_is_refused(self):
+        a, b, _ = self.open_all()
+        fcntl.lockf(a, EX, 1, 0)
+        fcntl.lockf(b, EX, 1, 1)
+        waiter = self.wait_in_thread(1, fcntl.lockf, a, EX, 1, 1)
+        conflict(a, fcntl.F_WRLCK, 5, 1)  # Its answer shows that the arbiter has the waiter.
+        self.assertEqual(errno_of(fcntl.lockf, b, EX, 1, 0), errno.EDEADLK)
+        fcntl.lockf(b, UN)
+        waiter.result(READY_S)
+
+    def test_a_lock_refreshes_the_file_and_its_release_commits_all_files(self):
+        a, b, _ = self.open_all(b"old")
+        self.assertEqual(os.pread(b, 100, 0), b"old")
+        other = self.open(f"{self.a}/other", os.O_WRONLY | os.O_CREAT)
+        for data in b"new", b"longer":
+            fcntl.flock(a, EX)
+            os.pwrite(a, data, 0)
+            os.pwrite(other, data, 0)
+            fcntl.flock(a, UN)
+            fcntl.flock(b, SH)
+            self.assertEqual((os.pread(b, 100, 0), read(f"{self.b}/other")), (data, data))
+            fcntl.flock(b, UN)
+
+    def test_a_signal_ends_a_wait_and_death_ends_a_lock(self):
+        a, _, c = self.open_all()
+        fcntl.flock(a, EX)
+        for number in signal.SIGINT, signal.SIGKILL:
+            with subprocess.Popen(["flock", f"{self.b}/f", "true"]) as waiter:
+                wait_for("the call waits", lambda: metric(self.cluster[2], "remora_locks_waiting") == 1)
+                waiter.send_signal(number)
+                self.assertEqual(waiter.wait(READY_S), -number)
+        fcntl.flock(a, UN)
+        with subprocess.Popen(["flock", "--no-fork", f"{self.b}/f", "sleep", "600"]) as holder:
+            wait_for("the lock", lambda: metric(self.cluster[2], "remora_locks_held") == 1)
+            holder.kill()
+        fcntl.flock(c, EX)
+
+    def test_read_only_mounts_and_subdirectories_share_the_locks(self):
+        os.mkdir(f"{self.a}/d")
+        writer = self.open(f"{self.a}/d/f", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+        below = self.mount(self.cluster[2], f"{self.volume}-below", "--read-only", sub=":/d")
+        reader = self.open(f"{below}/f", os.O_RDONLY)
+        fcntl.lockf(reader, SH)
+        self.assertEqual(errno_of(fcntl.lockf, writer, EX | NB), errno.EAGAIN)
+        os.close(reader)
+        fcntl.lockf(writer, EX | NB)
+
+    def test_locks_alone_add_nothing_to_the_history(self):
+        a, b, _ = self.open_all()
+        before = self.commits()
+        for fd in a, b, a:
+            fcntl.flock(fd, EX)
+            fcntl.flock(fd, UN)
+        self.assertEqual((self.commits(), os.listdir(self.c)), (before, ["f"]))
+
+
+class Programs(LockingMounts):
+    def count(self, name):
+        rounds = scale(4, 100)
+        programs = [start_program(name, top, rounds) for top in (*self.tops, self.a)]
+        outputs = [program.communicate()[0] for program in programs]
+        self.assertEqual([program.returncode for program in programs], [0] * 4)
+        self.assertEqual(sorted(int(value) for output in outputs for value in output.split()), list(range(1, 4 * rounds + 1)))
+
+    def test_a_lock_file_that_all_create_and_truncate(self):
+        self.count("truncating")
+
+    def test_a_lock_file_that_each_holder_removes(self):
+        self.count("unlinking")
+
+    def test_a_store_of_appended_records(self):
+        self.count("file_store")
+
+    def test_sqlite(self):
+        self.count("database")
+        with contextlib.closing(sqlite3.connect(f"{self.c}/db")) as connection:
+            self.assertEqual(connection.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
+
+
+class Failures(unittest.TestCase):
+    def begin(self, restarting):
+        """Three voters and a cache, each with a mount. The nodes with those numbers restart by themselves."""
+        self.cluster = cluster = Cluster(3)
+        self.addCleanup(cluster.close)
+        cluster.start().add("n4").start().wait_cluster()
+        self.services = []
+        for number in restarting:
+            cluster[number].stop()
+            self.services.append(Service(cluster[number]))
+        cluster[1].cli("volume", "create", "v")
+        self.tops = [self.enterContext(mounted(node, "v", "--shared", name=f"m{node.name}")) for node in cluster.nodes]
+
+    def expect_loss(self, fail):
+        """A program on the cache has a lock and pending writes when `fail` lets another node take the lock."""
+        other, top, node = self.tops[0], self.tops[3], self.cluster[4]
+        write(f"{top}/data", b"first")
+        lock, data = os.open(f"{top}/lock", os.O_RDWR | os.O_CREAT | os.O_EXCL), os.open(f"{top}/data", os.O_RDWR)
+        for fd in lock, data:
+            self.addCleanup(errno_of, os.close, fd)
+        fcntl.flock(lock, EX)
+        os.pwrite(data, b"stale", 0)
+        with open(f"{other}/lock", "rb") as successor, fail():
+            fcntl.flock(successor, EX)
+            self.assertEqual(read(f"{other}/data"), b"first")
+            write(f"{other}/data", b"newer")
+        self.assertEqual(errno_of(os.fsync, data), errno.EIO)
+        self.assertEqual(errno_of(write, f"{top}/late", b"late"), errno.EIO)
+        self.assertEqual(errno_of(fcntl.flock, lock, UN), errno.EIO)
+        wait_for("the recovery", lambda: "locks_recovered" in node.tail(1 << 20))
+        self.assertEqual([errno_of(os.pwrite, data, b"x", 0), errno_of(os.fsync, data)], [errno.EIO] * 2)
+        (aside,) = glob.glob(f"{other}/lost+found-*")
+        self.assertEqual([read(f"{aside}/data"), read(f"{aside}/late")], [b"stale", b"late"])
+        self.assertRegex(node.tail(1 << 20), f"(?s)locks_lost.*locks_recovered.*files=2.*{aside[-20:]}")
+        self.assertEqual([read(f"{top}/data"), os.path.exists(f"{top}/late")], [b"newer", False])
+        self.assertEqual(errno_of(os.close, data), errno.EIO)
+        fcntl.flock(lock, EX)
+        write(f"{top}/data", b"again")
+        self.assertEqual(read(f"{other}/data"), b"again")
+        wait_for("the arbiter's log", lambda: any("locks_revoked" in voter.tail(1 << 20) for voter in self.cluster.nodes))
+
+    def test_a_paused_holder_loses_its_lock_and_keeps_its_data(self):
+        @contextlib.contextmanager
+        def paused():
+            self.cluster[4].pause()
+            try:
+                yield
+            finally:
+                self.cluster[4].resume()
+
+        self.begin(restarting=())
+        self.expect_loss(paused)
+
+    @full("it waits for a lease")
+    def test_a_restarted_holder_loses_its_lock_and_keeps_its_data(self):
+        self.begin(restarting=[4])
+        self.expect_loss(lambda: contextlib.nullcontext(self.services[0].restart(signal.SIGTERM)))
+
+    @needs_resend
+    def test_no_acknowledged_increment_is_lost_while_nodes_are_killed(self):
+        rounds, kills = scale(10, 1250), scale(1, 40)
+        self.begin(restarting=range(1, 5))
+        write(f"{self.tops[0]}/counter", b"0")
+        with open(f"{self.cluster.directory}/values", "ab") as values:
+            programs = [start_program(f"{name}_through_failures", top, rounds, stdout=values)
+                        for top in self.tops for name in ("in_place", "lock_file")]
+        for program in programs:
+            self.addCleanup(program.kill)
+
+        def acknowledged():
+            return [int(value) for value in read(values.name).split()]
+
+        def await_count(n):
+            while (before := len(acknowledged())) < n:
+                wait_for("progress", lambda: len(acknowledged()) > before or any(program.poll() for program in programs), 4 * READY_S)
+                self.assertFalse(any(program.poll() for program in programs))
+
+        for kill in range(1, kills + 1):
+            await_count(8 * rounds * kill // (kills + 1))
+            time.sleep(random.random() / 50)  # to hit any phase
+            random.choice(self.services).restart()
+        await_count(8 * rounds)
+        self.assertEqual([program.wait(READY_S) for program in programs], [0] * 8)
+        final = int(read(f"{self.tops[0]}/counter"))
+        self.assertEqual(len(set(acknowledged())), 8 * rounds, acknowledged()[:1000])
+        self.assertLessEqual(max(acknowledged()), final)
+        self.assertLessEqual(final, 8 * rounds + 2 * kills)  # A program on the killed node may have committed without knowing it.
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

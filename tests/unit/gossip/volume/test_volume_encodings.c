@@ -264,6 +264,11 @@ static void quorum_ask_is_unchanged(void **state)
     assert_int_equal(m.round, 119421286997362);
     assert_int_equal(m.target.n, 1);
     assert_int_equal(m.holder.bytes[0], 0x15);
+    assert_false(m.is_refresh);
+    EXPECT_VOLUME(quorum_wire_ask, &m,
+                  "95c4102283f572d423dfd3e25e6910f4ee5b1dcf00006c9cef63dd729300c4181535dd39855d1a20e4dc"
+                  "090456334b17000000000000000102c4101535dd39855d1a20e4dc090456334b17c3");
+    assert_true(m.is_refresh);
 }
 
 static void quorum_held_is_unchanged(void **state)

@@ -268,6 +268,22 @@ static void voters_finish_a_decided_commit_alone(void **state)
     test_job_end(&job);
 }
 
+/* The lease of the dead gatherer's proposal ends before any voter asks about it, but the verdict still stands. */
+static void a_decided_commit_outlives_its_lease(void **state)
+{
+    struct test_job job;
+    (void)state;
+    test_job_begin(&job, 1);
+    test_job_start(&job);
+    const size_t gatherer = decide_unheard(&job);
+    isolate_members(&job, true);
+    world_node_crash(job.world, gatherer, true);
+    world_run_for(job.world, 140000);
+    assert_true(test_job_is_published(&job)); /* without the members, which could prepare it again */
+    isolate_members(&job, false);
+    test_job_end(&job);
+}
+
 static int drop_parts(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     return module == GOSSIP_MODULE_QUORUM && type == QUORUM_PREPARE && from == B &&
@@ -471,6 +487,7 @@ int main(void)
         cmocka_unit_test(two_voters_drive_at_once),
         cmocka_unit_test(all_voters_lose_power_after_the_verdict),
         cmocka_unit_test(voters_finish_a_decided_commit_alone),
+        cmocka_unit_test(a_decided_commit_outlives_its_lease),
         cmocka_unit_test(endless_aborts_end_in_an_error),
         cmocka_unit_test(the_voters_change_in_each_phase),
         cmocka_unit_test(a_group_runs_while_the_voters_change),

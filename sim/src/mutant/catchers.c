@@ -24,7 +24,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PROPOSAL_WITHOUT_RENEWAL] = "test_world_lease/a_live_writer_renews_its_lease",
     [REPLICA_MUTANT_PROPOSAL_IGNORE_PRESSURE] = "test_world_lease/a_commit_gets_the_space_of_a_dead_writer",
     [REPLICA_MUTANT_PROPOSAL_END_WITHOUT_VERDICT] =
-        "test_world_group_faults/voters_finish_a_decided_commit_alone",
+        "test_world_group_faults/a_decided_commit_outlives_its_lease",
     [REPLICA_MUTANT_TAG_WITHOUT_CONDITION] = "test_world_condition/a_dead_rival_blocks_no_tag",
     [REPLICA_MUTANT_TAG_BESIDE_SEQUENCER] = "test_world_condition/an_older_writer_loses_its_tag_for_good",
     [REPLICA_MUTANT_SEQUENCE_ANYWHERE] = "test_world_condition/only_the_sequencer_decides",

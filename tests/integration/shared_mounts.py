@@ -52,10 +52,13 @@ class SharedMounts(unittest.TestCase):
 
     NODE_OPTIONS = ()
     MOUNT_OPTIONS = ()
+    VOTERS = 3  # The other nodes are caches.
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(3, arguments=cls.NODE_OPTIONS))
+        cls.cluster = cls.enterClassContext(Cluster(cls.VOTERS, arguments=cls.NODE_OPTIONS))
+        for cache in [cls.cluster.add(f"n{i + 1}", *cls.NODE_OPTIONS).start() for i in range(cls.VOTERS, 3)]:
+            cache.wait_cluster()
 
     def setUp(self):
         self.volume = f"v{next(numbers)}"

@@ -100,6 +100,8 @@ class Visibility(SharedMounts):
 
 
 class Identity(SharedMounts):
+    VOTERS = 1
+
     def test_a_file_has_one_inode_on_all_nodes(self):
         write(f"{self.a}/f", b"1")
         number = os.stat(f"{self.a}/f").st_ino
@@ -142,6 +144,39 @@ class Identity(SharedMounts):
         os.fsync(held)
         self.assertEqual(read(f"{self.c}/f"), b"AAAb")
 
+    def test_an_open_writer_follows_a_rename_on_another_node(self):
+        os.mkdir(f"{self.a}/d")
+        held = self.open(f"{self.b}/d/log", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
+        for old, new in ("d/log", "d/log.1"), ("d", "e"):
+            os.write(held, b"x")
+            os.fsync(held)
+            os.rename(f"{self.a}/{old}", f"{self.a}/{new}")
+            self.assertEqual(os.fstat(held).st_nlink, 1)
+        os.write(held, b"y")
+        os.fsync(held)
+        self.assertEqual((os.listdir(self.c), read(f"{self.c}/e/log.1")), (["e"], b"xxy"))
+
+    def test_a_write_never_reaches_the_file_that_has_replaced_its_own(self):
+        write(f"{self.a}/f", b"old")
+        held = self.open(f"{self.b}/f", os.O_WRONLY)
+        write(f"{self.a}/new", b"new")
+        os.rename(f"{self.a}/new", f"{self.a}/f")
+        os.listdir(self.b)
+        self.assertEqual(errno_of(os.write, held, b"x"), errno.ESTALE)
+        self.assertEqual(read(f"{self.b}/f"), b"new")
+
+    def test_a_close_fails_if_another_node_has_moved_the_directory(self):
+        os.mkdir(f"{self.a}/d")
+        write(f"{self.a}/d/old", b"old")
+        held = {name: os.open(f"{self.b}/d/{name}", os.O_CREAT | os.O_WRONLY) for name in ("old", "new")}
+        for fd in held.values():
+            os.write(fd, b"kept")
+        os.rename(f"{self.a}/d", f"{self.a}/e")
+        self.assertEqual(read(f"{self.b}/e/old"), b"old")
+        for name, fd in held.items():
+            self.assertEqual(errno_of(os.close, fd), errno.ESTALE)
+            self.assertEqual(read(f"{self.c}/d/{name}"), b"kept")
+
     def test_a_reader_at_the_end_of_a_log_gets_new_lines(self):
         write(f"{self.a}/log", b"1\n")
         held = self.open(f"{self.b}/log", os.O_RDONLY)
@@ -167,6 +202,8 @@ class Identity(SharedMounts):
 
 
 class Options(SharedMounts):
+    VOTERS = 1
+
     def test_mounts_shows_the_mode(self):
         node = self.cluster[1]
         self.assertRegex(node.cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared ")

@@ -85,6 +85,8 @@ def outcome(call, top):
 
 
 class Differential(SharedMounts):
+    VOTERS = 1
+
     def run_seed(self, seed):
         rng, steps = random.Random(seed), []
         local, tops = f"{self.cluster.directory}/local{seed}", [f"{top}/{seed}" for top in self.tops]

@@ -1,12 +1,13 @@
 """Shared mounts without a quorum, across restarts of their node, and beside older voters."""
 import errno
 import os
+import re
 import signal
 import subprocess
 import sys
 import unittest
 
-from remora import READY_S, Cluster, full, scale, wait_for
+from remora import READY_S, Cluster, Threads, full, scale, wait_for
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
 from test_mount import FUSE
 from test_mount_waits import status
@@ -48,6 +49,26 @@ class WithoutQuorum(SharedMounts):
         self.assertIn("shared_refresh_failed", self.cluster[1].tail())
         wait_for("the kept data", lambda: os.path.exists(f"{self.b}/new"))
         self.assertEqual((read(f"{self.b}/new"), sorted(os.listdir(self.b))), (b"kept", ["new", "old"]))
+
+    @full("waits for many timeouts")
+    def test_a_failed_change_is_undone_or_its_outcome_is_logged_as_unknown(self):
+        """The voters stop at a random moment of a stream of changes."""
+        top, errors = self.mount(self.cluster[1], "hasty", "--timeout", "1"), []
+
+        def work(stop):
+            while not stop.is_set():
+                errors.append(errno_of(os.mkdir, f"{top}/{len(errors)}"))
+
+        with Threads(work):
+            for _ in range(15):
+                wait_for("progress", lambda: errors[-3:] == [0] * 3)
+                with self.without_quorum():
+                    wait_for("a failure", lambda: errors[-1] != 0)
+        names = {int(name) for name in os.listdir(self.b)}
+        unknown = {int(name) for name in re.findall(r'shared_outcome_unknown .* file="(\d+)"', self.cluster[1].tail(1 << 24))}
+        self.assertLessEqual(set(errors), {0, errno.ETIMEDOUT, errno.EIO})
+        self.assertEqual({i for i, error in enumerate(errors) if error == errno.EIO}, unknown)
+        self.assertEqual({i for i, error in enumerate(errors) if error == 0}, names - unknown)
 
     def test_a_signal_ends_the_wait(self):
         top = self.mount(self.cluster[1], "patient", "--timeout", "3600")

@@ -56,6 +56,13 @@ def test_a_mount_verifies(volume, node, tmp_path):
         assert [mount["verify"] for mount in api.call("mount.list")["mounts"] if mount["volume"] == volume.name] == [True]
 
 
+def test_a_shared_mount_needs_no_commit(volume, tmp_path):
+    with volume.mount(tmp_path, shared=True):
+        (tmp_path / "closed").write_bytes(b"data")
+        assert b"".join(volume.read_file("closed")) == b"data"
+        (tmp_path / "closed").unlink()
+
+
 def test_a_mounted_volume_is_held(volume, node, tmp_path):
     def held():
         with node.api() as api:

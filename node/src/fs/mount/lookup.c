@@ -36,7 +36,7 @@ static int look_up(struct node_mount *mount, const struct mount_inode *inode, co
     return rv;
 }
 
-/* The inode of a file with hard links is found by its object. */
+/* The inode of a file with hard links is found by its object. Uncommitted writes stay at the old name, and so does their inode. */
 void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_inode *parent, const char *name,
                                 const struct mount_found *found)
 {
@@ -46,8 +46,8 @@ void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_ino
     if (inode == NULL)
         return;
     pthread_mutex_lock(&mount->inodes.lock);
-    may_have_moved =
-        inode->found.kind == REPLICA_KIND_FILE && (found->object == 0 || inode->found.object == 0);
+    may_have_moved = inode->found.kind == REPLICA_KIND_FILE && !inode->may_merge &&
+                     (found->object == 0 || inode->found.object == 0);
     pthread_mutex_unlock(&mount->inodes.lock);
     if (may_have_moved && !mount_inodes_names_denotes(&mount->inodes, parent, name, found) &&
         mount_lookup_at(mount, inode, NULL) == REPLICA_E_STALE)

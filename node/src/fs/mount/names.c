@@ -108,8 +108,12 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
 static int bind_removed(const struct mount_edit *edit, struct mount_inode **ret_inode)
 {
     const struct replica_version version = {.entry = edit->entry};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
     struct mount_found found;
-    mount_attributes_of_version(edit->mount, (struct replica_path){edit->text, strlen(edit->text)}, &version,
+    if (mount_inodes_path(&edit->mount->inodes, edit->parent, edit->name, text, &path) != 0)
+        return ENOENT;
+    mount_attributes_of_version(edit->mount, path, &version,
                                 &found);
     found.seen = edit->mount->pictures;
     return mount_attributes_errno(mount_inodes_bind(&edit->mount->inodes, edit->parent, edit->name,

@@ -10,6 +10,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define POLL_MS   100   /* by which a program that reads at the end of an open file may lag */
 #define REPORT_MS 10000 /* between log lines about failed refreshes, which every waiting program has */
@@ -58,7 +59,7 @@ int mount_shared_check(struct node_mount *mount)
 
 /* Failures */
 
-void mount_shared_report(const struct node_mount *mount, const char *path, int code, const uint8_t *result,
+void mount_shared_report(const struct node_mount *mount, struct replica_path path, int code, const uint8_t *result,
                          size_t n)
 {
     char reason[MOUNT_REASON_MAX];
@@ -67,11 +68,11 @@ void mount_shared_report(const struct node_mount *mount, const char *path, int c
     node_request_reason(code, result, n, reason, sizeof reason);
     if (code == REPLICA_E_INDETERMINATE)
         node_log(NODE_LOG_ERROR, "shared_outcome_unknown",
-                 "path=\"%s\" file=\"%s\" text=\"the call fails with EIO, but may still take effect: %s\"",
-                 mount->path, path, reason);
+                 "path=\"%s\" file=\"%.*s\" text=\"the call fails with EIO, but may still take effect: %s\"",
+                 mount->path, (int)path.size, path.text, reason);
     else
-        node_log(NODE_LOG_WARNING, "shared_commit_failed", "path=\"%s\" file=\"%s\" error=%s text=\"%s\"",
-                 mount->path, path, replica_error_symbol(code), reason);
+        node_log(NODE_LOG_WARNING, "shared_commit_failed", "path=\"%s\" file=\"%.*s\" error=%s text=\"%s\"",
+                 mount->path, (int)path.size, path.text, replica_error_symbol(code), reason);
 }
 
 static void report_refresh(struct node_mount *mount, int code, const uint8_t *result, size_t n)
@@ -138,36 +139,67 @@ void mount_shared_poll(struct node_mount *mount)
 
 /* Steps */
 
-struct dating {
+/* What the commits that a step has brought into the view mean for the inodes. */
+struct news {
     struct mount_reload_visitor visitor;
     struct node_mount *mount;
+    struct replica_buffer paths; /* where open files have been written, each with a NUL */
 };
 
-/* The volume does not store when the names in a directory last changed, and programs cache listings by that time. */
-static int date_directory(void *context, const struct replica_op *op)
+static bool is_open(struct node_mount *mount, uint64_t number)
 {
-    const struct dating *dating = context;
-    const struct replica_path sub = dating->mount->options.sub;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_inode *inode = number == 0 ? NULL : mount_inodes_peek(&mount->inodes, number);
+    const bool has_opens = inode != NULL && inode->opens > 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return has_opens;
+}
+
+/* The volume does not store when the names in a directory last changed, and programs cache listings by that time. */
+static int read_op(void *context, const struct replica_op *op)
+{
+    struct news *news = context;
+    const struct replica_path sub = news->mount->options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
-    const uint64_t commit_ms = dating->visitor.commit_ms;
-    if (op->target == REPLICA_TARGET_PATH && (op->tombstone || replica_stamp_is_zero(&op->base)) &&
-        replica_path_is_below(op->path, sub) && !replica_tag_is_reserved(op->path))
-        mount_inodes_names_reloaded(&dating->mount->inodes,
-                                    &(struct replica_path){op->path.text + skipped, op->path.size - skipped},
+    const uint64_t commit_ms = news->visitor.commit_ms;
+    if (op->target != REPLICA_TARGET_PATH || !replica_path_is_below(op->path, sub) ||
+        replica_tag_is_reserved(op->path))
+        return 0;
+    const struct replica_path path = {op->path.text + skipped, op->path.size - skipped};
+    if (op->tombstone || replica_stamp_is_zero(&op->base))
+        mount_inodes_names_reloaded(&news->mount->inodes, &path,
                                     commit_ms < INT64_MAX / 1000000 ? (int64_t)commit_ms * 1000000 : 0);
+    if (!op->tombstone && is_open(news->mount, mount_xattr_identity(&op->entry))) {
+        (void)replica_buffer_append(&news->paths, path.text, path.size);
+        (void)replica_buffer_append(&news->paths, "", 1);
+    }
     return 0;
+}
+
+/* The lookup gives a renamed file its new name, so that its writers can continue. */
+static void find_open_files(struct node_mount *mount, const struct replica_buffer *paths)
+{
+    for (size_t at = 0; at < paths->size && !paths->failed;) {
+        const char *text = (const char *)paths->data + at;
+        struct mount_inode *inode = mount_lookup_path(mount, (struct replica_path){text, strlen(text)});
+        if (inode != NULL)
+            mount_inodes_leave(&mount->inodes, inode);
+        at += strlen(text) + 1;
+    }
 }
 
 void mount_shared_stepped(struct node_mount *mount)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    struct dating dating = {.visitor = {.visit = date_directory, .context = &dating}, .mount = mount};
+    struct news news = {.visitor = {.visit = read_op, .context = &news}, .mount = mount};
     if (view == NULL)
         return;
     mount_shared_change_stepped(mount, view);
     if (replica_view_shared_is_tentative(view))
         return;
-    if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &dating.visitor))
+    if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &news.visitor))
         mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
-    (void)mount_picture_publish(mount);
+    if (mount_picture_publish(mount) == 0)
+        find_open_files(mount, &news.paths);
+    replica_buffer_close(&news.paths);
 }

@@ -97,6 +97,15 @@ void mount_shared_change_show(struct node_mount *mount)
     }
 }
 
+/* It is empty if the inode has no name any more. */
+static struct replica_path path_of(struct mount_edit *edit)
+{
+    struct replica_path path;
+    const int rv = edit->parent != NULL ? mount_edit_path(edit, &path)
+                                        : mount_inodes_path(&edit->mount->inodes, edit->inode, NULL, edit->text, &path);
+    return rv == 0 ? path : (struct replica_path){"", 0};
+}
+
 /* After an unknown outcome, the inodes learn of the change as of another node's. */
 static void on_changed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
@@ -106,7 +115,7 @@ static void on_changed(void *context, int code, const uint8_t *result, size_t n,
         return;
     replica_list_remove(&edit->mount->shared.tentative, &change->link);
     if (code != change->edit_code)
-        mount_shared_report(edit->mount, edit->text, code, result, n);
+        mount_shared_report(edit->mount, path_of(edit), code, result, n);
     if (mount_wait_take(&change->wait) != NULL)
         edit->done(edit, code);
     mount_edit_free(edit);

@@ -31,6 +31,7 @@ struct mount_unpublished {
     struct replica_list waiters, next_waiters;
     char *text;      /* of the path, during a commit */
     unsigned merges; /* for that commit */
+    struct replica_path path;
     struct mount_shared_waiter merge;
 };
 
@@ -174,7 +175,7 @@ static void end_commit(struct mount_unpublished *file, int code)
 
 static void fail_commit(struct mount_unpublished *file, int code, const uint8_t *result, size_t n)
 {
-    mount_shared_report(file->mount, file->text, code, result, n);
+    mount_shared_report(file->mount, file->path, code, result, n);
     end_commit(file, code);
 }
 
@@ -220,9 +221,10 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
         rv = mount_inodes_path(&mount->inodes, file->inode, NULL, file->text, &request.path);
     }
     if (rv == REPLICA_E_STALE) {
-        request.path = (struct replica_path){strcpy(file->text, ""), 0};
+        request.path = (struct replica_path){"", 0};
         rv = 0;
     }
+    file->path = request.path;
     if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
@@ -312,7 +314,7 @@ static void on_swept(void *context, int code, const uint8_t *result, size_t n, b
     struct node_mount *mount = context;
     if (!final)
         return;
-    mount_shared_report(mount, "", code, result, n);
+    mount_shared_report(mount, (struct replica_path){"", 0}, code, result, n);
     mount->shared.is_sweeping = false;
     mount->shared.swept_ms = node_now_ms();
     mounts_let_go(mount);

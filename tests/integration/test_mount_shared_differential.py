@@ -2,6 +2,7 @@
 
 REMORA_SEED=S is the first seed. A failure prints the seed that repeats its calls.
 """
+import errno
 import hashlib
 import os
 import random
@@ -10,12 +11,14 @@ import sys
 import unittest
 
 from remora import scale
-from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, read, rename2, write
+from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, at_once, read, rename2, write
 from test_mount import FUSE
 
 STEPS = 200  # per seed, in every mode
 NAMES = "a", "b", "c"  # They are few, so that calls collide.
 SIZES = 0, 5, 300, 5000, 70000, 1100000
+# ESTALE: another node has removed the file between two calls on its descriptor.
+RACE_ERRORS = {"ENOENT", "EEXIST", "EISDIR", "ENOTDIR", "ENOTEMPTY", "EINVAL", "EPERM", "ELOOP", "ESTALE"}
 
 
 def describe(path):
@@ -81,7 +84,7 @@ def outcome(call, top):
     try:
         return call(top)
     except OSError as error:
-        return os.strerror(error.errno)
+        return error
 
 
 class Differential(SharedMounts):
@@ -96,7 +99,7 @@ class Differential(SharedMounts):
             (name, call), node = draw(rng), rng.randrange(len(tops))
             steps.append(f"n{node + 1}: {name}")
             message = "\n".join(["", *steps[-40:], f"REMORA_SEED={seed}"])
-            self.assertEqual(outcome(call, tops[node]), outcome(call, local), message)
+            self.assertEqual(repr(outcome(call, tops[node])), repr(outcome(call, local)), message)
             if step % 25 == 24:
                 self.assertEqual(survey(rng.choice(tops)), survey(local), message)
 
@@ -105,6 +108,22 @@ class Differential(SharedMounts):
         first = int(os.environ.get("REMORA_SEED", 1))
         for seed in range(first, first + int(os.environ.get("REMORA_SEEDS", scale(1, 60)))):
             self.run_seed(seed)
+
+    def test_the_mounts_agree_after_concurrent_calls(self):
+        """No order is known, so only the kinds of errors and the final states are compared."""
+        def run(thread):
+            rng, errors = random.Random(thread), set()
+            for _ in range(scale(30, 1500)):
+                name, call = draw(rng)
+                if isinstance(result := outcome(call, self.tops[thread % 3]), OSError):
+                    errors.add((name.split()[0], errno.errorcode[result.errno]))
+            return errors
+
+        errors = set().union(*at_once(run, range(9)))
+        self.assertEqual({error for error in errors if error[1] not in RACE_ERRORS}, set(), self.logs()[-4000:])
+        for node, top in zip(self.cluster.nodes, self.tops):
+            node.cli("commit", top)
+        self.assertEqual([survey(top) for top in self.tops[1:]], [survey(self.a)] * 2)
 
 
 if __name__ == "__main__":

@@ -113,8 +113,7 @@ static int bind_removed(const struct mount_edit *edit, struct mount_inode **ret_
     struct mount_found found;
     if (mount_inodes_path(&edit->mount->inodes, edit->parent, edit->name, text, &path) != 0)
         return ENOENT;
-    mount_attributes_of_version(edit->mount, path, &version,
-                                &found);
+    mount_attributes_of_version(edit->mount, path, &version, &found);
     found.seen = edit->mount->pictures;
     return mount_attributes_errno(mount_inodes_bind(&edit->mount->inodes, edit->parent, edit->name,
                                                     strlen(edit->name), &found, ret_inode));

@@ -59,8 +59,8 @@ int mount_shared_check(struct node_mount *mount)
 
 /* Failures */
 
-void mount_shared_report(const struct node_mount *mount, struct replica_path path, int code, const uint8_t *result,
-                         size_t n)
+void mount_shared_report(const struct node_mount *mount, struct replica_path path, int code,
+                         const uint8_t *result, size_t n)
 {
     char reason[MOUNT_REASON_MAX];
     if (code == 0 || code == REPLICA_E_CANCELLED)

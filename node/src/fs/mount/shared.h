@@ -50,8 +50,8 @@ void mount_shared_poll(struct node_mount *mount);
 /* A step has changed the view. */
 void mount_shared_stepped(struct node_mount *mount);
 /* Logs why the commit of `path` has failed, because its program gets only an errno. */
-void mount_shared_report(const struct node_mount *mount, struct replica_path path, int code, const uint8_t *result,
-                         size_t n);
+void mount_shared_report(const struct node_mount *mount, struct replica_path path, int code,
+                         const uint8_t *result, size_t n);
 
 /* Any thread. The kernel cannot know where an append will land, so it must not put the data into its pages. Descriptors that
  * can read are left out, because they could not be mapped. */

@@ -101,8 +101,9 @@ void mount_shared_change_show(struct node_mount *mount)
 static struct replica_path path_of(struct mount_edit *edit)
 {
     struct replica_path path;
-    const int rv = edit->parent != NULL ? mount_edit_path(edit, &path)
-                                        : mount_inodes_path(&edit->mount->inodes, edit->inode, NULL, edit->text, &path);
+    const int rv = edit->parent != NULL
+                       ? mount_edit_path(edit, &path)
+                       : mount_inodes_path(&edit->mount->inodes, edit->inode, NULL, edit->text, &path);
     return rv == 0 ? path : (struct replica_path){"", 0};
 }
 

@@ -7,6 +7,7 @@
 #   JavaScript  browser/lint.sh
 #   layers      layers.py: do the dependencies follow the diagram in docs/internals/architecture.md?
 #   names       names.py: does the name of a function lead to its file?
+#   messages    messages.py: does each message between nodes have a reference encoding?
 #   pages       references.py: is what names a page, a heading or a source right?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
 #
@@ -20,6 +21,7 @@ grep -rlE --exclude-dir=build --exclude-dir=.git '^#! ?/bin/(ba)?sh|^# shellchec
 pyflakes3 tests node
 python3 tests/layers.py
 python3 tests/names.py
+python3 tests/messages.py
 python3 tests/references.py
 python3 tests/terms.py
 sh tests/browser/lint.sh

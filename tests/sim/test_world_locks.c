@@ -264,6 +264,21 @@ static int drop_commits_of_first(void *context, size_t from, size_t to, enum gos
     return from == FIRST && module == GOSSIP_MODULE_QUORUM;
 }
 
+static void a_lock_is_held_until_its_slow_commit_has_ended(void **state)
+{
+    (void)state;
+    assert_int_equal(finish(increment(SECOND)), 0);
+    const struct world_lock_program *former =
+        hold(FIRST, (struct world_lock_program){.is_exclusive = true, .hold_ms = 1000});
+    world_network_set_filter(three.world, drop_commits_of_first, NULL);
+    const struct world_lock_program *next = increment(SECOND);
+    world_run_for(three.world, 2000);
+    assert_int_equal(next->granted_ms, 0);
+    world_network_set_filter(three.world, NULL, NULL);
+    assert_int_equal(finish(former), 0);
+    assert_int_equal(await_grant(next)->value, 2);
+}
+
 static void a_release_whose_commit_fails_loses_the_lock(void **state)
 {
     (void)state;
@@ -474,6 +489,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(nothing_is_committed_while_a_program_believes_in_a_lost_lock, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_lock_is_held_until_its_slow_commit_has_ended, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_release_whose_commit_fails_loses_the_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restart_sets_aside_what_a_dead_program_wrote, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_restart_fails_a_program_that_survives_it, set_up, tear_down),

@@ -257,7 +257,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_GRANT_OVER_CONFLICT] = "test_world_locks/each_holder_sees_the_increment_of_the_last",
     [REPLICA_MUTANT_LOCK_WITHOUT_REFRESH] = "test_world_locks/each_holder_sees_the_increment_of_the_last",
     [REPLICA_MUTANT_LOCK_RELEASE_BEFORE_COMMIT] =
-        "test_world_locks/a_release_whose_commit_fails_loses_the_lock",
+        "test_world_locks/a_lock_is_held_until_its_slow_commit_has_ended",
     [REPLICA_MUTANT_LOCK_RELEASE_AFTER_FAILURE] =
         "test_world_locks/a_release_whose_commit_fails_loses_the_lock",
     [REPLICA_MUTANT_LOCK_WITHOUT_FENCE] =

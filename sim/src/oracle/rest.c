@@ -244,8 +244,9 @@ void rest_reach(struct world *world, uint64_t ms)
     /* A candidate whose fault persists may be unable to learn a volume, and is then tried again and again. */
     if (rest_counts_all(world) && count_changes(world) != changes)
         world_fail(world, "it does not come to rest: the voters keep changing");
-    /* What others had under way may have come in between, and voters commit to a bucket's catalog at any time. */
-    if (!rest_counts_all(world) || world->options.bucket != NULL)
+    /* What others had under way may have come in between, and voters commit to a bucket's catalog at any time. A delayed
+     * message can also begin a lock session, which has to lapse. */
+    if (!rest_counts_all(world) || world->options.bucket != NULL || world->locks != NULL)
         (void)world_run_until(world, is_quiet, &quiet, ms);
     if (!world->failed && !is_quiet(&quiet))
         world_fail(world, "it does not stay at rest: node %zu: %s", quiet.node, quiet.why);

@@ -24,7 +24,7 @@ mountd:
   enabled: true
   kubeletDirectory: /var/lib/kubelet
   users: [] # The ids of further users whose sidecars it serves, besides sidecar.user.
-  priorityClass: ""
+  priorityClass: "" # With the CSI driver, the default is a class of the highest user priority, which preempts no pod.
   resources:
     requests: { cpu: 10m, memory: 32Mi }
   nodeSelector: { kubernetes.io/os: linux }
@@ -32,7 +32,7 @@ mountd:
 
 # The CSI driver, and a cache node on each machine. Both have the helper's priorityClass, nodeSelector and tolerations.
 csi:
-  enabled: true
+  enabled: auto # True if this release has the helper. A second release needs true, and names that the first does not use.
   driver: "" # The name of the CSIDriver. The default is RELEASE.csi.
   storageClass:
     enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.

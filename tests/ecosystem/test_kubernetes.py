@@ -90,6 +90,25 @@ def test_the_chart_rejects_wrong_values(value):
         chart.render(value)
 
 
+def test_a_release_without_the_helper_stays_in_its_namespace_unless_it_asks_for_the_driver():
+    assert set(chart.render("mountd.enabled=false")) == {"Service", "PodDisruptionBudget", "StatefulSet", "ConfigMap", "Job"}
+    assert "CSIDriver" in chart.render("mountd.enabled=false,csi.enabled=true")
+
+
+def test_no_workload_preempts_the_parts_of_a_machine():
+    def classes(objects):
+        return {objects[name]["spec"]["template"]["spec"]["priorityClassName"] for name in ("DaemonSet", "remora-cache", "remora-csi")}
+
+    default, chosen = chart.render(), chart.render("mountd.priorityClass=mine")
+    assert classes(default) == {default["PriorityClass"]["metadata"]["name"]}
+    assert classes(chosen) == {"mine"} and "PriorityClass" not in chosen
+
+
+def test_the_driver_of_a_remote_cluster_needs_only_its_own_secret():
+    text = yaml.safe_dump_all(chart.render("voters.enabled=false,csi.join=tcp://far:7410,csi.keySecret=mine,sidecar.keySecret=mine").values())
+    assert set(re.findall(r"secretName: (\w\S*)", text)) == {"mine"}
+
+
 def test_only_the_helpers_socket_exceeds_the_restricted_level(kubectl):
     def warnings(workload):
         done = apply(kubectl, "-", "--namespace=restricted", input=yaml.safe_dump(workload))

@@ -69,7 +69,12 @@ storageClassName: {{ quote . }}
 
 {{/* Is empty if the release has no CSI driver. After `helm upgrade --reuse-values` from 0.2, there are no such values. */}}
 {{- define "remora.hasCsi" -}}
-{{ if and (.Values.csi).enabled (or .Values.voters.enabled (.Values.csi).join) }}true{{ end }}
+{{- $wanted := (.Values.csi).enabled -}}
+{{ if and (eq (toString $wanted) "auto" | ternary .Values.mountd.enabled $wanted) (or .Values.voters.enabled (.Values.csi).join) }}true{{ end }}
+{{- end }}
+
+{{- define "remora.priorityClass" -}}
+{{ default (and (include "remora.hasCsi" .) (include "remora.driver" .)) .Values.mountd.priorityClass | quote }}
 {{- end }}
 
 {{- define "remora.driver" -}}
@@ -84,7 +89,7 @@ storageClassName: {{ quote . }}
 {{- define "remora.csiPlacement" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-priorityClassName: {{ quote .Values.mountd.priorityClass }}
+priorityClassName: {{ include "remora.priorityClass" . }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.mountd.nodeSelector }}
 tolerations: {{ toJson .Values.mountd.tolerations }}

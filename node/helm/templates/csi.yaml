@@ -21,6 +21,18 @@ spec:
   podInfoOnMount: true # The driver checks the namespace of a pod with an inline volume.
   fsGroupPolicy: None # The kubelet would change the group of every file.
   volumeLifecycleModes: [Persistent, Ephemeral]
+{{- if not .Values.mountd.priorityClass }}
+---
+# A workload that preempted the helper and the cache node would end all mounts of the machine. Some platforms reserve the built-in
+# class system-node-critical for their own namespace.
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: {{ $driver }}
+  labels: {{ $driverLabels }}
+value: 1000000000
+preemptionPolicy: Never
+{{- end }}
 ---
 # The cache node of each machine. It sees nothing of the kubelet's directory.
 apiVersion: apps/v1

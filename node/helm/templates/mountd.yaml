@@ -17,7 +17,7 @@ spec:
       labels: {{ $labels }}
     spec:
       automountServiceAccountToken: false
-      priorityClassName: {{ quote $mountd.priorityClass }}
+      priorityClassName: {{ include "remora.priorityClass" . }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson $mountd.nodeSelector }}
       tolerations: {{ toJson $mountd.tolerations }}

@@ -3,6 +3,7 @@
 {{- $driver := include "remora.driver" . }}
 {{- $name := print .Release.Name "-provisioner" }}
 {{- $labels := include "remora.labels" (list . "provisioner") }}
+{{- $keySecret := default (include "remora.keySecret" .) (ternary "" $csi.keySecret .Values.voters.enabled) }}
 {{- $settings := dict "advertise" "tcp://$(POD_IP):7410" "join" (include "remora.csiJoin" .) "ephemeral" true "cache-size" "100M"
                       "default-bucket" .Values.bucket.url }}
 apiVersion: storage.k8s.io/v1
@@ -90,5 +91,5 @@ spec:
       volumes:
         - { name: sockets, emptyDir: { medium: Memory } }
         - { name: data, emptyDir: {} }
-        - { name: key, secret: { secretName: {{ include "remora.keySecret" . | quote }}, defaultMode: 0440 } }
+        - { name: key, secret: { secretName: {{ quote $keySecret }}, defaultMode: 0440 } }
 {{- end }}

@@ -195,6 +195,7 @@ class Driver(unittest.TestCase):
         for namespace, volume in ("team", self.volume), ("team", "ope"), ("team", "opened"), ("tea", "open"), ("teams", "open"):
             self.refused(f"PERMISSION_DENIED: the namespace {namespace} may not mount", inline=namespace, volume=volume)
         self.refused("PERMISSION_DENIED", inline="other", **{"csi.storage.k8s.io/ephemeral": "false"})
+        self.refused("occurs twice", inline="other", volume="open", **{"csi.storage.k8s.io/pod.namespace\0": "team"})
 
     def test_or_a_credential_in_its_secret(self):
         def secret(*options):
@@ -205,15 +206,21 @@ class Driver(unittest.TestCase):
         derived = ["--from", self.machine.cluster.key, "--role=cache", "--volume"]
         (writer, writer_id), (reader, _) = secret(*derived, self.volume), secret(*derived, f"{self.volume}:ro")
         expiring, _ = secret(*derived, self.volume, "--expires=200ms")
-        self.publish(inline="other", secret=writer)
+        running = self.publish(inline="other", secret=writer)
         self.publish(inline="other", secret=reader, read_only=True)
         self.refused("may only read it", inline="other", secret=reader)
         self.refused("does not cover it", inline="team", secret=writer, volume="open")
         self.refused("another cluster", inline="other", secret=secret()[0])
         self.refused("truncated or modified", inline="other", secret={"cluster.key": writer["cluster.key"][:-9]})
         self.refused("no entry cluster.key", inline="other", secret={"key": writer["cluster.key"]})
-        self.node.cli("key", "revoke", writer_id)
+        with self.machine.impatient(), self.stalled(self.voter):
+            self.refused("UNAVAILABLE", inline="other", secret=writer)
+        self.node.stop()  # It misses the revocation, as a new machine has.
+        self.voter.cli("key", "revoke", writer_id)
+        self.machine.start_node()
         self.refused("was revoked", inline="other", secret=writer)
+        wait_for("the mount is not resumed", lambda: os.listdir(running) == [])
+        self.publish(running, inline="other", secret=writer)  # as a kubelet does after its restart
         wait_for("it does not expire", lambda: self.refused("has expired", inline="other", secret=expiring) is None)
 
     def test_the_key_that_helm_makes_has_a_checksum(self):
@@ -253,6 +260,17 @@ class Driver(unittest.TestCase):
             wait_for("the pod does not end", lambda: self.machine.unpublish(dropped))
         self.machine.unpublish(kept)
         self.assertEqual((self.voter.cli("ls", self.volume).stdout.split(), self.stranded()), ([b"kept"], 0))
+
+    def test_the_changes_to_a_deleted_volume_can_be_discarded(self):
+        targets = self.publish(), self.publish()
+        for target in targets:
+            write(target, "f")
+        for verb, target in zip(("delete", "create"), targets):  # The second time, another volume has its name.
+            self.node.cli("volume", verb, self.volume, *["--yes"] * (verb == "delete"))
+            message = self.fail_to_unpublish(target, "the volume was deleted")
+            self.node.cli(*shlex.split(re.search("`remora (discard .*)`", message)[1]), "--yes")
+            self.machine.unpublish(target)
+        self.assertIn(b'there is no volume "nowhere"', self.node.cli("discard", "nowhere", "--yes", check=1).stderr)
 
     def test_without_its_node_only_a_read_only_pod_ends(self):
         writer, reader = self.publish(), self.publish(read_only=True)

@@ -174,6 +174,21 @@ static void a_node_that_was_away_asks_a_voter_and_equal_sets_cost_only_digests(v
     world_network_set_filter(three.world, NULL, NULL);
 }
 
+static void a_fetch_needs_the_lists_of_a_majority_even_if_they_are_equal(void **state)
+{
+    struct gossip_rpc_call fetch = {.id = *key_at(NULL, 0)};
+    (void)state;
+    world_link_isolate(three.world, 0);
+    world_link_isolate(three.world, 1);
+    assert_int_equal(gossip_revocation_fetch(revocation_of(LAST), &fetch), 0);
+    world_run_for(three.world, 2000);
+    assert_false(gossip_revocation_has_fetched(revocation_of(LAST), &fetch));
+    world_link_rejoin(three.world, 1);
+    world_run_for(three.world, 20000);
+    assert_true(gossip_revocation_has_fetched(revocation_of(LAST), &fetch));
+    gossip_rpc_close(&fetch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -181,6 +196,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(sets_merge_after_a_partition_without_any_voter, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_was_away_asks_a_voter_and_equal_sets_cost_only_digests,
                                         set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_fetch_needs_the_lists_of_a_majority_even_if_they_are_equal, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

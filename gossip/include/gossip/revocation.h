@@ -64,6 +64,11 @@ struct gossip_revocation_push {
 void gossip_revocation_attach(struct gossip_revocation *revocation, const struct gossip_revocation_set *set,
                               void *context);
 void gossip_revocation_push(const struct gossip_revocation *revocation, struct gossip_revocation_push *push);
+/* Fetches the revocations of the cluster key call->id from the members of the control log. The caller closes the call. Errors: NOMEM. */
+int gossip_revocation_fetch(const struct gossip_revocation *revocation, struct gossip_rpc_call *call);
+/* Whether the set now has the lists of a majority of them, which may include this node. */
+bool gossip_revocation_has_fetched(const struct gossip_revocation *revocation,
+                                   const struct gossip_rpc_call *call);
 /* Starts a comparison with that node. It does nothing at the queue's limit, or without memory. */
 void gossip_revocation_compare(struct gossip_revocation *revocation, const struct replica_id *store);
 

@@ -4,8 +4,10 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
-#define PUSH_MS 1000 /* between pushes to a member that has not confirmed */
+#define PUSH_MS  1000 /* between pushes to a member that has not confirmed */
+#define FETCH_MS 250
 /* A change of membership may mean that this node was away. It then asks a voter at so many ticks, in case messages are lost. */
 #define CATCH_UP_TICKS 3
 #define LIST_HEAD_SIZE (3 + REPLICA_ID_SIZE) /* of a message, before its list */
@@ -64,6 +66,61 @@ void gossip_revocation_push(const struct gossip_revocation *revocation, struct g
     push->revocation = revocation;
     push->call.kind = &PUSH;
     (void)gossip_rpc_start(revocation->rpc, &push->call); /* It has its targets. */
+}
+
+/* Fetching */
+
+static bool is_own_store(const struct gossip_revocation *revocation, const struct replica_id *store)
+{
+    struct gossip_member_record self;
+    gossip_member_self(revocation->rpc->member, &self);
+    return replica_id_equal(store, &self.store);
+}
+
+/* No set has this digest, so the receiver replies with its list. */
+static bool encode_fetch(const struct gossip_rpc_call *call, const struct replica_id *to,
+                         struct replica_buffer *out)
+{
+    struct revocation_message message = {.type = GOSSIP_REVOCATION_DIGEST, .subject = call->id};
+    if (is_own_store(call->context, to))
+        return false;
+    memset(message.digest.bytes, 0xff, sizeof message.digest.bytes);
+    REPLICA_ENCODE(out, code_revocation, &message);
+    return true;
+}
+
+static const struct gossip_rpc_kind FETCH = {.module = GOSSIP_MODULE_REVOCATION,
+                                             .type = GOSSIP_REVOCATION_DIGEST,
+                                             .repeat_ms = FETCH_MS,
+                                             .encode = encode_fetch};
+
+int gossip_revocation_fetch(const struct gossip_revocation *revocation, struct gossip_rpc_call *call)
+{
+    struct gossip_seats seats;
+    assert(revocation->set != NULL && call->n == 0);
+    gossip_configuration_seats(gossip_control_members(revocation->rpc->control), &seats);
+    call->kind = &FETCH;
+    call->context = (void *)(uintptr_t)revocation;
+    for (size_t i = 0; i < seats.n; i++)
+        if (gossip_rpc_add(call, &seats.stores[i]) == NULL)
+            return REPLICA_E_NOMEM;
+    return gossip_rpc_start(revocation->rpc, call);
+}
+
+bool gossip_revocation_has_fetched(const struct gossip_revocation *revocation,
+                                   const struct gossip_rpc_call *call)
+{
+    const struct gossip_configuration *log = gossip_control_members(revocation->rpc->control);
+    struct gossip_seats seats;
+    gossip_seat_set fetched = 0;
+    gossip_configuration_seats(log, &seats);
+    for (size_t i = 0; i < seats.n; i++) {
+        const struct gossip_rpc_target *target = gossip_rpc_find(call, &seats.stores[i]);
+        if (is_own_store(revocation, &seats.stores[i]) ||
+            (target != NULL && target->state == GOSSIP_RPC_ANSWERED))
+            fetched |= (gossip_seat_set)1 << i;
+    }
+    return seats.n > 0 && gossip_configuration_decides(log, fetched);
 }
 
 /* Comparing */
@@ -168,10 +225,14 @@ static void take_list(struct gossip_revocation *revocation, const struct replica
                       const struct revocation_message *told)
 {
     struct replica_pack_reader list = {.data = told->list, .size = told->list_size}, head = list;
+    struct gossip_rpc_call *call;
     size_t n;
-    if (replica_pack_read_array(&head, told->list_size, &n) == 0 &&
-        revocation->set->merge(revocation->context, &list) == 0)
-        send_list(revocation, from, &told->subject, n + 1);
+    if (replica_pack_read_array(&head, told->list_size, &n) != 0 ||
+        revocation->set->merge(revocation->context, &list) != 0)
+        return;
+    while ((call = gossip_rpc_match(revocation->rpc, &FETCH, told->subject, from)) != NULL)
+        gossip_rpc_accept(call, from);
+    send_list(revocation, from, &told->subject, n + 1);
 }
 
 static void take_push(struct gossip_revocation *revocation, const struct replica_id *from,

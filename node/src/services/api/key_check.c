@@ -7,6 +7,25 @@
 
 #include <stdlib.h>
 
+#define FETCH_TIMEOUT_MS 30000
+#define FETCH_POLL_MS    5
+
+struct checking {
+    char volume[GOSSIP_VOLUME_NAME_MAX + 1];
+    bool read_only;
+    struct node_keyring *given;
+    struct gossip_rpc_call fetch;
+    uint64_t until_ms;
+};
+
+static void free_checking(void *state)
+{
+    struct checking *checking = state;
+    gossip_rpc_close(&checking->fetch);
+    node_keyring_destroy(&checking->given);
+    free(checking);
+}
+
 /* Returns why the first key of `given` has no access, or NULL. */
 static const char *find_objection(struct node *node, const struct node_keyring *given, const char *volume,
                                   bool read_only)
@@ -26,26 +45,58 @@ static const char *find_objection(struct node *node, const struct node_keyring *
     return read_only || gossip_principal_may(&principal, volume, true) ? NULL : "may only read it";
 }
 
-void api_key_check(struct api_call *call)
+/* Returns false if it has failed the call. */
+static bool check_given(struct api_call *call, const struct checking *checking)
 {
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1], *message = NULL;
-    struct node_keyring *given = NULL;
-    const char *text, *objection;
-    bool read_only = false;
+    const char *objection =
+        find_objection(api_node(call->api), checking->given, checking->volume, checking->read_only);
+    if (objection != NULL)
+        api_call_fail(call, REPLICA_E_DENIED, "volume %s: the credential %s", checking->volume, objection);
+    return objection == NULL;
+}
+
+/* Returns 0, or answers the call. */
+static int read_checking(struct api_call *call, struct checking *checking)
+{
+    char *message = NULL;
+    const char *text;
     size_t n;
     if (API_PARAMS(call, API_TEXT("key", &text, &n, API_REQUIRED),
-                   API_NAME("name", volume, sizeof volume, API_REQUIRED),
-                   API_BOOL("read_only", &read_only)) != 0)
-        return;
-    if (node_keyring_parse(text, n, &given, &message) != 0) {
-        api_call_fail(call, REPLICA_E_DENIED, "%s", message != NULL ? message : "the key cannot be read");
-        free(message);
-        return;
+                   API_NAME("name", checking->volume, sizeof checking->volume, API_REQUIRED),
+                   API_BOOL("read_only", &checking->read_only)) != 0)
+        return REPLICA_E_INVALID;
+    if (node_keyring_parse(text, n, &checking->given, &message) == 0)
+        return 0;
+    api_call_fail(call, REPLICA_E_DENIED, "%s", message != NULL ? message : "the key cannot be read");
+    free(message);
+    return REPLICA_E_DENIED;
+}
+
+/* A node that is new or was away lacks revocations, so it fetches them before it accepts a credential. */
+void api_key_check(struct api_call *call)
+{
+    const struct gossip_revocation *revocation = gossip_peer_revocation(api_peer(call));
+    struct checking *checking = api_call_state(call, sizeof *checking, free_checking);
+    API_TASK (call) {
+        if (api_params_await_cluster(call) != 0 || read_checking(call, checking) != 0 ||
+            !check_given(call, checking))
+            return;
+        checking->until_ms = node_now_ms() + (call->timeout_ms != 0 ? call->timeout_ms : FETCH_TIMEOUT_MS);
+        checking->fetch.id = node_keyring_lineage(checking->given, 0)->keys[0].id;
+        if (gossip_revocation_fetch(revocation, &checking->fetch) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+        while (!gossip_revocation_has_fetched(revocation, &checking->fetch)) {
+            if (node_now_ms() >= checking->until_ms) {
+                api_call_fail(
+                    call, REPLICA_E_UNAVAILABLE,
+                    "no majority of the control log's voters has told whether the credential was revoked");
+                return;
+            }
+            API_AWAIT(call, api_task_sleep(call, FETCH_POLL_MS));
+        }
+        if (check_given(call, checking))
+            api_call_reply_nil(call);
     }
-    objection = find_objection(api_node(call->api), given, volume, read_only);
-    node_keyring_destroy(&given);
-    if (objection != NULL)
-        api_call_fail(call, REPLICA_E_DENIED, "volume %s: the credential %s", volume, objection);
-    else
-        api_call_reply_nil(call);
 }

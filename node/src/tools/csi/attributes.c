@@ -5,7 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define KEYS "volume, tag, subPath, follow, commit, shared, uid, gid, verify and timeout"
+#define KEYS      "volume, tag, subPath, follow, commit, shared, uid, gid, verify and timeout"
+#define PAIRS_MAX 64 /* more than the attributes and the keys that Kubernetes adds */
 
 enum access_mode {
     MODE_ONE_WRITER = 1,
@@ -105,7 +106,7 @@ static const struct attribute {
     bool chooses_data;
 } ATTRIBUTES[] = {
     {CSI_ATTRIBUTES_VOLUME, read_volume_name, "the name of a volume, without a tag or a path", true},
-    {"tag", read_tag, "a tag, a commit id or a time", true},
+    {"tag", read_tag, "a tag, a commit id or a time such as 20270131T120000Z", true},
     {"subPath", read_sub_path, "a directory inside the volume", true},
     {"follow", read_following, "true, false or warm", false},
     {"commit", read_commit_mode, "auto or manual", false},
@@ -157,11 +158,26 @@ static int check_sharing(const struct csi_attributes *attributes, char ret_messa
                                     ret_message);
 }
 
+/* protobuf-c cuts a string at its first zero byte. With one, a pod could write a second key that equals the kubelet's key for its
+ * namespace. */
+static enum csi_status check_keys(struct csi_call *call, Csi__Pair *const *pairs, size_t n)
+{
+    if (n > PAIRS_MAX)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "there are more than %d attributes", PAIRS_MAX);
+    for (size_t i = 0; i < n; i++)
+        if (csi_attributes_find(pairs, i, pairs[i]->key) != NULL)
+            return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the attribute \"%.200s\" occurs twice",
+                                 pairs[i]->key);
+    return CSI_OK;
+}
+
 static enum csi_status read_pairs(struct csi_call *call, Csi__Pair *const *pairs, size_t n, bool is_class,
                                   struct csi_attributes *attributes)
 {
     char message[MOUNT_WORDS_MESSAGE_MAX];
     *attributes = (struct csi_attributes){.uid = CSI_OWNER_ANY, .gid = CSI_OWNER_ANY};
+    if (check_keys(call, pairs, n) != CSI_OK)
+        return CSI_INVALID_ARGUMENT;
     for (size_t i = 0; i < n; i++)
         if (!csi_attributes_is_reserved(pairs[i]->key) &&
             read_pair(call, pairs[i], is_class, attributes) != CSI_OK)

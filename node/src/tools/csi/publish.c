@@ -78,24 +78,30 @@ static enum csi_status compare_mount(struct csi_call *call, const struct cli_val
 }
 
 /* If only the kernel or only the node has a mount, an earlier call was interrupted, or the mount has died. The new mount continues
- * with the uncommitted changes of the old one. */
-static enum csi_status publish_locked(struct csi_call *call, const struct csi_target *target,
+ * with the uncommitted changes of the old one. A restarted kubelet repeats the call for running pods, whose credentials may have
+ * expired since, so only a new mount needs a grant. */
+static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishRequest *request,
+                                      const struct csi_target *target,
                                       const struct csi_attributes *attributes)
 {
     const struct cli_value *mount;
     enum csi_target_state state = CSI_TARGET_UNMOUNTED;
     enum csi_status status = csi_call_find_mount(call, target->path, &mount);
+    const bool is_served = mount != NULL;
     if (status == CSI_OK)
         status = csi_target_inspect(call, target, &state);
     if (status != CSI_OK)
         return status;
-    if (mount != NULL && state != CSI_TARGET_UNMOUNTED)
+    if (is_served && state != CSI_TARGET_UNMOUNTED)
         return compare_mount(call, mount, attributes);
     if (attributes->shared && !cli_value_bool(call->answer, "can_share"))
         return csi_call_fail(call, CSI_FAILED_PRECONDITION,
                              "the cache node of %s is too old for shared mounts; upgrade it",
                              call->options->machine);
-    if (mount != NULL)
+    status = csi_grant_check(call, request, attributes);
+    if (status != CSI_OK)
+        return status;
+    if (is_served)
         status = csi_call_node(call, "mount.remove", FIELDS(field_text("path", target->path)));
     else if (state != CSI_TARGET_UNMOUNTED)
         status = csi_target_unmount(call, target);
@@ -117,12 +123,10 @@ enum csi_status csi_publish_volume(struct csi_call *call, const void *message)
             NODE_MOUNT_PATH_MAX);
     status = csi_attributes_read(call, request, &attributes);
     if (status == CSI_OK)
-        status = csi_grant_check(call, request, &attributes);
-    if (status == CSI_OK)
         status = csi_target_lock(call, &target, request->target);
     if (status != CSI_OK)
         return status;
-    status = publish_locked(call, &target, &attributes);
+    status = publish_locked(call, request, &target, &attributes);
     csi_target_unlock(&target);
     return status;
 }

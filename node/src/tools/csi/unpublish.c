@@ -31,9 +31,10 @@ static bool is_view_of(const struct cli_value *view, const char *path)
 
 static void describe_leftover(const struct cli_value *view, struct leftover *leftover)
 {
+    const char *volume = cli_value_text(view, "volume"); /* "": it was deleted long ago */
     leftover->exists = true;
     leftover->has_changes = cli_value_number(view, "dirty") > 0 || cli_value_bool(view, "pending");
-    snprintf(leftover->volume, sizeof leftover->volume, "%s", cli_value_text(view, "volume"));
+    snprintf(leftover->volume, sizeof leftover->volume, "%s", volume[0] != '\0' ? volume : "DELETED");
     snprintf(leftover->label, sizeof leftover->label, "%s", cli_value_text(view, "label"));
 }
 

@@ -129,6 +129,26 @@ static void consider(void *context, const struct cli_value *item)
     group->n++;
 }
 
+/* The node finds no deleted volume by its name, but lists its views under that name. Once it has forgotten the volume, they have only
+ * their labels. */
+static void consider_if_named(void *context, const struct cli_value *item)
+{
+    const struct choice *choice = context;
+    const char *volume = cli_value_text(item, "volume");
+    if (strcmp(volume, choice->cli->args.words[0]) == 0 || (volume[0] == '\0' && choice->label != NULL))
+        consider(context, item);
+}
+
+/* error: that of the search by name, which has found no view. */
+static int look_for_deleted(struct cli *cli, struct choice *choice, int error)
+{
+    const struct cli_view_query all = {0}, named = {.volume = cli->args.words[0]};
+    const int other = cli_view_each(cli, &all, consider_if_named, choice);
+    if (other != 0 || error == 0 || choice->used.n + choice->unused.n > 0)
+        return other;
+    return cli_view_each(cli, &named, consider, choice); /* for the node's message */
+}
+
 static int take(struct cli *cli, const struct choice *choice, const char *volume,
                 char ret_label[CLI_VIEW_TEXT])
 {
@@ -160,6 +180,9 @@ int cli_choice_view(struct cli *cli, const char *word, char ret_label[CLI_VIEW_T
     error = cli_call_try(cli, "mount.list", NULL, &choice.mounts);
     if (error == 0 || error == REPLICA_E_INVALID) /* An older node has no mounts. */
         error = cli_view_each(cli, &query, consider, &choice);
+    if (is_discard(&choice) && (error == 0 || error == REMORA_E_NOTFOUND) &&
+        choice.used.n + choice.unused.n == 0)
+        error = look_for_deleted(cli, &choice, error);
     cli_value_destroy(&choice.mounts);
     if (error == REMORA_E_NOTFOUND && is_mounted(cli, word))
         return choose_mounted(cli, word, ret_label);

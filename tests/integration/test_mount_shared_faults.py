@@ -101,7 +101,7 @@ class Restarts(SharedMounts):
             node.process.kill()
             node.process.wait()
         else:
-            node.stop()
+            self.assertEqual(node.stop(), 0, node.tail())
         node.start().wait_cluster()
 
     def start(self, program, *arguments):

@@ -50,6 +50,8 @@ bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view
     bool defers;
     if (mount == NULL)
         return false;
+    if (mount->options.shared) /* Closed files are committed already, and the others must stay out. */
+        return true;
     if (mount->is_restored && mount->resumed_ms == 0) /* The kernel cannot send its dirty pages yet. */
         return mount->inodes.writable.n > 0;
     if (mount->deferred_ms == 0)

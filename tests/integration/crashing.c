@@ -19,6 +19,8 @@
 
 __typeof__(mount_intent_declare) __real_mount_intent_declare;
 __typeof__(mount_intent_resolve) __real_mount_intent_resolve;
+__typeof__(mount_intent_apply) __real_mount_intent_apply;
+__typeof__(mount_requests_set_commit) __real_mount_requests_set_commit;
 __typeof__(mount_handles_open) __real_mount_handles_open;
 __typeof__(mount_handles_close) __real_mount_handles_close;
 __typeof__(mount_requests_can_resend) __real_mount_requests_can_resend;
@@ -38,6 +40,19 @@ void __wrap_mount_intent_declare(struct node_mount *mount, const struct record_i
     crash_at("declared");
     if (strcmp(name, "abort") == 0)
         abort();
+}
+
+void __wrap_mount_requests_set_commit(struct node_mount *mount, const struct record_commit *commit)
+{
+    __real_mount_requests_set_commit(mount, commit);
+    crash_at("proposed");
+}
+
+void __wrap_mount_intent_apply(struct node_mount *mount, const struct record_intent *record, const char *name,
+                               const char *new_name)
+{
+    crash_at("committed");
+    __real_mount_intent_apply(mount, record, name, new_name);
 }
 
 void __wrap_mount_intent_resolve(struct node_mount *mount, bool is_written)

@@ -217,6 +217,21 @@ class ExactlyOnce(ServiceTest):
             self.assertEqual([self.node.cli("cat", "v", f"{point}/{name}").stdout for name in "ad"], [b"other", b"12"])
             self.assertEqual(os.stat(d).st_ino, os.fstat(file.fileno()).st_ino)
 
+    def test_a_change_in_a_shared_mount_takes_effect_once(self):
+        self.begin("--shared", program=CRASHING)
+        for point in "proposed", "committed":
+            a, b, c = (f"{self.top}/{point}/{name}" for name in "abc")
+            self.crash(point, os.mkdir, f"{self.top}/{point}")
+            file = self.crash(point, self.open, a, "x+b")
+            file.write(b"1")
+            write(b, b"other")
+            self.crash(point, renameat2, a, b, RENAME_EXCHANGE)
+            self.crash(point, os.rename, b, c)
+            file.write(b"2")
+            file.close()
+            self.assertEqual(sorted(os.listdir(f"{self.top}/{point}")), ["a", "c"])
+            self.assertEqual([self.node.cli("cat", "v", f"{point}/{name}").stdout for name in "ac"], [b"other", b"12"])
+
     def test_opens_and_releases_are_counted_once(self):
         self.begin("--commit", "manual", program=CRASHING)
         first = self.crash("opened", self.open, "f", "x+b")

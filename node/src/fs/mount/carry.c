@@ -241,7 +241,8 @@ void mount_carry_restore(struct node_mounts *mounts)
 /* Resuming */
 
 /* The last node may have died during an invalidation, and a failed store may have lost what was not synced. So the kernel's
- * cache is compared with the view, in the background. */
+ * cache is compared with the view, in the background. A shared mount has no such cache, and its view may have a rename that the
+ * inodes follow only when the kernel repeats the call. */
 static int resume_mount(struct node_mount *mount)
 {
     struct replica_buffer former_anchors = {0};
@@ -253,12 +254,13 @@ static int resume_mount(struct node_mount *mount)
     mount_anchor_update(mount, &former_anchors);
     mount_cache_begin_change(mount);
     mount_handles_reopen(mount);
-    mount_stale_find(mount, false);
+    if (!mount->options.shared)
+        mount_stale_find(mount, false);
     node_log(NODE_LOG_INFO, "mount_resumed", "path=\"%s\" volume=%s inodes=%zu handles=%zu", mount->path,
              mount->volume_name, mount->inodes.n, (size_t)mount->handles.n);
     mount_shared_locks_loss_watch(mount);
     rv = mount_session_resume(mount);
-    mount_cache_end_change(mount, NULL);
+    mount_cache_end_change(mount, mount->options.shared ? &(struct replica_buffer){0} : NULL);
     mount_follow_wake(mount);
     return rv;
 }

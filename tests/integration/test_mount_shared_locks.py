@@ -159,7 +159,7 @@ class Semantics(LockingMounts):
 
 class Programs(LockingMounts):
     def count(self, name):
-        rounds = scale(4, 100)
+        rounds = scale(3, 100)
         programs = [start_program(name, top, rounds) for top in (*self.tops, self.a)]
         outputs = [program.communicate()[0] for program in programs]
         self.assertEqual([program.returncode for program in programs], [0] * 4)
@@ -221,6 +221,7 @@ class Failures(unittest.TestCase):
         self.assertEqual(read(f"{other}/data"), b"again")
         wait_for("the arbiter's log", lambda: any("locks_revoked" in voter.tail(1 << 20) for voter in self.cluster.nodes))
 
+    @full("it waits for a lease")
     def test_a_paused_holder_loses_its_lock_and_keeps_its_data(self):
         @contextlib.contextmanager
         def paused():

@@ -89,7 +89,7 @@ class WithoutQuorum(SharedMounts):
     def test_a_mount_can_be_removed(self):
         top = self.mount(self.cluster[1], "leaving", "--timeout", "3600")
         with self.without_quorum():
-            self.cluster[1].cli("umount", top, timeout=READY_S)
+            self.cluster[1].cli("umount", top, "--timeout", "3600", timeout=READY_S)
 
 
 class Restarts(SharedMounts):

@@ -367,14 +367,31 @@ static int unmount_silent(const char *path)
     return 0;
 }
 
+#define PROBE_MS 1000 /* Without a quorum, a shared mount does not answer a probe. The node is asked then. */
+
+static void note_listed_view(struct cli *cli, const char *path)
+{
+    struct cli_value *list = NULL;
+    (void)cli_call_try(cli, "mount.list", NULL, &list);
+    CLI_EACH (mount, list, "mounts")
+        if (strcmp(cli_value_label(mount, "path"), path) == 0) {
+            const struct replica_id view = cli_value_id(mount, "view");
+            memcpy(cli->view.id, view.bytes, sizeof cli->view.id);
+        }
+    cli_value_destroy(&list);
+}
+
 /* The view behind the path, so that it can be said whose majority the last commit waits for. Without it unmounting goes
  * on all the same. */
 static void note_view(struct cli *cli, const char *path)
 {
     char text[CLI_MESSAGE_MAX];
     struct replica_id view;
-    if (cli_mount_probe(path, cli->timeout_ms, &view, text, sizeof text) == 0)
+    const int code = cli_mount_probe(path, PROBE_MS, &view, text, sizeof text);
+    if (code == 0)
         memcpy(cli->view.id, view.bytes, sizeof cli->view.id);
+    else if (code == CLI_UNAVAILABLE)
+        note_listed_view(cli, path);
 }
 
 #define NO_NODE_MS 2000 /* for a mount to answer if no node listens on the socket; it may be another node's */

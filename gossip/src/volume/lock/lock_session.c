@@ -4,6 +4,7 @@
  * A holder never gives its locks up because of a timeout: if no voter answers, none may have revoked them either. */
 #include "volume/lock/lock_holder.h"
 
+#include "cluster/control/control.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -57,7 +58,8 @@ static void send_claims(struct lock_holder *holder, bool is_closing)
                                         .has_waited = session->has_waited,
                                         .n = is_closing ? 0 : list_claims(holder, claims),
                                         .claims = claims};
-    if (!replica_id_is_zero(&session->arbiter))
+    if (!replica_id_is_zero(&session->arbiter) &&
+        !control_feature_is_lacking(holder->locks->rpc->control, &session->arbiter, GOSSIP_FEATURE_LIFETIMES))
         GOSSIP_RPC_SEND(holder->locks->running->update, &session->arbiter, GOSSIP_MODULE_LEASE,
                         GOSSIP_LOCK_CLAIMS, lock_wire_claims, &message, false);
     session->sent_seq = holder->seq;

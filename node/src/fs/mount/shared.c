@@ -32,12 +32,18 @@ static bool find_older(const struct gossip_peer *peer, const struct gossip_confi
     return false;
 }
 
-/* Each commit checks the voters again. A reader needs nothing new of them. */
-int mount_shared_check(struct node_mount *mount)
+bool mount_shared_find_older(const struct node_mount *mount, char ret_name[GOSSIP_NAME_MAX + 1])
 {
     const struct gossip_peer *peer = node_get_peer(mount->node);
     const struct gossip_control *control = gossip_peer_control(peer);
     const struct gossip_volume *volume = gossip_control_volume(control, &mount->origin.volume);
+    return volume != NULL && (find_older(peer, &volume->configuration, ret_name) ||
+                              find_older(peer, gossip_control_members(control), ret_name));
+}
+
+/* Each commit checks the voters again. A reader needs nothing new of them, unless it takes locks. */
+int mount_shared_check(struct node_mount *mount)
+{
     const struct replica_view *lent = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     char name[GOSSIP_NAME_MAX + 1];
     if (lent != NULL && replica_view_info(lent)->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT))
@@ -45,9 +51,7 @@ int mount_shared_check(struct node_mount *mount)
                  "%s: the view is held, or has the rest of a failed group commit, which a shared mount would "
                  "publish; commit or discard its changes first",
                  mount->path);
-    else if (!mount->options.read_only && volume != NULL &&
-             (find_older(peer, &volume->configuration, name) ||
-              find_older(peer, gossip_control_members(control), name)))
+    else if (!mount->options.read_only && mount_shared_find_older(mount, name))
         snprintf(
             mount->message, sizeof mount->message,
             "%s: node %s runs a release that is too old for shared mounts of volume %s; upgrade that node",

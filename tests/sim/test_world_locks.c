@@ -3,7 +3,7 @@
 
 #include "replica/merkle.h"
 #include "sim/locks.h"
-#include "volume/lock/lock_wire.h"
+#include "volume/lock/lock_queue.h"
 
 #define ROOMY_MS 300000
 #define LONG_MS  100000 /* A program holds its lock so long if a fault is to hit it. */
@@ -438,40 +438,131 @@ static void without_voters_a_request_waits_and_then_fails(void **state)
     assert_in_range(world_now(three.world) - asked_ms, GOSSIP_LOCK_TIMEOUT_MS, GOSSIP_LOCK_TIMEOUT_MS + 2000);
 }
 
-/* Permissions */
+/* Permissions and limits */
 
-static enum lock_standing claim_as(const struct gossip_principal *from, bool is_exclusive)
-{
-    struct lock_claim claim = {1, GOSSIP_LOCK_TRY, {.is_exclusive = is_exclusive}};
-    const struct lock_claims claims = {
-        .volume = three.volume, .session = {{7}}, .seq = 1, .n = 1, .claims = &claim};
+/* A session whose messages the test writes. */
+struct speaker {
+    struct gossip_principal from;
+    struct lock_claims message;
+    struct lock_status status;
     struct lock_decision decisions[GOSSIP_LOCK_HELD_MAX];
-    struct lock_status status = {.decisions = decisions};
+};
+
+/* Returns the standing in the arbiter's answer. */
+static enum lock_standing say_claims(struct speaker *speaker, struct lock_claim *claims, size_t n)
+{
     struct replica_buffer payload = {0};
     struct world_heard heard = {0};
-    REPLICA_ENCODE(&payload, lock_wire_claims, &claims);
-    assert_int_equal(world_say(three.world, find_arbiter(), from, LOCK, GOSSIP_LOCK_CLAIMS, &payload, &heard),
-                     1);
-    assert_int_equal(REPLICA_DECODE(heard.payload.data, heard.payload.size, lock_wire_status, &status), 0);
+    speaker->message.volume = three.volume;
+    speaker->message.seq++;
+    speaker->message.claims = claims;
+    speaker->message.n = n;
+    speaker->status = (struct lock_status){.decisions = speaker->decisions};
+    REPLICA_ENCODE(&payload, lock_wire_claims, &speaker->message);
+    assert_int_equal(
+        world_say(three.world, find_arbiter(), &speaker->from, LOCK, GOSSIP_LOCK_CLAIMS, &payload, &heard),
+        1);
+    assert_int_equal(
+        REPLICA_DECODE(heard.payload.data, heard.payload.size, lock_wire_status, &speaker->status), 0);
     replica_buffer_close(&payload);
     replica_buffer_close(&heard.payload);
-    return status.standing;
+    return speaker->status.standing;
+}
+
+static void begin_reader(struct speaker *speaker, uint8_t store, uint8_t session)
+{
+    const char *name =
+        gossip_control_volume(gossip_peer_control(world_peer(three.world, 0)), &three.volume)->name;
+    struct replica_hash hash;
+    *speaker = (struct speaker){.from = {.store = {{store}}, .role = GOSSIP_ROLE_CACHE, .volumes_n = 1},
+                                .message = {.session = {{session}}, .view = {{session}}}};
+    replica_merkle_hash_bytes(name, strlen(name), &hash);
+    speaker->from.volumes[0].read_only = true;
+    memcpy(&speaker->from.volumes[0].volume_name_hash, &hash, REPLICA_ID_SIZE);
+    assert_int_equal(say_claims(speaker, NULL, 0), LOCK_SERVED);
+    world_run_for(three.world, 500);
+    assert_int_equal(say_claims(speaker, NULL, 0), LOCK_SERVED);
+    assert_false(replica_stamp_is_zero(&speaker->status.token));
+    speaker->message.token = speaker->status.token;
+    speaker->message.generation = speaker->status.generation;
 }
 
 static void an_exclusive_lock_needs_write_permission(void **state)
 {
-    struct gossip_principal from = {.store = {{9}}, .role = GOSSIP_ROLE_CACHE};
+    struct lock_claim claims[] = {{1, GOSSIP_LOCK_WAIT, {.key = 2, .is_exclusive = true}},
+                                  {2, GOSSIP_LOCK_WAIT, {.key = 2, .owner = 1}}};
+    struct speaker reader;
     (void)state;
     assert_int_equal(finish(increment(FIRST)), 0);
-    assert_int_equal(claim_as(&from, false), LOCK_DENIED);
-    const char *name =
-        gossip_control_volume(gossip_peer_control(world_peer(three.world, 0)), &three.volume)->name;
-    struct replica_hash hash;
-    replica_merkle_hash_bytes(name, strlen(name), &hash);
-    from.volumes[from.volumes_n++].read_only = true;
-    memcpy(&from.volumes[0].volume_name_hash, &hash, REPLICA_ID_SIZE);
-    assert_int_equal(claim_as(&from, true), LOCK_DENIED);
-    assert_int_equal(claim_as(&from, false), LOCK_SERVED);
+    begin_reader(&reader, 9, 7);
+    assert_int_equal(say_claims(&reader, claims, 2), LOCK_SERVED);
+    assert_int_equal(reader.status.n, 2);
+    assert_int_equal(reader.decisions[0].verdict, LOCK_FORBIDDEN);
+    assert_int_equal(reader.decisions[1].verdict, LOCK_GRANTED);
+    claims[0].mode = LOCK_MODE_HELD;
+    assert_int_equal(say_claims(&reader, claims, 2), LOCK_DENIED);
+    reader.from.volumes_n = 0;
+    assert_int_equal(say_claims(&reader, &claims[1], 1), LOCK_DENIED);
+}
+
+/* Claim i is on byte i. */
+static struct lock_claim *many_claims(size_t n, enum gossip_lock_mode mode, struct gossip_lock lock)
+{
+    static struct lock_claim claims[LOCK_CLAIMS_MAX];
+    for (size_t i = 0; i < n; i++) {
+        lock.first = lock.last = i;
+        claims[i] = (struct lock_claim){i + 1, mode, lock};
+    }
+    return claims;
+}
+
+static void one_node_cannot_fill_the_queue(void **state)
+{
+    enum { SESSIONS = LOCK_QUEUE_STORE_MAX / LOCK_CLAIMS_MAX };
+    struct lock_claim *claims = many_claims(LOCK_CLAIMS_MAX, LOCK_MODE_HELD, (struct gossip_lock){.key = 2});
+    static struct speaker readers[SESSIONS + 2];
+    (void)state;
+    assert_int_equal(finish(increment(FIRST)), 0);
+    for (size_t i = 0; i < SESSIONS + 2; i++)
+        begin_reader(&readers[i], i <= SESSIONS ? 9 : 10, (uint8_t)(i + 1));
+    for (size_t i = 0; i < SESSIONS + 2; i++) {
+        assert_int_equal(say_claims(&readers[i], claims, LOCK_CLAIMS_MAX), LOCK_SERVED);
+        assert_int_equal(readers[i].status.seq == readers[i].message.seq, i != SESSIONS);
+    }
+    for (size_t i = 0; i < SESSIONS + 2; i++)
+        assert_int_equal(say_claims(&readers[i], NULL, 0), LOCK_SERVED);
+}
+
+/* Each reader is compared with all locks of its file. The file is touched between the calls, as each tick does. */
+static void a_crowded_file_is_examined_in_parts(void **state)
+{
+    struct lock_decision decisions[GOSSIP_LOCK_HELD_MAX];
+    struct lock_party parties[3] = {0};
+    struct lock_queue queue = {0};
+    size_t calls_n = 0;
+    (void)state;
+    assert_int_equal(lock_queue_set(&queue, &parties[0],
+                                    many_claims(LOCK_CLAIMS_MAX, LOCK_MODE_HELD, (struct gossip_lock){0}),
+                                    LOCK_CLAIMS_MAX, 0),
+                     0);
+    assert_int_equal(
+        lock_queue_set(&queue, &parties[1],
+                       many_claims(GOSSIP_LOCK_HELD_MAX, GOSSIP_LOCK_WAIT, (struct gossip_lock){0}),
+                       GOSSIP_LOCK_HELD_MAX, 0),
+        0);
+    assert_int_equal(lock_queue_set(&queue, &parties[2],
+                                    many_claims(1, GOSSIP_LOCK_WAIT, (struct gossip_lock){.key = 1}), 1, 0),
+                     0);
+    for (; lock_queue_decisions(&parties[1], decisions) < GOSSIP_LOCK_HELD_MAX && calls_n < 100; calls_n++) {
+        lock_queue_touch_all(&queue);
+        lock_queue_decide(&queue, 0);
+        lock_queue_check_invariants(&queue);
+        assert_true(calls_n == 0 || parties[2].has_news);
+    }
+    assert_in_range(calls_n, 10, 99);
+    for (size_t i = 0; i < 3; i++)
+        assert_int_equal(lock_queue_set(&queue, &parties[i], NULL, 0, 0), 0);
+    lock_queue_close(&queue);
 }
 
 int main(void)
@@ -501,6 +592,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_late_list_of_claims_frees_no_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(without_voters_a_request_waits_and_then_fails, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_exclusive_lock_needs_write_permission, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(one_node_cannot_fill_the_queue, set_up, tear_down),
+        cmocka_unit_test(a_crowded_file_is_examined_in_parts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

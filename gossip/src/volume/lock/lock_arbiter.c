@@ -410,12 +410,24 @@ static int admit_session(struct lock_arbiter *arbiter, const struct replica_id *
     return *ret_session == NULL ? REPLICA_E_NOMEM : 0;
 }
 
+/* A session may always reclaim its locks, because no request is granted until it has. */
+static bool exceeds_share(const struct lock_arbiter *arbiter, const struct arbiter_session *session, size_t n)
+{
+    if (n <= session->party.entries.n || session->must_reclaim)
+        return false;
+    REPLICA_TABLE_EACH (struct arbiter_session, other, &arbiter->sessions, slot)
+        if (other != session && replica_id_equal(&other->record.store, &session->record.store))
+            n += other->party.entries.n;
+    return n > LOCK_QUEUE_STORE_MAX;
+}
+
 /* Claims count once the holder has promised to ignore earlier arbiters, and knows the token that its commits will carry. */
 static int take_claims(struct lock_arbiter *arbiter, struct arbiter_session *session,
                        const struct lock_claims *message)
 {
     if (message->generation != arbiter->record.generation || replica_stamp_is_zero(&message->token) ||
-        (message->seq <= session->seq && !REPLICA_MUTANT(LOCK_TAKE_OLD_CLAIMS)))
+        (message->seq <= session->seq && !REPLICA_MUTANT(LOCK_TAKE_OLD_CLAIMS)) ||
+        exceeds_share(arbiter, session, message->n))
         return 0;
     const int rv =
         lock_queue_set(&arbiter->queue, &session->party, message->claims, message->n, arbiter_now(arbiter));
@@ -427,9 +439,10 @@ static int take_claims(struct lock_arbiter *arbiter, struct arbiter_session *ses
     return 0;
 }
 
-static int serve_session(struct lock_arbiter *arbiter, const struct replica_id *from,
+static int serve_session(struct lock_arbiter *arbiter, const struct gossip_principal *sender,
                          const struct lock_claims *message)
 {
+    const struct replica_id *from = &sender->store;
     struct arbiter_session *session = find_session(arbiter, &message->session);
     const bool has_token = !replica_stamp_is_zero(&message->token);
     int rv = 0;
@@ -448,30 +461,33 @@ static int serve_session(struct lock_arbiter *arbiter, const struct replica_id *
         rv = admit_session(arbiter, from, message, &session);
     if (session == NULL || session->is_closing)
         return rv;
-    if (message
-            ->is_closing) { /* Its locks stay until the record is gone, because a commit may be in flight. */
+    /* Its locks stay until the record is gone, because a commit may be in flight. */
+    if (message->is_closing) {
         session->is_closing = true;
         tick_soon(arbiter);
         return 0;
     }
     session->party.heard_ms = arbiter_now(arbiter);
     session->party.has_news = true;
+    session->party.is_read_only =
+        !gossip_rpc_permits(arbiter->locks->rpc, sender, &arbiter->volume, GOSSIP_RPC_MAY_WRITE);
     session->is_superseded = false;
     return take_claims(arbiter, session, message);
 }
 
+/* The queue refuses exclusive requests one by one, so that the holder's other requests are served. */
 static bool may_claim(const struct gossip_locks *locks, const struct gossip_principal *from,
                       const struct lock_claims *message)
 {
     bool is_exclusive = false;
     for (size_t i = 0; i < message->n; i++)
-        is_exclusive |= message->claims[i].lock.is_exclusive && message->claims[i].mode != GOSSIP_LOCK_TEST;
+        is_exclusive |= message->claims[i].lock.is_exclusive && message->claims[i].mode == LOCK_MODE_HELD;
     return gossip_rpc_permits(locks->rpc, from, &message->volume,
                               is_exclusive ? GOSSIP_RPC_MAY_WRITE : GOSSIP_RPC_MAY_READ);
 }
 
 static int serve_claims(struct gossip_locks *locks, const struct gossip_volume *volume,
-                        const struct replica_id *from, const struct lock_claims *message)
+                        const struct gossip_principal *from, const struct lock_claims *message)
 {
     struct lock_arbiter *arbiter = ensure_arbiter(locks, &volume->id);
     int rv = arbiter == NULL ? REPLICA_E_NOMEM : follow_record(arbiter);
@@ -484,7 +500,7 @@ static int serve_claims(struct gossip_locks *locks, const struct gossip_volume *
             rv = serve_session(arbiter, from, message);
         grant_and_tell(arbiter);
     } else if (!should_take_office(arbiter, volume, message->has_waited)) {
-        send_status(locks, from,
+        send_status(locks, &from->store,
                     &(struct lock_status){.volume = volume->id,
                                           .session = message->session,
                                           .arbiter = arbiter->record.store,
@@ -509,7 +525,7 @@ int lock_arbiter_receive(void *context, const struct gossip_message *received, s
     if (!may_arbitrate(locks, volume))
         return 0;
     if (may_claim(locks, received->from, &message))
-        return serve_claims(locks, volume, &received->from->store, &message);
+        return serve_claims(locks, volume, received->from, &message);
     send_status(
         locks, &received->from->store,
         &(struct lock_status){.volume = volume->id, .session = message.session, .standing = LOCK_DENIED});

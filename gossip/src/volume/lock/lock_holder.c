@@ -119,6 +119,8 @@ void lock_holder_decide(struct lock_holder *holder, const struct lock_decision *
     } else if (decision->verdict == LOCK_BUSY) {
         claim->call->lock = decision->conflict;
         end_request(claim, REPLICA_E_BUSY);
+    } else if (decision->verdict == LOCK_FORBIDDEN) {
+        end_request(claim, REPLICA_E_DENIED);
     } else if (decision->verdict == LOCK_DEADLOCK || (decision->verdict == LOCK_FREE && is_test)) {
         end_request(claim, decision->verdict == LOCK_FREE ? 0 : REPLICA_E_REFUSED);
     }
@@ -268,9 +270,9 @@ static int continue_request(struct lock_holder *holder, struct gossip_lock_call 
     if (code == 0)
         return call->phase == LOCK_CALL_ANSWERED ? confirm_grant(holder, claim_of(call)) : 0;
     end_request(claim_of(call), code);
+    /* After a rewind of the volume, no arbiter may ever reach the session's generation. */
     if (code == REPLICA_E_UNAVAILABLE && !has_claim_from(holder, CLAIM_GRANTED))
-        lock_session_end(
-            holder); /* After a rewind of the volume, no arbiter may ever reach its generation. */
+        lock_session_end(holder);
     return 0;
 }
 

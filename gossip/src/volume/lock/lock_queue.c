@@ -14,12 +14,17 @@
 #define YIELD_MS_MIN 2000
 #define SILENT_MS    3500 /* Three renewals. A grant to a dead waiter would cost the others a whole lease. */
 #define CYCLE_MAX    10   /* waiters in a deadlock that is still detected, as in Linux */
+/* Comparisons of two claims, after which lock_queue_decide examines no further request. */
+#define WORK_MAX (256 * 1024)
 
 struct lock_file {
     struct replica_slot slot;
     uint64_t key;
     struct replica_list granted, undecided; /* oldest first */
     struct replica_link changed;
+    /* An examination that runs out of work continues at `next` (NULL: the oldest request), and wraps around. */
+    struct replica_link *next;
+    size_t unexamined_n;
 };
 
 struct lock_entry {
@@ -37,6 +42,7 @@ struct lock_entry {
 
 static void mark_changed(struct lock_queue *queue, struct lock_file *file)
 {
+    file->unexamined_n = file->undecided.n;
     if (!replica_list_is_linked(&file->changed))
         replica_list_append(&queue->changed, &file->changed);
 }
@@ -95,6 +101,8 @@ static void remove_entry(struct lock_queue *queue, struct lock_entry *entry)
 {
     replica_list_remove(&entry->party->entries, &entry->in_party);
     if (entry->file != NULL) {
+        if (entry->file->next == &entry->in_file)
+            entry->file->next = entry->in_file.next;
         replica_list_remove(list_of(entry), &entry->in_file);
         mark_changed(queue, entry->file);
         free_if_unused(queue, entry->file);
@@ -137,35 +145,37 @@ static bool is_same_owner(const struct lock_entry *a, const struct lock_entry *b
     return a->party == b->party && a->claim.lock.owner == b->claim.lock.owner;
 }
 
-static bool entries_conflict(const struct lock_entry *a, const struct lock_entry *b)
+static bool entries_conflict(const struct lock_entry *a, const struct lock_entry *b, size_t *work)
 {
     const struct gossip_lock *x = &a->claim.lock, *y = &b->claim.lock;
+    ++*work;
     return x->is_flock == y->is_flock && (x->is_exclusive || y->is_exclusive) && x->first <= y->last &&
            y->first <= x->last && !is_same_owner(a, b);
 }
 
-static const struct lock_entry *find_blocker(const struct lock_entry *request)
+static const struct lock_entry *find_blocker(const struct lock_entry *request, size_t *work)
 {
     REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
-        if (entries_conflict(held, request))
+        if (entries_conflict(held, request, work))
             return held;
     return NULL;
 }
 
 /* What the owner of that lock is waiting for, or NULL. */
-static const struct lock_entry *find_next_blocker(const struct lock_entry *held)
+static const struct lock_entry *find_next_blocker(const struct lock_entry *held, size_t *work)
 {
+    *work += held->party->entries.n;
     REPLICA_LIST_EACH (struct lock_entry, other, &held->party->entries, in_party)
         if (other->verdict == LOCK_UNDECIDED && other->has_waited && !other->claim.lock.is_flock &&
             is_same_owner(other, held))
-            return find_blocker(other);
+            return find_blocker(other, work);
     return NULL;
 }
 
-static bool closes_cycle(const struct lock_entry *request, const struct lock_entry *blocker)
+static bool closes_cycle(const struct lock_entry *request, const struct lock_entry *blocker, size_t *work)
 {
     for (int i = 0; i < CYCLE_MAX && blocker != NULL && !is_same_owner(blocker, request); i++)
-        blocker = find_next_blocker(blocker);
+        blocker = find_next_blocker(blocker, work);
     return blocker != NULL && is_same_owner(blocker, request);
 }
 
@@ -175,40 +185,44 @@ static bool is_party_silent(const struct lock_entry *entry, uint64_t now_ms)
 }
 
 /* Whether the process that makes the request has a lock for which `earlier` is waiting. */
-static bool keeps_waiting(const struct lock_entry *request, const struct lock_entry *earlier)
+static bool keeps_waiting(const struct lock_entry *request, const struct lock_entry *earlier, size_t *work)
 {
     REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
-        if (held->party == request->party && entries_conflict(held, earlier) &&
+        if (entries_conflict(held, earlier, work) && held->party == request->party &&
             (is_same_owner(held, request) || held->claim.lock.pid == request->claim.lock.pid))
             return true;
     return false;
 }
 
-static bool must_yield(const struct lock_entry *request, uint64_t now_ms)
+/* The order is only a matter of fairness, so a request whose place is too costly to find does not yield. */
+static bool must_yield(const struct lock_entry *request, uint64_t now_ms, size_t *work)
 {
+    const size_t work_max = *work + WORK_MAX;
     REPLICA_LIST_EACH (struct lock_entry, earlier, &request->file->undecided, in_file) {
-        if (earlier == request)
+        if (earlier == request || *work >= work_max)
             break;
         uint64_t age_ms = YIELD_MS_MIN;
         while (earlier->came_ms + age_ms <= request->came_ms)
             age_ms *= 2;
-        if (entries_conflict(earlier, request) && !is_party_silent(earlier, now_ms) &&
-            now_ms < earlier->came_ms + age_ms && !keeps_waiting(request, earlier))
+        if (entries_conflict(earlier, request, work) && !is_party_silent(earlier, now_ms) &&
+            now_ms < earlier->came_ms + age_ms && !keeps_waiting(request, earlier, work))
             return true;
     }
     return false;
 }
 
-static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_ms)
+static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_ms, size_t *work)
 {
-    const struct lock_entry *blocker =
-        REPLICA_MUTANT(LOCK_GRANT_OVER_CONFLICT) ? NULL : find_blocker(request);
     const enum gossip_lock_mode mode = request->claim.mode;
+    if (request->party->is_read_only && request->claim.lock.is_exclusive && mode != GOSSIP_LOCK_TEST)
+        return LOCK_FORBIDDEN;
+    const struct lock_entry *blocker =
+        REPLICA_MUTANT(LOCK_GRANT_OVER_CONFLICT) ? NULL : find_blocker(request, work);
     if (blocker == NULL && mode != GOSSIP_LOCK_WAIT)
         return mode == GOSSIP_LOCK_TEST ? LOCK_FREE : LOCK_GRANTED;
     if (blocker == NULL)
         return is_party_silent(request, now_ms) ||
-                       (must_yield(request, now_ms) && !REPLICA_MUTANT(LOCK_OVERTAKE))
+                       (must_yield(request, now_ms, work) && !REPLICA_MUTANT(LOCK_OVERTAKE))
                    ? LOCK_UNDECIDED
                    : LOCK_GRANTED;
     blocker->party->is_blocking = true;
@@ -218,16 +232,20 @@ static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_
         request->conflict.pid = blocker->party == request->party ? request->conflict.pid : 0;
         return LOCK_BUSY;
     }
-    if (!request->has_waited && !request->claim.lock.is_flock && closes_cycle(request, blocker))
+    if (!request->has_waited && !request->claim.lock.is_flock && closes_cycle(request, blocker, work))
         return LOCK_DEADLOCK;
     request->has_waited = true;
     return LOCK_UNDECIDED;
 }
 
-static void decide_file(struct lock_file *file, uint64_t now_ms)
+static void decide_file(struct lock_file *file, uint64_t now_ms, size_t *work)
 {
-    REPLICA_LIST_EACH (struct lock_entry, request, &file->undecided, in_file) {
-        request->verdict = judge_request(request, now_ms);
+    for (; file->unexamined_n > 0 && *work < WORK_MAX; file->unexamined_n--) {
+        assert(file->unexamined_n <= file->undecided.n);
+        struct lock_entry *request =
+            REPLICA_ITEM(file->next != NULL ? file->next : file->undecided.first, struct lock_entry, in_file);
+        file->next = request->in_file.next;
+        request->verdict = judge_request(request, now_ms, work);
         if (request->verdict == LOCK_UNDECIDED)
             continue;
         replica_list_remove(&file->undecided, &request->in_file);
@@ -248,9 +266,14 @@ void lock_queue_touch_all(struct lock_queue *queue)
 
 void lock_queue_decide(struct lock_queue *queue, uint64_t now_ms)
 {
-    while (queue->changed.n > 0) {
+    size_t work = 0;
+    while (queue->changed.n > 0 && work < WORK_MAX) {
         struct lock_file *file = REPLICA_ITEM(replica_list_pop(&queue->changed), struct lock_file, changed);
-        decide_file(file, now_ms);
+        decide_file(file, now_ms, &work);
+        if (file->unexamined_n > 0)
+            replica_list_append(&queue->changed, &file->changed);
+        else
+            file->next = NULL;
         free_if_unused(queue, file);
     }
 }

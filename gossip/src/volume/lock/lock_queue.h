@@ -8,11 +8,14 @@
 #include "volume/lock/lock_wire.h"
 
 #define LOCK_QUEUE_MAX (256 * 1024) /* claims in one volume, about 40 MiB */
+/* The claims of one node's sessions, so that it cannot fill the queue. */
+#define LOCK_QUEUE_STORE_MAX (LOCK_QUEUE_MAX / 8)
 
 /* One session's part of the queue. It starts zeroed. */
 struct lock_party {
     struct replica_list entries; /* by ascending number */
     uint64_t heard_ms;           /* set by the arbiter */
+    bool is_read_only;           /* likewise; its exclusive requests are refused */
     /* The queue sets these two, and the arbiter clears them. */
     bool has_news;    /* One of its requests has been decided. */
     bool is_blocking; /* One of its locks was in the way of a request. */
@@ -33,6 +36,7 @@ int lock_queue_set(struct lock_queue *queue, struct lock_party *party, const str
                    size_t n, uint64_t now_ms);
 /* Makes the next lock_queue_decide examine the requests for all files, because some rules depend on the time. */
 void lock_queue_touch_all(struct lock_queue *queue);
+/* Does a bounded amount of work. If requests are left, `changed` is not empty, and the next call continues. */
 void lock_queue_decide(struct lock_queue *queue, uint64_t now_ms);
 /* The verdicts that the party has not acknowledged: at most GOSSIP_LOCK_HELD_MAX. */
 size_t lock_queue_decisions(const struct lock_party *party, struct lock_decision *ret_decisions);

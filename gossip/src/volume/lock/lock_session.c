@@ -12,8 +12,8 @@
 #define RETRY_MS    50   /* before an unanswered message is repeated; it doubles up to LOCK_RENEW_MS */
 #define SWITCH_MS   2000 /* of silence, before another voter is asked */
 #define REDIRECT_MS 20   /* Two voters may name each other while one of them lags. */
-#define IDLE_MS                                                                                              \
-    30000 /* A session outlasts its last lock, because beginning and ending one costs a commit each. */
+/* A session outlasts its last lock, because beginning and ending one costs a commit each. */
+#define IDLE_MS 30000
 
 static uint64_t session_now(const struct lock_holder *holder)
 {

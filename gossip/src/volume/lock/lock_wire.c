@@ -52,7 +52,7 @@ void lock_wire_status(struct replica_codec *c, struct lock_status *message)
         struct lock_decision *decision = &message->decisions[i];
         replica_codec_begin(c);
         replica_codec_uint(c, &decision->number, UINT64_MAX);
-        replica_codec_uint(c, &decision->verdict, LOCK_DEADLOCK);
+        replica_codec_uint(c, &decision->verdict, LOCK_FORBIDDEN);
         if (decision->verdict == LOCK_BUSY)
             code_lock(c, &decision->conflict);
         replica_codec_end(c);

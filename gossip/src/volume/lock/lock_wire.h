@@ -28,7 +28,7 @@ struct lock_claims {
     struct lock_claim *claims; /* by ascending number; room for LOCK_CLAIMS_MAX when decoding */
 };
 
-enum lock_verdict { LOCK_UNDECIDED, LOCK_GRANTED, LOCK_FREE, LOCK_BUSY, LOCK_DEADLOCK };
+enum lock_verdict { LOCK_UNDECIDED, LOCK_GRANTED, LOCK_FREE, LOCK_BUSY, LOCK_DEADLOCK, LOCK_FORBIDDEN };
 
 struct lock_decision {
     uint64_t number;
@@ -40,7 +40,7 @@ enum lock_standing {
     LOCK_SERVED,
     LOCK_ELSEWHERE, /* `arbiter` names the voter to ask */
     LOCK_REVOKED,
-    LOCK_DENIED, /* The credential allows no exclusive lock, or none at all. */
+    LOCK_DENIED, /* The credential allows no lock, or not one that the holder has. */
 };
 
 struct lock_status {

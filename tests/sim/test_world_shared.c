@@ -3,6 +3,7 @@
 
 #include "gossip/answer.h"
 #include "peer/peer.h"
+#include "replica/view_aside.h"
 #include "replica/view_shared.h"
 #include "sim/shared.h"
 
@@ -653,6 +654,82 @@ static int unshare(void *context, struct replica_view *view, struct replica_kv_b
     return 0;
 }
 
+static void shut_fence(size_t node, bool is_shut)
+{
+    const struct replica_condition never = {
+        .kind = REPLICA_CONDITION_VERSION, .name.path = {"session", 7}, .stamp.hlc = 1};
+    assert_int_equal(
+        shared_set_fence(&world_peer(three.world, node)->shared, &three.views[node], is_shut ? &never : NULL),
+        0);
+}
+
+static int mark_locked(void *is_locked, struct replica_view *view, struct replica_kv_batch *log)
+{
+    replica_view_aside_mark(view, *(bool *)is_locked, log);
+    return 0;
+}
+
+static int set_aside(void *files_n, struct replica_view *view, struct replica_kv_batch *log)
+{
+    return replica_view_aside_move(view, (struct replica_path){"aside", 5}, log, files_n);
+}
+
+/* Sets aside one file, and publishes it. */
+static void recover(size_t node)
+{
+    size_t files_n = 0;
+    assert_int_equal(world_edit(three.world, node, &three.views[node], set_aside, &files_n), 0);
+    assert_int_equal(files_n, 1);
+    shut_fence(node, false);
+    assert_int_equal(await(publish(node, "")), 0);
+}
+
+static void a_locked_view_stays_shared_and_fenced(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_int_equal(world_edit(three.world, A, &three.views[A], mark_locked, &(bool){true}), 0);
+    write_text(A, "counter", "stale");
+    shut_fence(A, true);
+    assert_int_equal(world_edit(three.world, A, &three.views[A], unshare, NULL), 0);
+    assert_int_equal(world_view_commit(three.world, A, &three.views[A]), REPLICA_E_EXPIRED);
+    recover(A);
+    see(B, "counter", NULL);
+    end();
+}
+
+static void a_write_that_has_followed_a_hard_link_is_set_aside(void **state)
+{
+    (void)state;
+    begin(1);
+    save(A, "file", "old");
+    write_text(A, "file", "new");
+    assert_int_equal(await(change(B, WORLD_LINK, "file", "link")), 0);
+    assert_int_equal(await(refresh(A)), 0);
+    shut_fence(A, true);
+    assert_int_equal(await(publish(A, "file")), REPLICA_E_EXPIRED);
+    recover(A);
+    see(B, "file", "old");
+    see(B, mode_of(B, "aside/file") != 0 ? "aside/file" : "aside/link", "new");
+    end();
+}
+
+/* The rename fails on the old snapshot, and waits for a quorum round while the view is clean. */
+static void a_publication_of_all_waits_for_earlier_changes(void **state)
+{
+    (void)state;
+    begin(1);
+    world_link_isolate(three.world, A);
+    save(B, "tmp", "new");
+    struct world_call *rename = change(A, WORLD_RENAME, "tmp", "state"), *all = publish(A, "");
+    world_link_rejoin(three.world, A);
+    assert_int_equal(await(all), 0);
+    assert_false(replica_view_shared_is_tentative(view_of(A)));
+    assert_int_not_equal(mode_of(A, "state"), 0);
+    assert_int_equal(await(rename), 0);
+    end();
+}
+
 static void waiting_calls_fail_once_the_view_is_not_shared(void **state)
 {
     (void)state;
@@ -804,6 +881,9 @@ int main(void)
         cmocka_unit_test(a_crash_at_any_write_keeps_or_undoes_a_rename),
         cmocka_unit_test(a_failed_fence_is_not_retried),
         cmocka_unit_test(a_group_commit_is_refused),
+        cmocka_unit_test(a_locked_view_stays_shared_and_fenced),
+        cmocka_unit_test(a_write_that_has_followed_a_hard_link_is_set_aside),
+        cmocka_unit_test(a_publication_of_all_waits_for_earlier_changes),
         cmocka_unit_test(waiting_calls_fail_once_the_view_is_not_shared),
         cmocka_unit_test(a_cancelled_rename_is_undone),
         cmocka_unit_test(ranks_on_64_nodes_save_a_checkpoint_within_two_seconds),

@@ -30,10 +30,11 @@ const struct replica_path_set *replica_view_shared_replaced(const struct replica
 
 /* Whether the path or its link object has a change that is not committed yet. Errors: CORRUPT, IO, NOMEM. */
 int replica_view_shared_is_uncommitted(struct replica_view *view, struct replica_path path, bool *ret_is);
-/* Visits the paths that have dirty records, some of them more than once. A file with hard links is visited by the name
- * through which it was written. A non-zero result ends the walk and is returned. Errors: CORRUPT, IO, NOMEM. */
-int replica_view_shared_each_dirty(struct replica_view *view,
-                                   int (*visit)(void *context, struct replica_path path), void *context);
+/* Visits the paths, or the link objects, that have dirty records, some of them more than once. Paths are relative to the
+ * view. A non-zero result ends the walk and is returned. Errors: CORRUPT, IO, NOMEM. */
+int replica_view_shared_each_dirty(struct replica_view *view, enum replica_target target,
+                                   int (*visit)(void *context, const struct replica_target_name *name),
+                                   void *context);
 /* What the view would show at path without its uncommitted changes. Errors: as replica_view_lookup. */
 int replica_view_shared_lookup_committed(struct replica_view *view, struct replica_path path,
                                          struct replica_version *ret_version);

@@ -39,23 +39,52 @@ static void free_aside_file(struct aside_file *file)
     free(file);
 }
 
-static int collect_file(void *context, struct replica_path path)
+/* Takes the version. An empty path means that the file has none. */
+static int add_file(struct aside_files *files, struct replica_path path, struct replica_version *version)
 {
-    struct aside_files *files = context;
-    struct aside_file *file = calloc(1, sizeof *file + path.size);
-    if (file == NULL)
-        return REPLICA_E_NOMEM;
-    const int rv = replica_view_lookup(files->view, path, &file->version);
-    if (rv != 0 || file->version.entry.kind != REPLICA_KIND_FILE) {
-        free_aside_file(file);
-        return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+    const bool is_file = !version->tombstone && version->entry.kind == REPLICA_KIND_FILE;
+    struct aside_file *file = is_file ? calloc(1, sizeof *file + path.size) : NULL;
+    if (file == NULL) {
+        replica_version_close(version);
+        return is_file ? REPLICA_E_NOMEM : 0;
     }
+    file->version = *version;
     file->version.entry.xattrs = NULL; /* They include the identity of the original. */
     file->version.entry.xattrs_size = 0;
     memcpy(file->text, path.text, path.size);
     file->size = path.size;
     replica_list_append(&files->list, &file->link);
     return 0;
+}
+
+static int collect_path(void *context, const struct replica_target_name *name)
+{
+    struct aside_files *files = context;
+    struct replica_version version = {0};
+    const int rv = replica_view_lookup(files->view, name->path, &version);
+    if (rv == 0)
+        return add_file(files, name->path, &version);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+}
+
+/* A merge can leave a write with only the record of its link object. */
+static int collect_object(void *context, const struct replica_target_name *name)
+{
+    struct aside_files *files = context;
+    struct replica_version version = {0};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path = {"", 0};
+    REPLICA_LIST_EACH (struct aside_file, known, &files->list, link)
+        if (replica_id_equal(&known->version.object, &name->object))
+            return 0;
+    int rv = replica_view_links_find(files->view, &name->object, text, &path);
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        rv = view_record_show(files->view, name, &version);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    version.object = name->object;
+    return add_file(files, path, &version);
 }
 
 static int put_file(struct replica_view *view, struct replica_path directory, struct replica_path below,
@@ -78,6 +107,17 @@ static int put_file(struct replica_view *view, struct replica_path directory, st
     rv = replica_view_copy(view, path, &file->version, log);
     *n += rv == 0;
     return rv;
+}
+
+static int keep_file(struct replica_view *view, struct replica_path directory, const struct aside_file *file,
+                     struct replica_kv_batch *log, size_t *n)
+{
+    char number[24];
+    if (file->size > 0 &&
+        put_file(view, directory, (struct replica_path){file->text, file->size}, file, log, n) == 0)
+        return 0;
+    const int size = snprintf(number, sizeof number, "~%zu", *n);
+    return put_file(view, directory, (struct replica_path){number, (size_t)size}, file, log, n);
 }
 
 /* The files' own directories may have kept other users out. If the files have several owners, only root has access. */
@@ -112,19 +152,17 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
     size_t n = 0;
     if (!replica_view_aside_is_possible(view))
         return REPLICA_E_BUSY;
-    int rv = replica_view_shared_each_dirty(view, collect_file, &files);
+    int rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, collect_path, &files);
+    if (rv == 0)
+        rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, collect_object, &files);
     if (rv == 0)
         rv = undo_all(view, log);
     if (rv == 0 && files.list.n > 0)
         rv = put_directory(&files, directory, log);
+    const bool has_directory = rv == 0;
     REPLICA_LIST_EACH (struct aside_file, file, &files.list, link) {
-        char number[24];
-        if (rv == 0)
-            rv = put_file(view, directory, (struct replica_path){file->text, file->size}, file, log, &n);
-        if (rv == REPLICA_E_TOOBIG)
-            rv = put_file(view, directory,
-                          (struct replica_path){number, (size_t)snprintf(number, sizeof number, "~%zu", n)},
-                          file, log, &n);
+        const int code = has_directory ? keep_file(view, directory, file, log, &n) : 0;
+        rv = rv != 0 ? rv : code; /* The changes are undone, so one failure must not cost the other files. */
         free_aside_file(file);
     }
     if (rv == 0)

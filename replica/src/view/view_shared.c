@@ -156,8 +156,9 @@ int replica_view_shared_is_uncommitted(struct replica_view *view, struct replica
     return rv;
 }
 
-int replica_view_shared_each_dirty(struct replica_view *view,
-                                   int (*visit)(void *context, struct replica_path path), void *context)
+int replica_view_shared_each_dirty(struct replica_view *view, enum replica_target target,
+                                   int (*visit)(void *context, const struct replica_target_name *name),
+                                   void *context)
 {
     const struct replica_path sub = view->info.options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
@@ -168,10 +169,12 @@ int replica_view_shared_each_dirty(struct replica_view *view,
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
         scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
-        if (scan.rv == 0 && replica_u64_decode(scan.rest) != view->stage &&
-            name.target == REPLICA_TARGET_PATH && replica_path_is_below(name.path, sub))
-            scan.rv =
-                visit(context, (struct replica_path){name.path.text + skipped, name.path.size - skipped});
+        if (scan.rv != 0 || replica_u64_decode(scan.rest) == view->stage || name.target != target ||
+            (target == REPLICA_TARGET_PATH && !replica_path_is_below(name.path, sub)))
+            continue;
+        if (target == REPLICA_TARGET_PATH)
+            name.path = (struct replica_path){name.path.text + skipped, name.path.size - skipped};
+        scan.rv = visit(context, &name);
     }
     return replica_scan_end(&scan);
 }

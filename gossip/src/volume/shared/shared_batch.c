@@ -69,10 +69,22 @@ static void succeed(struct shared_view *state, struct replica_list *list, struct
     shared_end_call(list, call);
 }
 
+/* A publication of the whole view ends after all earlier changes, so that none outlasts the release of a lock. */
+static bool follows_change(const struct shared_view *state, const struct shared_call *call)
+{
+    if (call->kind != GOSSIP_PEER_PUBLISH || call->path_size > 0)
+        return false;
+    REPLICA_LIST_EACH (struct shared_call, earlier, &state->queue, link)
+        if (earlier == call || earlier->kind == GOSSIP_PEER_CHANGE)
+            return earlier != call;
+    return false;
+}
+
 int shared_batch_answer_if_clean(struct shared_view *state, struct shared_call *call)
 {
     const struct replica_view_info *info = replica_view_info(state->view);
-    bool is_uncommitted = info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE;
+    bool is_uncommitted = info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE ||
+                          replica_view_shared_is_tentative(state->view) || follows_change(state, call);
     const int rv = call->path_size == 0
                        ? 0
                        : replica_view_shared_is_uncommitted(state->view, pick_of(call).path, &is_uncommitted);
@@ -284,7 +296,7 @@ static int end_commit(struct shared_view *state)
 
 static bool is_ready(const struct shared_view *state, const struct shared_call *call)
 {
-    return !call->awaits_round || call->round <= state->rounds_done;
+    return (!call->awaits_round || call->round <= state->rounds_done) && !follows_change(state, call);
 }
 
 static void join_batch(struct shared_view *state, struct shared_call *call)
@@ -376,7 +388,7 @@ static int begin_publications(struct shared_view *state)
     int rv = 0;
     REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link) {
         const size_t n = state->queue.n;
-        if (rv != 0 || call->kind != GOSSIP_PEER_PUBLISH)
+        if (rv != 0 || call->kind != GOSSIP_PEER_PUBLISH || follows_change(state, call))
             continue;
         rv = shared_batch_answer_if_clean(state, call);
         if (state->queue.n == n && fits(state, call))

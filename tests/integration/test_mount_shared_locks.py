@@ -157,6 +157,59 @@ class Semantics(LockingMounts):
         self.assertEqual((self.commits(), os.listdir(self.c)), (before, ["f"]))
 
 
+class Endings(LockingMounts):
+    def fail_locked_close(self):
+        """A close in self.a fails while a copy of its descriptor stays open, as that of a child would."""
+        os.mkdir(f"{self.a}/d")
+        fd = self.open(f"{self.a}/d/f", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+        fcntl.lockf(fd, EX)
+        os.write(fd, b"stranded")
+        os.rename(f"{self.b}/d", f"{self.b}/moved")
+        self.assertNotEqual(errno_of(os.close, os.dup(fd)), 0)
+
+    def end_with_lost_lock(self):
+        """The mount at self.a is aborted while a program has a lost lock, and has written under it."""
+        write(f"{self.a}/data", b"first")
+        data = self.open(f"{self.a}/data", os.O_RDWR)
+        fcntl.flock(data, EX)
+        self.fail_locked_close()
+        os.pwrite(data, b"stale", 0)
+        self.assertEqual(errno_of(os.fsync, data), errno.EIO)
+        subprocess.run(["umount", "--force", "--lazy", "--no-canonicalize", self.a], check=True)
+
+    def expect_kept(self):
+        wait_for("the kept file", lambda: glob.glob(f"{self.b}/lost+found-*/data"))
+        self.assertEqual([read(path) for path in glob.glob(f"{self.b}/lost+found-*/data")], [b"stale"])
+        self.assertEqual(read(f"{self.b}/data"), b"first")
+
+    def test_a_close_that_fails_ends_the_fcntl_locks(self):
+        self.fail_locked_close()
+        self.assertEqual(metric(self.cluster[1], "remora_locks_held"), 0)
+        wait_for("a commit", lambda: errno_of(write, f"{self.a}/next", b"next") == 0)
+
+    def test_a_view_recovers_after_its_mount_has_ended(self):
+        self.end_with_lost_lock()
+        self.expect_kept()
+        wait_for("the log", lambda: f"kept in {self.a}/lost+found-" in self.cluster[1].tail(1 << 20))
+
+    def test_a_view_with_a_lost_lock_can_be_mounted_again(self):
+        self.end_with_lost_lock()
+        wait_for("the end", lambda: f'unmounted path="{self.a}"' in self.cluster[1].tail(1 << 20))
+        self.cluster[1].cli("mount", self.volume, self.a, "--shared")
+        self.expect_kept()
+
+    def test_a_release_commits_edits_that_were_made_through_the_api(self):
+        a, _, _ = self.open_all()
+        fcntl.flock(a, EX)
+        other = self.open(f"{self.a}/other", os.O_WRONLY | os.O_CREAT)
+        os.write(other, b"The mount does not sweep while a file is being written.")
+        with self.cluster[1].api() as api:
+            (view,) = [mount["view"] for mount in api.call("mount.list")["mounts"] if mount["path"] == self.a]
+            api.write(view, "edited", b"data")
+        fcntl.flock(a, UN)
+        self.assertEqual(read(f"{self.b}/edited"), b"data")
+
+
 class Programs(LockingMounts):
     def count(self, name):
         rounds = scale(3, 100)

@@ -18,6 +18,7 @@
 #include "platform/config/version_word.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/view_aside.h"
 #include "replica/view_sub.h"
 
 #include <assert.h>
@@ -148,7 +149,7 @@ static void begun(struct node_job *job)
         return;
     }
     mount->state = MOUNT_LIVE;
-    mount_shared_locks_loss_watch(mount);
+    mount_shared_locks_holder_open(mount);
     mount->is_opening = false;
     mount_remembered_note_served(mount->mounts);
     node_log(NODE_LOG_INFO, "mounted", "path=\"%s\" volume=%s", mount->path, mount->volume_name);
@@ -312,7 +313,8 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
 static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
 {
     const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_IN_DOUBT | REPLICA_VIEW_FOLLOWS |
-                                REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT;
+                                REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT |
+                                REPLICA_VIEW_LOCKED;
     return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);
@@ -379,9 +381,19 @@ static int check(struct node_mount *mount, bool exists)
                  mount->path);
         return REPLICA_E_EXISTS;
     }
-    if (mount->is_lent && replica_view_find(mounts_views(mount->mounts), &mount->origin.view) == NULL) {
+    const struct replica_view *lent =
+        mount->is_lent ? replica_view_find(mounts_views(mount->mounts), &mount->origin.view) : NULL;
+    if (mount->is_lent && lent == NULL) {
         snprintf(mount->message, sizeof mount->message, "%s: the view was closed", mount->path);
         return REPLICA_E_NOTFOUND;
+    }
+    if (lent != NULL && !mount->options.shared &&
+        replica_view_info(lent)->options.flags & REPLICA_VIEW_LOCKED) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the view has lost its file locks, and its changes have not been set aside yet; try "
+                 "again in a moment",
+                 mount->path);
+        return REPLICA_E_BUSY;
     }
     if (mount->options.fd >= 0 && !mountd_kernel_is_fuse(mount->options.fd)) {
         snprintf(mount->message, sizeof mount->message, "%s: the descriptor does not refer to /dev/fuse",

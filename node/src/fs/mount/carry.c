@@ -258,7 +258,7 @@ static int resume_mount(struct node_mount *mount)
         mount_stale_find(mount, false);
     node_log(NODE_LOG_INFO, "mount_resumed", "path=\"%s\" volume=%s inodes=%zu handles=%zu", mount->path,
              mount->volume_name, mount->inodes.n, (size_t)mount->handles.n);
-    mount_shared_locks_loss_watch(mount);
+    mount_shared_locks_holder_open(mount);
     rv = mount_session_resume(mount);
     mount_cache_end_change(mount, mount->options.shared ? &(struct replica_buffer){0} : NULL);
     mount_follow_wake(mount);

@@ -297,9 +297,10 @@ void node_mounts_stop(struct node_mounts *mounts)
         if (mount->state == MOUNT_LIVE && is_followed)
             leave_to_next(mount, is_in_process);
         mount_session_end(mount);
-        mount_shared_locks_loss_end(mount);
+        mount_shared_locks_holder_close(mount);
         if (mount->state == MOUNT_LIVE && mount->options.fd < 0 && !is_followed)
             (void)mount_point_detach(mount->path, true);
     }
+    mount_shared_locks_holder_tick(mounts);
     mount_carry_guard_begin();
 }

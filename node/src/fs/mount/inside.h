@@ -132,6 +132,7 @@ struct node_mounts {
     size_t inodes_most;    /* of all mounts, since memory was last given back */
     struct node_job trim;
     struct replica_list refusals; /* refused.c */
+    struct replica_list orphans;  /* shared_locks_holder.c */
     uint64_t ticket, stamped;     /* the newest ticket (intent.h), and the newest in a batch */
     bool follows_crash;           /* The last node crashed (crash.h). */
     atomic_bool is_retrying;      /* A request with a strike has its turn. */

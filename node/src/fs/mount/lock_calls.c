@@ -213,6 +213,7 @@ void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_fi
     set_lock(req, number, &wanted, !(operation & LOCK_NB));
 }
 
+/* In a shared mount, the locks go before the commit, which may fail or be interrupted. Their release commits the file itself. */
 void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
@@ -229,8 +230,10 @@ void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_fi
         grant_waiters(mount, closed.key);
         pthread_mutex_unlock(&mount->locks.mutex);
     }
-    /* After ENOSYS, kernels before 5.16, which ignore FOPEN_NOFLUSH, send no further flush either. */
-    fuse_reply_err(req, mount->options.read_only && !mount->options.shared ? ENOSYS : 0);
+    if (mount->options.shared)
+        mount_shared_calls_flush(req, number, info->fh);
+    else /* After ENOSYS, kernels before 5.16, which ignore FOPEN_NOFLUSH, send no further flush either. */
+        fuse_reply_err(req, mount->options.read_only ? ENOSYS : 0);
 }
 
 void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode *inode, uint64_t handle)

@@ -123,7 +123,7 @@ void mounts_unlist(struct node_mount *mount)
     assert(mount->state != MOUNT_GONE);
     replica_list_remove(&mount->mounts->all, &mount->link);
     mount->state = MOUNT_GONE;
-    mount_shared_locks_loss_end(mount);
+    mount_shared_locks_holder_close(mount);
     mount_follow_stop(mount);
     mount_picture_withdraw(mount);
     mounts_let_go(mount);
@@ -357,6 +357,7 @@ static void on_tick(void *context)
         mount_wanted_look(mounts->wanted);
         if (!mount_wanted_is_looking(mounts->wanted)) {
             close_idle_view(mounts);
+            mount_shared_locks_holder_tick(mounts);
             mount_versions_expire(mounts);
             if (!mounts->has_forgotten)
                 mount_remembered_forget(mounts);

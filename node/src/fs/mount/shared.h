@@ -65,6 +65,8 @@ static inline bool mount_shared_bypasses_cache(const struct node_mount *mount,
 
 /* shared_calls.c; any thread */
 void mount_shared_calls_install(struct fuse_lowlevel_ops *operations);
+/* Ends a close whose locks have been released: commits the file if the handle can write, and replies. */
+void mount_shared_calls_flush(fuse_req_t req, fuse_ino_t number, uint64_t handle_id);
 /* Commits the inode's file, and then calls `reply` on the loop, or fails the request. */
 void mount_shared_calls_publish(fuse_req_t req, struct mount_inode *inode,
                                 void (*reply)(struct node_mount *mount, fuse_req_t req,

@@ -205,27 +205,21 @@ static bool needs_commit(struct node_mount *mount, const struct mount_inode *ino
     return inode->is_set_aside || mount_shared_files_is_due(mount, inode, true);
 }
 
-static void resume_flush(struct call *call)
+static void resume_committed(struct call *call)
 {
-    mount_lock_calls_on_flush(mount_wait_take(&call->wait), call->inode->number, &call->info);
     end_call(call, 0);
 }
 
-/* The kernel has written back the pages of mappings before it sends this. A reader's close does not commit what a writer has
+/* The kernel has written back the pages of mappings before it sends a flush. A reader's close does not commit what a writer has
  * not finished. */
-static void on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+void mount_shared_calls_flush(fuse_req_t req, fuse_ino_t number, uint64_t handle_id)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    const struct mount_handle *handle = mount_handles_find(mount, info->fh);
+    const struct mount_handle *handle = mount_handles_find(mount, handle_id);
     if (handle != NULL && handle->is_writer && needs_commit(mount, handle->inode))
-        begin_call(req, number, &(struct call){.resume = resume_flush, .info = *info}, start_publish);
+        begin_call(req, number, &(struct call){.resume = resume_committed}, start_publish);
     else
-        mount_lock_calls_on_flush(req, number, info);
-}
-
-static void resume_fsync(struct call *call)
-{
-    end_call(call, 0);
+        fuse_reply_err(req, 0);
 }
 
 /* A commit is durable on the voters, so this node need not sync the draft. */
@@ -234,7 +228,7 @@ static void on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fu
     (void)data_only;
     (void)info;
     if (needs_commit(fuse_req_userdata(req), mount_file_inode(req, number)))
-        begin_call(req, number, &(struct call){.resume = resume_fsync}, start_publish);
+        begin_call(req, number, &(struct call){.resume = resume_committed}, start_publish);
     else
         fuse_reply_err(req, 0);
 }
@@ -243,6 +237,6 @@ void mount_shared_calls_install(struct fuse_lowlevel_ops *operations)
 {
     operations->getattr = on_getattr;
     operations->readdir = on_readdir;
-    operations->flush = on_flush;
+    operations->flush = mount_lock_calls_on_flush;
     operations->fsync = on_fsync;
 }

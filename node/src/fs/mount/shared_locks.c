@@ -46,7 +46,9 @@ static void free_request(struct lock_request *request)
 
 static void end_request(struct lock_request *request, int error)
 {
-    if (request->req != NULL)
+    if (request->req != NULL && request->action == MOUNT_LOCK_FLUSH && error == 0)
+        mount_shared_calls_flush(request->req, request->inode->number, request->wanted.handle);
+    else if (request->req != NULL)
         fuse_reply_err(request->req, error);
     free_request(request);
 }

@@ -4,9 +4,10 @@
  * the table once the volume's arbiter has granted it, and the core hears of each change to the table. The key of a file is
  * derived from its path, because two nodes that create a lock file at once have different files until they commit.
  *
- *   shared_locks.c          the kernel's requests
- *   shared_locks_publish.c  the commit that ends an exclusive lock
- *   shared_locks_loss.c     the beginning and the end, and the recovery from a lost session
+ *   shared_locks.c           the kernel's requests
+ *   shared_locks_publish.c   the commit that ends an exclusive lock
+ *   shared_locks_holder.c    which views are holders
+ *   shared_locks_recovery.c  the recovery from a lost session
  *
  * Loop only, unless a comment says otherwise. */
 #ifndef NODE_MOUNT_SHARED_LOCKS_H
@@ -24,12 +25,17 @@ enum mount_lock_action {
     MOUNT_LOCK_RELEASED, /* The table has lost the locks of a handle. There is no request. */
 };
 
+/* The holder of a view. An *orphan* recovers a view whose mount has ended with locks, so that the view can commit again. */
 struct mount_shared_locks {
     struct gossip_lock_call recovery;
     bool is_serving; /* One of its orders is being carried out. */
-    struct node_mount *mount;
-    struct replica_list
-        requests; /* at most one for each waiting thread of a program, and for each released handle */
+    bool is_closed;  /* The end of that order frees it. */
+    struct node_mounts *mounts;
+    struct replica_id view;
+    struct node_mount *mount; /* NULL: an orphan */
+    struct replica_link link; /* among the orphans */
+    /* At most one for each waiting thread of a program, and for each released handle */
+    struct replica_list requests;
     bool is_lost; /* from a loss until its recovery has ended */
     bool began_lost;
     char aside[64]; /* the directory for the changes of the last loss */
@@ -51,13 +57,18 @@ int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call 
 void mount_shared_locks_abandon(struct node_mount *mount);
 
 /* shared_locks_publish.c */
-/* Ends when all that was written to any file or mapping before this call is committed. The caller keeps the mount. */
+/* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */
 void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter);
 
-/* shared_locks_loss.c */
+/* shared_locks_holder.c */
 /* Before a mount serves its first request; does nothing unless it is shared. Without memory, its locks fail with ENOLCK. */
-void mount_shared_locks_loss_watch(struct node_mount *mount);
+void mount_shared_locks_holder_open(struct node_mount *mount);
 /* No thread answers any more. It may be called again. */
-void mount_shared_locks_loss_end(struct node_mount *mount);
+void mount_shared_locks_holder_close(struct node_mount *mount);
+/* Every second after the kept mounts have been resumed, and when the node stops: begins and ends the orphans. */
+void mount_shared_locks_holder_tick(struct node_mounts *mounts);
+
+/* shared_locks_recovery.c */
+void mount_shared_locks_recovery_serve(struct gossip_lock_call *call, enum gossip_lock_order order);
 
 #endif

@@ -1,5 +1,6 @@
 /* The commit of all written files. Each is published as its close would do it, so that its appends are merged; the core puts
- * them into one commit. */
+ * them into one commit. A publication of the whole view follows, which waits for changes of names whose programs have been
+ * interrupted, and takes the edits that were made through the API. */
 #include "fs/mount/shared_locks.h"
 
 #include <stdlib.h>
@@ -12,6 +13,28 @@ struct publication {
     struct mount_shared_waiter parts[];
 };
 
+static void on_view_published(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_shared_waiter *waiter = context;
+    if (!final)
+        return;
+    mount_shared_report(waiter->mount, (struct replica_path){"", 0}, code, result, n);
+    waiter->done(waiter, code);
+}
+
+static void publish_view(struct mount_shared_waiter *waiter)
+{
+    struct node_mount *mount = waiter->mount;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
+                                                .view = mount->origin.view,
+                                                .path = {"", 0},
+                                                .timeout_ms = mounts_read_timeout_ms(mount)};
+    if (mount->options.read_only || mount->mounts->is_stopped)
+        waiter->done(waiter, mount->options.read_only ? 0 : REPLICA_E_CANCELLED);
+    else
+        node_request(mount->node, &request, on_view_published, waiter);
+}
+
 static void end_part(struct publication *all, int code)
 {
     struct mount_shared_waiter *waiter = all->waiter;
@@ -21,7 +44,10 @@ static void end_part(struct publication *all, int code)
     code = all->code;
     mount_inodes_leave_writable(&waiter->mount->inodes, &all->files);
     free(all);
-    waiter->done(waiter, code);
+    if (code == 0)
+        publish_view(waiter);
+    else
+        waiter->done(waiter, code);
 }
 
 static void on_published(struct mount_shared_waiter *part, int code)

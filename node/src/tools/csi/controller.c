@@ -10,10 +10,10 @@
 #include <stdlib.h>
 
 #define NAME_PREFIX "pvc-" /* as Kubernetes names a claim's volume. The driver deletes no other volume. */
-#define CAPACITY_XATTR                                                                                       \
-    "trusted.remora.capacity" /* on the root, in decimal; unprivileged pods cannot change it */
-#define ROOT_MODE      0777   /* The driver does not know the users of the pods. */
-#define PARAMETERS_MAX 32     /* more than there are attributes */
+/* On the root, in decimal. Unprivileged pods cannot change it. */
+#define CAPACITY_XATTR "trusted.remora.capacity"
+#define ROOT_MODE      0777 /* The driver does not know the users of the pods. */
+#define PARAMETERS_MAX 32   /* more than there are attributes */
 
 static bool is_provisioned_name(const char *name)
 {

@@ -238,7 +238,8 @@ class Driver(unittest.TestCase):
             self.machine.start_driver()
             self.publish(target)
             log.write(b"still open")
-        self.refused("ALREADY_EXISTS", target=target, read_only=True)
+        for other in {"read_only": True}, {"subPath": "d"}, {"shared": "true"}, {"follow": "true"}:
+            self.refused("ALREADY_EXISTS", target=target, **other)
         self.assertEqual(mounts_below(self.machine.pods), [target])
         self.machine.unpublish(target)
         self.machine.unpublish(target)

@@ -70,6 +70,9 @@ static enum csi_status compare_mount(struct csi_call *call, const struct cli_val
 {
     if (strcmp(cli_value_text(mount, "volume"), attributes->word.volume) == 0 &&
         strcmp(cli_value_text(mount, "at"), attributes->word.version.text) == 0 &&
+        strcmp(cli_value_text(mount, "sub"), attributes->sub) == 0 &&
+        strcmp(cli_value_text(mount, "follow"), mount_words_follow_name(attributes->follow)) == 0 &&
+        cli_value_bool(mount, "shared") == attributes->shared &&
         cli_value_bool(mount, "read_only") == attributes->read_only)
         return CSI_OK;
     return csi_call_fail(call, CSI_ALREADY_EXISTS,

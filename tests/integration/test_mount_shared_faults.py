@@ -124,6 +124,35 @@ class Restarts(SharedMounts):
             self.assertEqual(os.stat(f"{self.a}/{name}").st_ino, number)
         self.assertRegex(self.cluster[1].cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared ")
 
+    def test_a_resent_append_is_not_mistaken_for_that_of_another_node(self):
+        """The append waits behind a change that has no quorum, and the kernel's size lacks the other node's equal record."""
+        for name in "log", "other":
+            write(f"{self.a}/{name}", b"")
+        logger = self.start("import os, sys; fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND); os.write(fd, b'x'); print(); input(); "
+                            "os.fsync(fd); print(); input(); os.write(fd, b'x'); os.close(fd)", f"{self.a}/log")
+        changer = self.start("import os, sys; fd = os.open(sys.argv[1], os.O_RDONLY); print(); input(); os.fchmod(fd, 0o600)", f"{self.a}/other")
+
+        def proceed(child):
+            child.stdin.write(b"\n")
+            child.stdin.flush()
+
+        for child in logger, changer:
+            child.stdout.readline()
+        write(f"{self.b}/log", b"x", "ab")
+        proceed(logger)
+        logger.stdout.readline()
+        with self.without_quorum():
+            for child in changer, logger:
+                proceed(child)
+                wait_for("the call", lambda: child.poll() is not None or b"request_wait_answer" in read(f"/proc/{child.pid}/wchan")
+                         or status(child.pid, "State") == "D")
+                os.statvfs(self.a)  # The node reads requests in their order.
+            self.cluster[1].process.kill()
+            self.cluster[1].process.wait()
+        self.cluster[1].start().wait_cluster()
+        self.assertEqual(logger.wait(READY_S), 0)
+        self.assertEqual(read(f"{self.c}/log"), b"xxx")
+
     def test_a_new_mount_after_a_stop_is_shared(self):
         self.cluster[1].process.send_signal(signal.SIGINT)
         self.cluster[1].process.wait(READY_S)

@@ -29,7 +29,7 @@ struct mount_change {
     bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
     bool is_moved;     /* … and the kernel had expected another offset */
     bool is_direct;    /* mount_shared_bypasses_cache */
-    bool is_resent;    /* mount_is_resent */
+    uint64_t request;  /* mount_request, of an append */
     /* The inode's, for act; set here. */
     struct node_file *file;
 

@@ -28,6 +28,7 @@ enum mount_record_kind {
     RECORD_REPLY = 41,    /* uint64 request */
     RECORD_STRIKES = 42,  /* record_strikes, after the RECORD_REQUEST */
     RECORD_COMMIT = 43,   /* record_commit, after the RECORD_REQUEST; only in shared mounts */
+    RECORD_APPEND = 44,   /* record_append, likewise */
     RECORD_INTENT = 50,   /* record_intent, name, 0, new name, 0 */
     RECORD_RESOLVED = 51, /* empty: the last intent was applied or abandoned */
 };
@@ -114,6 +115,11 @@ struct record_strikes {
 struct record_commit {
     uint64_t id, argument;
     struct replica_id commit;
+};
+
+/* An O_APPEND write that is about to be made, and the size that the file will have then (write.c). */
+struct record_append {
+    uint64_t id, end;
 };
 
 /* intent.h. Inodes that a kind does not use are 0. */

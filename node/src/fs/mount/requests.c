@@ -16,7 +16,7 @@ struct request {
     uint64_t id;
     bool is_applied, is_restored;
     bool survives_crash; /* The journal has its bytes from the start. */
-    uint64_t strikes;
+    uint64_t strikes, append_end;
     struct record_commit commit; /* Its id is 0 if there is none. */
     struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
 };
@@ -57,10 +57,13 @@ static void append_request(struct node_mount *mount, const struct request *reque
 {
     const struct record_request record = {.id = request->id, .is_applied = request->is_applied};
     const struct record_strikes strikes = {.id = record.id, .strikes = request->strikes};
+    const struct record_append append = {.id = record.id, .end = request->append_end};
     mount_journal_append(&mount->inodes.journal, RECORD_REQUEST, &record, sizeof record, request->bytes.data,
                          bytes_n);
     if (request->strikes > 0)
         mount_journal_append(&mount->inodes.journal, RECORD_STRIKES, &strikes, sizeof strikes, NULL, 0);
+    if (append.end > 0)
+        mount_journal_append(&mount->inodes.journal, RECORD_APPEND, &append, sizeof append, NULL, 0);
     if (request->commit.id != 0)
         mount_journal_append(&mount->inodes.journal, RECORD_COMMIT, &request->commit, sizeof request->commit,
                              NULL, 0);
@@ -162,6 +165,33 @@ struct record_commit mount_requests_commit(struct node_mount *mount, uint64_t id
         commit = request->commit;
     pthread_mutex_unlock(&mount->inodes.lock);
     return commit;
+}
+
+void mount_requests_set_append(struct node_mount *mount, uint64_t id, uint64_t end, bool is_applied)
+{
+    struct request *request;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = find_or_add(mount, id);
+    if (request != NULL) {
+        request->append_end = end;
+        request->is_applied = is_applied;
+        request->is_restored = false;
+        append_request(mount, request, 0);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_state_commit(mount);
+}
+
+uint64_t mount_requests_append_end(struct node_mount *mount, uint64_t id, bool *ret_is_applied)
+{
+    const struct request *request;
+    uint64_t end;
+    pthread_mutex_lock(&mount->inodes.lock);
+    request = find_request(mount, id);
+    end = request == NULL ? 0 : request->append_end;
+    *ret_is_applied = request != NULL && request->is_applied;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return end;
 }
 
 void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes)
@@ -271,6 +301,17 @@ static int restore_commit(struct node_mount *mount, struct mount_record *from)
     return 0;
 }
 
+static int restore_append(struct node_mount *mount, struct mount_record *from)
+{
+    struct record_append record;
+    struct request *request;
+    if (!mount_journal_shift(from, &record, sizeof record) ||
+        (request = find_request(mount, record.id)) == NULL)
+        return REPLICA_E_CORRUPT;
+    request->append_end = record.end;
+    return 0;
+}
+
 int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
 {
     struct record_request record = {0};
@@ -279,6 +320,8 @@ int mount_requests_restore(struct node_mount *mount, struct mount_record *from)
         return restore_strikes(mount, from);
     if (from->kind == RECORD_COMMIT)
         return restore_commit(mount, from);
+    if (from->kind == RECORD_APPEND)
+        return restore_append(mount, from);
     if (!mount_journal_shift(from, &record, from->kind == RECORD_REPLY ? sizeof record.id : sizeof record) ||
         record.id != mount_requests_id(record.id) || (from->size > 0 && !is_whole_request(*from, record.id)))
         return REPLICA_E_CORRUPT;

@@ -38,6 +38,10 @@ bool mount_requests_is_applied(struct node_mount *mount, uint64_t id);
 void mount_requests_set_commit(struct node_mount *mount, const struct record_commit *commit);
 struct record_commit mount_requests_commit(struct node_mount *mount, uint64_t id);
 
+/* An append in a shared mount. end: record_append, or 0 unless the write is being made. Setting it commits the journal. */
+void mount_requests_set_append(struct node_mount *mount, uint64_t id, uint64_t end, bool is_applied);
+uint64_t mount_requests_append_end(struct node_mount *mount, uint64_t id, bool *ret_is_applied);
+
 /* crash.h. Setting them commits the journal. A request that has its reply has none. */
 void mount_requests_set_strikes(struct node_mount *mount, uint64_t id, uint64_t strikes);
 uint64_t mount_requests_strikes(struct node_mount *mount, uint64_t id);

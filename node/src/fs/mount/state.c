@@ -279,6 +279,7 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     case RECORD_REPLY:
     case RECORD_STRIKES:
     case RECORD_COMMIT:
+    case RECORD_APPEND:
         return mount_requests_restore(mount, record);
     case RECORD_INTENT:
     case RECORD_RESOLVED:

@@ -3,6 +3,7 @@
 #include "fs/mount/edit.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
+#include "fs/mount/requests.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
@@ -20,28 +21,36 @@ static int write_data(struct mount_change *change)
     return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
 }
 
-/* The kernel does not know what other nodes have appended. If the last node has made this write, the file ends with it. */
+/* Whether the last node has made this write. The data alone does not tell, because other nodes may append the same bytes. It
+ * decides only if that node died between its two notes in the journal. */
 static bool is_appended(const struct mount_change *change)
 {
-    struct node_file_times times;
-    char *tail = malloc((size_t)change->n);
+    bool is_applied;
+    const uint64_t end = mount_requests_append_end(change->mount, change->request, &is_applied);
+    if (is_applied || end == 0 || end < change->n)
+        return is_applied;
+    char *found = malloc((size_t)change->n);
     size_t n = 0;
-    node_files_look(change->file, &times);
-    const bool is_there =
-        tail != NULL && times.size >= change->offset + change->n &&
-        node_file_read(change->file, tail, (size_t)change->n, times.size - change->n, &n) == 0 &&
-        n == change->n && memcmp(tail, change->data, n) == 0;
-    free(tail);
-    return is_there;
+    is_applied = found != NULL &&
+                 node_file_read(change->file, found, (size_t)change->n, end - change->n, &n) == 0 &&
+                 n == change->n && memcmp(found, change->data, n) == 0;
+    free(found);
+    return is_applied;
 }
 
+/* The kernel does not know what other nodes have appended, so its offset may be behind. */
 static int append_data(struct mount_change *change)
 {
     const uint64_t expected = change->offset;
-    if (change->is_resent && is_appended(change))
+    struct node_file_times times;
+    if (is_appended(change)) {
+        change->is_moved = true;
         return 0;
-    change->is_resent = false;
+    }
+    node_files_look(change->file, &times);
+    mount_requests_set_append(change->mount, change->request, times.size + change->n, false);
     const int rv = node_file_append(change->file, change->data, (size_t)change->n, &change->offset);
+    mount_requests_set_append(change->mount, change->request, 0, rv == 0);
     change->is_moved |= change->offset != expected;
     return rv;
 }
@@ -69,7 +78,7 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                         .inode = inode,
                                         .appends = appends,
                                         .is_direct = mount_shared_bypasses_cache(mount, info),
-                                        .is_resent = mount_is_resent,
+                                        .request = mount_request,
                                         .act = appends ? append_data : write_data,
                                         .done = written,
                                         .keep = UINT64_MAX,

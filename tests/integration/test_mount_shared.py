@@ -48,6 +48,18 @@ class Visibility(SharedMounts):
         os.rmdir(f"{b}/e")
         self.assertEqual(sorted(os.listdir(a)), ["g", "s"])
 
+    def test_attributes_of_a_file_that_is_being_written_are_committed_with_its_data(self):
+        fd = self.open(f"{self.a}/f", os.O_CREAT | os.O_WRONLY)
+        before = self.commits()
+        os.write(fd, b"data")
+        os.fchmod(fd, 0o600)
+        os.setxattr(fd, "user.note", b"set")
+        os.utime(fd, (5, 5))
+        os.fsync(fd)
+        status = os.stat(f"{self.b}/f")
+        self.assertEqual((status.st_mode & 0o777, status.st_mtime, os.getxattr(f"{self.b}/f", "user.note")), (0o600, 5, b"set"))
+        self.assertLessEqual(self.commits(), before + 2)  # A pause of the writer commits the file too.
+
     def test_paths_relative_to_a_directory_are_current(self):
         os.makedirs(f"{self.a}/d/e")
         opened, referenced = self.open(f"{self.b}/d", os.O_RDONLY), self.open(f"{self.b}/d", os.O_PATH)
@@ -113,6 +125,18 @@ class Identity(SharedMounts):
         self.assertEqual((os.fstat(held).st_ino, os.pread(held, 9, 0)), (number, b"223"))
         self.assertEqual(os.listxattr(f"{self.b}/g"), [])
         self.assertNotIn(b"remora.inode", self.cluster[1].cli("stat", self.volume, "g", "--json").stdout)
+
+    def test_a_copy_is_another_file(self):
+        write(f"{self.a}/log", b"1")
+        os.setxattr(f"{self.a}/log", "user.kept", b"yes")
+        held = self.open(f"{self.a}/log", os.O_WRONLY | os.O_APPEND)
+        number = os.fstat(held).st_ino
+        self.cluster[1].cli("cp", self.volume, "/log", "/log.1")
+        self.cluster[1].cli("rm", self.volume, "/log")
+        self.assertNotEqual(os.stat(f"{self.b}/log.1").st_ino, number)
+        self.assertEqual(os.listdir(self.a), ["log.1"])
+        self.assertEqual(errno_of(os.write, held, b"2"), errno.ESTALE)
+        self.assertEqual((read(f"{self.b}/log.1"), os.getxattr(f"{self.b}/log.1", "user.kept")), (b"1", b"yes"))
 
     def test_a_file_from_elsewhere_keeps_its_inode_when_it_is_written(self):
         self.cluster[1].cli("put", self.volume, "-", "/f", input=b"put")

@@ -272,7 +272,54 @@ void api_fs_edit_link(struct api_call *call)
 
 /* fs.copy */
 
-/* Puts the entry, with all it has, under another name. If that is a draft, it is sealed: neither name may
+struct copied_xattrs {
+    struct replica_buffer pairs;
+    size_t n;
+    bool has_identity;
+};
+
+static int copy_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
+{
+    struct copied_xattrs *xattrs = context;
+    if (node_mounts_is_inode_xattr(name, name_n)) {
+        xattrs->has_identity = true;
+        return 0;
+    }
+    replica_pack_str(&xattrs->pairs, name, name_n);
+    replica_pack_bin(&xattrs->pairs, value, n);
+    xattrs->n++;
+    return 0;
+}
+
+/* Shared mounts would take a file with the inode number of the original for that original. An earlier version that returns to
+ * its own path keeps the number. */
+static int put_copy(const struct change *change, struct replica_path to,
+                    const struct replica_version *version)
+{
+    struct replica_version copy = *version; /* It borrows the bytes. */
+    struct copied_xattrs xattrs = {0};
+    struct replica_buffer encoded = {0};
+    int rv = strcmp(change->path.text, change->to.text) == 0
+                 ? 0
+                 : replica_entry_each_xattr(&version->entry, copy_xattr, &xattrs);
+    if (xattrs.has_identity && xattrs.n > 0) {
+        replica_pack_array(&encoded, 2 * xattrs.n);
+        replica_buffer_append(&encoded, xattrs.pairs.data, xattrs.pairs.size);
+    }
+    if (xattrs.has_identity) {
+        copy.entry.xattrs = encoded.data;
+        copy.entry.xattrs_size = encoded.size;
+    }
+    if (rv == 0 && (xattrs.pairs.failed || encoded.failed))
+        rv = REPLICA_E_NOMEM;
+    if (rv == 0)
+        rv = replica_view_copy(change->in, to, &copy, change->log);
+    replica_buffer_close(&xattrs.pairs);
+    replica_buffer_close(&encoded);
+    return rv;
+}
+
+/* Puts the entry under another name. If that is a draft, it is sealed: neither name may
  * change the other's bytes. */
 static int copy_entry(struct change *change, struct replica_path to, const struct replica_version *version)
 {
@@ -284,7 +331,7 @@ static int copy_entry(struct change *change, struct replica_path to, const struc
     replica_version_init(&existing);
     linked = replica_view_lookup(change->in, to, &existing) == 0 && !replica_id_is_zero(&existing.object);
     replica_version_close(&existing);
-    rv = replica_view_copy(change->in, to, version, change->log);
+    rv = put_copy(change, to, version);
     if (rv != 0)
         return rv;
     change->count++;

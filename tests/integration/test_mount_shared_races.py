@@ -115,6 +115,39 @@ class Races(SharedMounts):
             for top in self.tops:
                 self.assertTrue([line for line in found if line.startswith(top.encode())] == lines(top))
 
+    def test_a_commit_of_the_whole_mount_merges_open_logs(self):
+        """Other files that both nodes have written go to the last writer."""
+        for name in "log", "config":
+            write(f"{self.b}/{name}", b"1")
+        log, config = self.open(f"{self.a}/log", os.O_WRONLY | os.O_APPEND), self.open(f"{self.a}/config", os.O_WRONLY)
+        for fd in log, config:
+            os.write(fd, b"a")
+        for name in "log", "config":
+            write(f"{self.b}/{name}", b"b", "ab")
+        self.cluster[1].cli("commit", self.a)
+        self.assertIn(read(f"{self.c}/log"), (b"1ba", b"1ab"))
+        self.assertIn(read(f"{self.c}/config"), (b"a", b"ab"))
+
+    def test_a_commit_of_the_whole_mount_takes_what_the_api_has_written(self):
+        write(f"{self.a}/f", b"1")
+        with self.cluster[1].api() as api:
+            view = next(mount["view"] for mount in api.call("mount.list")["mounts"] if mount["path"] == self.a)
+            held = self.open(f"{self.a}/open", os.O_CREAT | os.O_WRONLY)
+            os.write(held, b"x")
+            api.call("fs.copy", view=view, **{"from": "open", "to": "f"})
+            write(f"{self.b}/f", b"b", "ab")
+            api.call("view.commit", view=view)
+        self.assertIn(read(f"{self.c}/f"), (b"x", b"xb"))
+
+    def test_an_unmount_merges_open_logs(self):
+        top = f"{self.cluster.directory}/{self.volume}-leaving"
+        self.cluster[1].cli("mount", self.volume, top, "--shared")
+        write(f"{self.b}/log", b"1")
+        os.write(self.open(f"{top}/log", os.O_WRONLY | os.O_APPEND), b"a")
+        write(f"{self.b}/log", b"b", "ab")
+        self.cluster[1].cli("umount", top)
+        self.assertIn(read(f"{self.c}/log"), (b"1ba", b"1ab"))
+
     def test_a_large_append_merges_into_a_large_file(self):
         base, first, second = (os.urandom(n) for n in (2500000, 1000, 3000000))
         write(f"{self.a}/f", base)

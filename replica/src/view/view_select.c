@@ -71,18 +71,23 @@ bool replica_view_select_matches(const struct replica_view *view, const struct r
            memcmp(name->path.text + skipped, pick->path.text, pick->path.size) == 0;
 }
 
-/* The name through which a file with hard links was written goes with its object. */
+/* The name through which a file with hard links was written goes with its object. A pick that names the file knows better
+ * whether it appends than a pick of everything. */
 static bool is_picked(struct view_change *change)
 {
     const struct replica_view_selection *selection = change->selection;
     const struct replica_entry *entry = &change->newest.entry;
-    bool picked = false;
+    bool picked = false, is_named = false;
     for (size_t i = 0; i < selection->picks_n; i++) {
         const struct replica_view_pick *pick = &selection->picks[i];
         if (replica_view_select_matches(change->view, pick, &change->name) ||
             (entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &pick->object))) {
             picked = true;
-            change->appends = change->appends || pick->appends;
+            if (pick->path.size > 0 && !is_named)
+                change->appends = false;
+            is_named = is_named || pick->path.size > 0;
+            if (pick->path.size > 0 || !is_named)
+                change->appends = change->appends || pick->appends;
         }
     }
     return picked;

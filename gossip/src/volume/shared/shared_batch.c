@@ -112,8 +112,9 @@ static int tell_call(const struct shared_view *state, struct shared_call *call,
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path = clash->name.path;
     const bool is_single = is_own && call->path_size > 0;
-    if (clash->kind == REPLICA_VIEW_DIVERGED) {
-        call->has_diverged = call->has_diverged || is_own;
+    if (clash->kind ==
+        REPLICA_VIEW_DIVERGED) { /* Whoever publishes everything looks for such files afterwards. */
+        call->has_diverged = call->has_diverged || is_single;
         return 0;
     }
     call->is_stranded = call->is_stranded || (is_single && clash->kind == REPLICA_VIEW_STRANDED);

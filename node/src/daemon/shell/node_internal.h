@@ -87,6 +87,8 @@ struct node_open_request {
     void *context;
     bool is_part; /* of a mount's reload, which is counted as a whole */
     bool is_rank; /* of a group commit */
+    bool
+        leaves_rest; /* It commits a whole shared view, except for files that other nodes have changed too. */
 };
 struct node_queued_request {
     struct replica_link link;

@@ -3,6 +3,7 @@
  *   node_request ──▸ queued ──▸ stepped: the peer has it ──▸ answered, perhaps with progress first
  *        └─ a commit of a mounted view: queued once the kernel has sent what programs wrote ─┘
  *
+ * A commit of a whole shared mount is answered only after the mount has merged and committed the files that it left out.
  * A reload of a mounted view is not queued at all: the mount makes requests of its own for it, and answers it.
  *
  * From node_request to its final answer a request is in `open`, under its token. It has exactly one final
@@ -42,6 +43,16 @@ static void forget(struct node *node, struct node_open_request *gone)
     free(gone);
 }
 
+static bool leaves_rest(struct node *node, const struct gossip_peer_request *request)
+{
+    if (request->kind != GOSSIP_PEER_COMMIT &&
+        (request->kind != GOSSIP_PEER_PUBLISH || request->path.size > 0))
+        return false;
+    NODE_SERVICES_EACH (node, merges_files)
+        return service->hooks->merges_files(self, &request->view);
+    return false;
+}
+
 static void step_one(struct node *node)
 {
     struct node_queued_request *queued =
@@ -50,6 +61,8 @@ static void step_one(struct node *node)
     struct node_open_request *open = find_open(node, queued->request.token);
     if (open != NULL)
         open->stepped = true;
+    if (open != NULL && leaves_rest(node, &queued->request))
+        open->leaves_rest = queued->request.appends = true;
     node_step(node, &event);
     if (node->failed != 0)
         node_request_fail_all(node); /* one that would have to wait */
@@ -297,6 +310,50 @@ static void count(struct node *node, const struct node_open_request *open, int c
         node_metrics_add_outcome(&node->reloads, code, node_now_us() - open->began_us);
 }
 
+/* A successful answer that waits for `commit_rest`. */
+struct held_answer {
+    struct node *node;
+    struct replica_id view;
+    struct gossip_answer answer;
+    size_t n;
+    uint8_t result[];
+};
+
+static void on_rest_committed(void *context, int code)
+{
+    static const char REASON[] =
+        "a file that another node has written too could not be committed; its data is kept, "
+        "and the node's log has the reason";
+    struct held_answer *held = context;
+    held->answer.code = code;
+    if (code == 0) {
+        node_request_answer(held->node, &held->answer, held->result, held->n);
+    } else if (!held->node->ending) {
+        node_lost_note(held->node, &held->view, held->result, held->n, false);
+        node_request_answer(held->node, &held->answer, (const uint8_t *)REASON, sizeof REASON - 1);
+    }
+    free(held);
+}
+
+/* Returns false if there is no memory. */
+static bool hold_answer(struct node *node, struct node_open_request *open, const struct gossip_answer *answer,
+                        const uint8_t *result, size_t n)
+{
+    struct held_answer *held = malloc(sizeof *held + n);
+    if (held == NULL)
+        return false;
+    *held = (struct held_answer){.node = node, .view = open->view, .answer = *answer, .n = n};
+    if (n > 0)
+        memcpy(held->result, result, n);
+    open->leaves_rest = false;
+    NODE_SERVICES_EACH (node, commit_rest) {
+        service->hooks->commit_rest(self, &held->view, on_rest_committed, held);
+        return true;
+    }
+    free(held);
+    return false;
+}
+
 void node_request_answer(struct node *node, const struct gossip_answer *answer, const uint8_t *result,
                          size_t n)
 {
@@ -306,6 +363,12 @@ void node_request_answer(struct node *node, const struct gossip_answer *answer, 
     int code = answer->code;
     if (open == NULL) /* its caller has gone */
         return;
+    if (answer->final && code == 0 && open->leaves_rest) {
+        if (hold_answer(node, open, answer, result, n))
+            return;
+        code = REPLICA_E_NOMEM;
+        n = 0;
+    }
     call = open->answer;
     context = open->context;
     if (open->kind == GOSSIP_PEER_VIEW_EDIT && code == 0 && !answer->durable)

@@ -2,6 +2,7 @@
 #include "daemon/shell/node_service.h"
 #include "fs/mount/life.h"
 #include "fs/mount/mount.h"
+#include "fs/mount/shared_rest.h"
 #include "fs/mount/writers.h"
 
 static void on_before_write(void *mounts, struct replica_kv_batch *log)
@@ -22,6 +23,17 @@ static uint32_t on_take_writer(void *mounts, const struct replica_id *view, uint
 static bool on_flush(void *mounts, const struct replica_id *view, void (*done)(void *context), void *context)
 {
     return node_mounts_flush(mounts, view, done, context);
+}
+
+static bool on_merges_files(void *mounts, const struct replica_id *view)
+{
+    return mount_shared_rest_find(mounts, view) != NULL;
+}
+
+static void on_commit_rest(void *mounts, const struct replica_id *view, void (*done)(void *context, int code),
+                           void *context)
+{
+    mount_shared_rest_commit(mounts, view, done, context);
 }
 
 static void on_committed(void *mounts, const struct replica_id *view, const uint8_t *result, size_t n)
@@ -89,6 +101,8 @@ const struct node_service NODE_MOUNTS_SERVICE = {
     .after_write = on_after_write,
     .take_writer = on_take_writer,
     .flush = on_flush,
+    .merges_files = on_merges_files,
+    .commit_rest = on_commit_rest,
     .committed = on_committed,
     .take_reload = on_take_reload,
     .list_open_drafts = on_list_open_drafts,

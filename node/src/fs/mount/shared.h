@@ -6,6 +6,7 @@
  *   shared_change.c  changes of names and attributes, which are committed before their reply
  *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
  *   shared_append.c  merging appends
+ *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
  *
  * Reading. The kernel may cache no names and no attributes, so nothing has to be invalidated. It checks the permissions of a
@@ -120,6 +121,8 @@ bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inod
 /* Ends when all that was written to the file before this call is committed. The caller keeps the mount and the inode. */
 void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
                                 struct mount_shared_waiter *waiter);
+/* Whether the file has no known name, and waits for a commit of the whole view. */
+bool mount_shared_files_commits_all(struct node_mount *mount, const struct mount_inode *inode);
 /* The files that have uncommitted changes, for mount_inodes_leave_writable. Errors: NOMEM. */
 int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files);
 /* Switches an open file to the version in the picture. Errors: STALE (it has been removed or replaced), those of

@@ -268,6 +268,15 @@ void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *in
         begin_commit(file);
 }
 
+bool mount_shared_files_commits_all(struct node_mount *mount, const struct mount_inode *inode)
+{
+    const struct mount_unpublished *file;
+    pthread_mutex_lock(&mount->inodes.lock);
+    file = inode->unpublished;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file != NULL && file->is_committing && file->path.size == 0;
+}
+
 int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files)
 {
     pthread_mutex_lock(&mount->inodes.lock);

@@ -7,12 +7,11 @@
 #include "bucket/bucket_data_key.h"
 #include "gossip/answer.h"
 #include "replica/table.h"
+#include "runtime/own_token.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define OWN_TOKEN ((uint64_t)1 << 62)
 
 struct bucket_call {
     struct replica_slot by_token; /* Its hash is the token. */
@@ -46,7 +45,8 @@ static struct bucket_call *add_call(struct gossip_bucket *bucket, bool is_order,
     if (bucket->calls == NULL || (call = malloc(sizeof *call)) == NULL)
         return NULL;
     *call = (struct bucket_call){.is_order = is_order, .done = done, .context = context};
-    if (replica_table_add(&bucket->calls->by_token, &call->by_token, OWN_TOKEN | ++bucket->next_token) == 0) {
+    if (replica_table_add(&bucket->calls->by_token, &call->by_token,
+                          OWN_TOKEN(OWN_TOKEN_BUCKET, ++bucket->next_token)) == 0) {
         if (replica_table_add(&bucket->calls->by_context, &call->by_context, hash_context(context)) == 0)
             return call;
         replica_table_remove(&bucket->calls->by_token, &call->by_token);
@@ -167,28 +167,23 @@ int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *vo
     return rv;
 }
 
+static void take_answer(void *context, struct gossip_answer answer, struct gossip_update *update)
+{
+    struct gossip_bucket *bucket = context;
+    struct bucket_call *call = answer.final ? find_call(bucket, answer.token) : NULL;
+    if (call == NULL || call->is_answered)
+        return;
+    call->is_answered = true;
+    make_due(bucket, call);
+    call->code = answer.code;
+    if (answer.size > 0 &&
+        replica_buffer_append(&call->payload, update->bytes.data + answer.offset, answer.size) != 0)
+        update->failed = true;
+}
+
 void bucket_call_take_answers(struct gossip_bucket *bucket)
 {
-    struct gossip_update *update = bucket->update;
-    size_t kept = 0;
-    for (size_t i = 0; i < update->answers_n; i++) {
-        const struct gossip_answer *answer = &update->answers[i];
-        struct bucket_call *call;
-        if (answer->token >> 62 != OWN_TOKEN >> 62) {
-            update->answers[kept++] = *answer;
-            continue;
-        }
-        call = answer->final ? find_call(bucket, answer->token) : NULL;
-        if (call == NULL || call->is_answered)
-            continue;
-        call->is_answered = true;
-        make_due(bucket, call);
-        call->code = answer->code;
-        if (answer->size > 0 &&
-            replica_buffer_append(&call->payload, update->bytes.data + answer->offset, answer->size) != 0)
-            update->failed = true;
-    }
-    update->answers_n = kept;
+    own_token_take_answers(bucket->update, 0, OWN_TOKEN_BUCKET, take_answer, bucket);
 }
 
 static int finish_request(struct gossip_bucket *bucket, const struct bucket_call *call)

@@ -10,6 +10,7 @@
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
+#include "runtime/own_token.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -172,24 +173,24 @@ static void on_progress(struct gossip_swarm *swarm, uint32_t slot, struct gossip
     }
 }
 
+_Static_assert(GOSSIP_SWARM_OWN_TOKEN == OWN_TOKEN(OWN_TOKEN_SWARM, 0), "own_token.h assigns the range");
+
+static void take_answer(void *context, struct gossip_answer answer, struct gossip_update *update)
+{
+    struct gossip_swarm *swarm = context;
+    const uint64_t slot = answer.token - GOSSIP_SWARM_OWN_TOKEN;
+    if (slot >= SWARM_RELAYS_MAX || swarm->group.relays[slot] == NULL)
+        return; /* An earlier answer of this step has ended the relay. */
+    if (answer.final)
+        end_relay(swarm, (uint32_t)slot, answer.code, update);
+    else
+        on_progress(swarm, (uint32_t)slot, update);
+}
+
 void swarm_relay_take_answers(struct gossip_swarm *swarm, size_t first, struct gossip_update *update)
 {
-    size_t kept = first;
-    if (swarm->group.relays_n == 0)
-        return;
-    for (size_t i = first; i < update->answers_n; i++) {
-        const struct gossip_answer answer = update->answers[i];
-        const uint64_t slot = answer.token - GOSSIP_SWARM_OWN_TOKEN;
-        if (slot >= SWARM_RELAYS_MAX)
-            update->answers[kept++] = answer;
-        else if (swarm->group.relays[slot] == NULL)
-            continue; /* An earlier answer of this step has ended the relay. */
-        else if (answer.final)
-            end_relay(swarm, (uint32_t)slot, answer.code, update);
-        else
-            on_progress(swarm, (uint32_t)slot, update);
-    }
-    update->answers_n = kept;
+    if (swarm->group.relays_n > 0)
+        own_token_take_answers(update, first, OWN_TOKEN_SWARM, take_answer, swarm);
 }
 
 void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)

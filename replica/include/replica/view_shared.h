@@ -15,6 +15,12 @@
 #include "replica/path_set.h"
 #include "replica/view.h"
 
+/* view may be NULL. */
+static inline bool replica_view_shared_is_enabled(const struct replica_view *view)
+{
+    return view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_SHARED;
+}
+
 /* All edits until the next selection form the tentative change. No commit may be in flight. */
 void replica_view_shared_begin(struct replica_view *view, struct replica_kv_batch *log);
 bool replica_view_shared_is_tentative(const struct replica_view *view);

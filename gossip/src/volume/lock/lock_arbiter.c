@@ -12,6 +12,7 @@
 #include "volume/lock/lock.h"
 
 #include "replica/mutant.h"
+#include "runtime/own_token.h"
 #include "volume/lock/lock_queue.h"
 
 #include <assert.h>
@@ -25,7 +26,6 @@
 #define TENURE_MS          20000 /* A live arbiter keeps its office so long, which is enough for a recovery. */
 #define TICK_MS            250
 #define PAUSE_MS           2000 /* A longer gap between ticks was this node's own, and counts against no lease. */
-#define OWN_TOKEN          ((uint64_t)3 << 62)
 
 struct arbiter_session {
     struct replica_slot slot;
@@ -243,7 +243,7 @@ static int start_commit(struct lock_arbiter *arbiter, struct replica_op_list *op
         rv = replica_op_list_finish(ops);
     if (rv == 0)
         rv = replica_condition_add(&conditions, &unchanged);
-    arbiter->commit = OWN_TOKEN | ++locks->commits_n;
+    arbiter->commit = OWN_TOKEN(OWN_TOKEN_LOCKS, ++locks->commits_n);
     arbiter->commit_at_ms = arbiter_now(arbiter) + LOCK_RENEW_MS;
     arbiter->wants_office = false;
     if (rv == 0)
@@ -268,25 +268,20 @@ static int commit_changes(struct lock_arbiter *arbiter)
     return rv;
 }
 
+static void take_answer(void *context, struct gossip_answer answer, struct gossip_update *update)
+{
+    struct gossip_locks *locks = context;
+    REPLICA_LIST_EACH (struct lock_arbiter, arbiter, &locks->arbiters, link)
+        if (answer.final && arbiter->commit == answer.token) {
+            arbiter->commit = arbiter->tick_at_ms = 0;
+            update->again = true;
+        }
+}
+
 void lock_arbiter_take_answers(struct gossip_locks *locks)
 {
-    struct gossip_update *update = locks->running->update;
-    size_t kept = 0;
-    if (locks->commits_n == 0)
-        return;
-    for (size_t i = 0; i < update->answers_n; i++) {
-        const struct gossip_answer *answer = &update->answers[i];
-        if (answer->token < OWN_TOKEN)
-            update->answers[kept++] = *answer;
-        else if (answer->final)
-            REPLICA_LIST_EACH (struct lock_arbiter, arbiter, &locks->arbiters, link) {
-                if (arbiter->commit != answer->token)
-                    continue;
-                arbiter->commit = arbiter->tick_at_ms = 0;
-                update->again = true;
-            }
-    }
-    update->answers_n = kept;
+    if (locks->commits_n > 0)
+        own_token_take_answers(locks->running->update, 0, OWN_TOKEN_LOCKS, take_answer, locks);
 }
 
 /* Steps */

@@ -12,6 +12,7 @@
  *   (quorum_tag.c). */
 #include "volume/quorum/quorum_proposals.h"
 
+#include "gossip/older.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
@@ -115,7 +116,7 @@ static bool guards_tag(const struct scan *scan, const struct kept *kept)
 {
     struct replica_id older;
     return kept->tag.action == REPLICA_TAG_CREATE && !kept->has_conditions &&
-           quorum_sequencer_find_older(scan->quorum, scan->volume, &older);
+           gossip_older_find(scan->quorum->control, scan->volume, &older);
 }
 
 /* A voter that lags may not know that the commit has happened. */

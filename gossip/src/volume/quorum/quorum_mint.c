@@ -5,6 +5,7 @@
  * mean one commit. */
 #include "volume/quorum/quorum_proposals.h"
 
+#include "gossip/older.h"
 #include "replica/error.h"
 
 #include "gossip/scope.h"
@@ -244,7 +245,7 @@ static int mint(struct gossip_quorum *quorum, struct attached_volume *attached,
     if (rv == 0 && proposal.conditions_size > 0)
         rv = REPLICA_E_REFUSED;
     else if (rv == 0 && proposal.tag.action == REPLICA_TAG_CREATE &&
-             !quorum_sequencer_find_older(quorum, volume, &older) && !REPLICA_MUTANT(TAG_BESIDE_SEQUENCER))
+             !gossip_older_find(quorum->control, volume, &older) && !REPLICA_MUTANT(TAG_BESIDE_SEQUENCER))
         quorum_sequencer_forward(quorum, attached, configuration, writer, asked, update);
     else if (rv == 0)
         rv = quorum_mint_proposal(quorum, attached, configuration, &record, &proposal, asked->hlc, false,

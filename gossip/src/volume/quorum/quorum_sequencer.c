@@ -15,6 +15,7 @@
 #include "volume/quorum/quorum_sequencer.h"
 
 #include "cluster/control/control.h"
+#include "gossip/older.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -72,23 +73,6 @@ struct attempt {
     struct replica_buffer record;
     struct replica_delta proposal;
 };
-
-bool quorum_sequencer_find_older(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                                 struct replica_id *ret_store)
-{
-    const struct gossip_configuration *sets[] = {&volume->configuration,
-                                                 gossip_control_members(quorum->control)};
-    for (size_t k = 0; k < sizeof sets / sizeof sets[0]; k++) {
-        struct gossip_seats seats;
-        gossip_configuration_seats(sets[k], &seats);
-        for (size_t i = 0; i < seats.n; i++)
-            if (control_feature_is_lacking(quorum->control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES)) {
-                *ret_store = seats.stores[i];
-                return true;
-            }
-    }
-    return false;
-}
 
 /* Tables */
 
@@ -548,7 +532,7 @@ static void claim(const struct gossip_quorum *quorum, const struct attached_volu
 {
     struct replica_id older;
     if (configuration->phase == GOSSIP_PHASE_JOINT || configuration->phase == GOSSIP_PHASE_SEALED ||
-        quorum_sequencer_find_older(quorum, gossip_control_volume(quorum->control, &attached->id), &older))
+        gossip_older_find(quorum->control, gossip_control_volume(quorum->control, &attached->id), &older))
         return;
     const struct gossip_report report = {.volume = attached->id,
                                          .epoch = configuration->epoch,

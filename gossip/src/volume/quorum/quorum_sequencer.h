@@ -4,10 +4,6 @@
 
 #include "volume/quorum/quorum_voter.h"
 
-/* Finds a seat or a member of the control log that is known to be too old for conditional commits. */
-bool quorum_sequencer_find_older(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                                 struct replica_id *ret_store);
-
 int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                              struct replica_pack_reader *reader, struct attached_volume *attached,
                              const struct gossip_volume *volume, struct gossip_update *update);

@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/rewind.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -163,11 +164,6 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
     return commit->proposal.failed ? REPLICA_E_NOMEM : 0;
 }
 
-static bool is_shared(const struct replica_view *view)
-{
-    return view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_SHARED;
-}
-
 static int propose(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                    struct gossip_update *update)
 {
@@ -270,7 +266,7 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
     if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) &&
-        (commit->role != COMMIT_PLAIN || commit->conditions.size > 0 || is_shared(view)))
+        (commit->role != COMMIT_PLAIN || commit->conditions.size > 0 || replica_view_shared_is_enabled(view)))
         rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, update);
     else if (commit->ops.size > REPLICA_OPS_SIZE_MAX)
         rv = begin_parts(quorum, commit, view, update);
@@ -285,7 +281,7 @@ static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, 
                            const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     int rv = 0;
-    if (is_shared(view)) {
+    if (replica_view_shared_is_enabled(view)) {
         replica_buffer_clear(&commit->conditions);
         rv = quorum->add_conditions(quorum->add_conditions_context, view, &commit->ops, &commit->conditions);
     }

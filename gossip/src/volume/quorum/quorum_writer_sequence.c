@@ -7,6 +7,7 @@
  *
  * The hlc that the writer journals is only a *ticket*: the sequencer chooses the stamp. Tickets only rise, and so do
  * epochs. A refusal counts only for the latest of both, because an earlier one says nothing about later requests. */
+#include "gossip/older.h"
 #include "volume/quorum/quorum_sequencer.h"
 #include "volume/quorum/quorum_writer.h"
 
@@ -34,7 +35,7 @@ int quorum_writer_sequence_propose(const struct gossip_quorum *quorum, struct co
     struct replica_id older;
     int rv = 0;
     if (proposal->tag.action == REPLICA_TAG_CREATE && commit->conditions.size == 0 && volume != NULL &&
-        !quorum_sequencer_find_older(quorum, volume, &older) && !REPLICA_MUTANT(TAG_WITHOUT_CONDITION)) {
+        !gossip_older_find(quorum->control, volume, &older) && !REPLICA_MUTANT(TAG_WITHOUT_CONDITION)) {
         const struct replica_tag_path path = replica_tag_pointer_path(proposal->tag.name);
         rv = replica_condition_add(&commit->conditions,
                                    &(struct replica_condition){.kind = REPLICA_CONDITION_ABSENT,
@@ -51,7 +52,7 @@ bool quorum_writer_sequence_is_refused(const struct gossip_quorum *quorum, const
     char name[GOSSIP_NAME_MAX + 1];
     struct replica_id older;
     if (commit->conditions.size == 0 || !replica_stamp_is_zero(&commit->stamp) ||
-        !quorum_sequencer_find_older(quorum, volume, &older))
+        !gossip_older_find(quorum->control, volume, &older))
         return false;
     gossip_member_name(quorum->member, &older, name);
     snprintf(ret_reason, size,

@@ -5,15 +5,14 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
+#include "runtime/own_token.h"
 #include "volume/quorum/quorum_writer.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Marks the tokens of this module's own requests. Those of the shell are counters, and the module bucket has bit 62. */
-#define OWN_TOKEN_BIT 61
-#define REASON_MAX    (REPLICA_PATH_MAX + 2048)
+#define REASON_MAX (REPLICA_PATH_MAX + 2048)
 
 void shared_init(struct gossip_shared *shared, struct gossip_quorum *quorum, const struct view_edits *edits,
                  const struct gossip_running *running)
@@ -109,11 +108,6 @@ void shared_fail(struct gossip_shared *shared, int code, const char *reason)
     }
 }
 
-static bool is_shared(const struct replica_view *view)
-{
-    return view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_SHARED;
-}
-
 int shared_start(struct gossip_shared *shared)
 {
     for (size_t i = 0; i < replica_view_table_count(shared->quorum->views); i++) {
@@ -140,7 +134,8 @@ int shared_set_fence(struct gossip_shared *shared, const struct replica_id *view
 
 bool shared_takes(const struct gossip_shared *shared, const struct gossip_peer_request *request)
 {
-    return !request->stays && is_shared(replica_view_find(shared->quorum->views, &request->view));
+    return !request->stays &&
+           replica_view_shared_is_enabled(replica_view_find(shared->quorum->views, &request->view));
 }
 
 static int check_request(const struct replica_view *view, const struct gossip_peer_request *request,
@@ -150,7 +145,8 @@ static int check_request(const struct replica_view *view, const struct gossip_pe
     if (view == NULL)
         return REPLICA_E_NOTFOUND;
     *ret_reason = "the view is not shared, or the path is invalid";
-    if (!is_shared(view) || !replica_path_is_canonical(request->path.text, request->path.size))
+    if (!replica_view_shared_is_enabled(view) ||
+        !replica_path_is_canonical(request->path.text, request->path.size))
         return REPLICA_E_INVALID;
     *ret_reason = "the view is read-only";
     if (kind != GOSSIP_PEER_REFRESH && replica_view_info(view)->options.flags & REPLICA_VIEW_READ_ONLY)
@@ -236,7 +232,7 @@ int shared_ask(struct shared_view *state, struct gossip_quorum_event *event, str
 {
     struct gossip_shared *shared = state->shared;
     assert(answer->token == 0);
-    event->token = answer->token = (uint64_t)1 << OWN_TOKEN_BIT | ++shared->tokens;
+    event->token = answer->token = OWN_TOKEN(OWN_TOKEN_SHARED, ++shared->tokens);
     event->time = shared->running->time;
     event->batch = shared->running->batch;
     event->view = state->id;
@@ -249,16 +245,11 @@ void shared_forget_answer(struct shared_answer *answer)
     *answer = (struct shared_answer){0};
 }
 
-static bool is_own(const struct gossip_answer *answer)
-{
-    return answer->token >> OWN_TOKEN_BIT == 1;
-}
-
 bool shared_has_answers(const struct gossip_shared *shared)
 {
     const struct gossip_update *update = shared->running->update;
     for (size_t i = 0; shared->tokens > 0 && i < update->answers_n; i++)
-        if (is_own(&update->answers[i]))
+        if (own_token_is_of(update->answers[i].token, OWN_TOKEN_SHARED))
             return true;
     return false;
 }
@@ -274,9 +265,9 @@ static void pass_progress(struct shared_view *state, const struct replica_buffer
                 gossip_update_progress(state->shared->running->update, call->token, payload);
 }
 
-static void take_answer(struct gossip_shared *shared, struct gossip_answer answer)
+static void take_answer(void *context, struct gossip_answer answer, struct gossip_update *update)
 {
-    struct gossip_update *update = shared->running->update;
+    struct gossip_shared *shared = context;
     REPLICA_LIST_EACH (struct shared_view, state, &shared->views, link) {
         struct shared_answer *own = state->commit.token == answer.token ? &state->commit : &state->reload;
         if (own->token != answer.token)
@@ -291,19 +282,6 @@ static void take_answer(struct gossip_shared *shared, struct gossip_answer answe
         if (!answer.final)
             pass_progress(state, &own->payload);
     }
-}
-
-static void take_answers(struct gossip_shared *shared)
-{
-    struct gossip_update *update = shared->running->update;
-    size_t kept = 0;
-    for (size_t i = 0; i < update->answers_n; i++) {
-        if (is_own(&update->answers[i]))
-            take_answer(shared, update->answers[i]);
-        else
-            update->answers[kept++] = update->answers[i];
-    }
-    update->answers_n = kept;
 }
 
 /* Time */
@@ -364,7 +342,7 @@ int shared_step(struct gossip_shared *shared)
 {
     int rv = 0;
     if (shared->tokens > 0)
-        take_answers(shared);
+        own_token_take_answers(shared->running->update, 0, OWN_TOKEN_SHARED, take_answer, shared);
     REPLICA_LIST_EACH (struct shared_view, state, &shared->views, link) {
         state->view = replica_view_find(shared->quorum->views, &state->id);
         if (state->view == NULL)

@@ -4,6 +4,7 @@
 
 #include "gossip/control.h"
 #include "gossip/member.h"
+#include "gossip/older.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/view_shared.h"
@@ -17,28 +18,16 @@
 
 /* Beginning */
 
-static bool find_older(const struct gossip_peer *peer, const struct gossip_configuration *configuration,
-                       char ret_name[GOSSIP_NAME_MAX + 1])
-{
-    struct gossip_member_record record;
-    struct gossip_seats seats;
-    gossip_configuration_seats(configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (gossip_member_find(gossip_peer_member(peer), &seats.stores[i], &record) &&
-            !(record.features & GOSSIP_FEATURE_LIFETIMES)) {
-            gossip_member_name(gossip_peer_member(peer), &seats.stores[i], ret_name);
-            return true;
-        }
-    return false;
-}
-
 bool mount_shared_find_older(const struct node_mount *mount, char ret_name[GOSSIP_NAME_MAX + 1])
 {
     const struct gossip_peer *peer = node_get_peer(mount->node);
     const struct gossip_control *control = gossip_peer_control(peer);
     const struct gossip_volume *volume = gossip_control_volume(control, &mount->origin.volume);
-    return volume != NULL && (find_older(peer, &volume->configuration, ret_name) ||
-                              find_older(peer, gossip_control_members(control), ret_name));
+    struct replica_id older;
+    if (volume == NULL || !gossip_older_find(control, volume, &older))
+        return false;
+    gossip_member_name(gossip_peer_member(peer), &older, ret_name);
+    return true;
 }
 
 /* Each commit checks the voters again. A reader needs nothing new of them, unless it takes locks. */

@@ -115,6 +115,9 @@ class Races(SharedMounts):
             for top in self.tops:
                 self.assertTrue([line for line in found if line.startswith(top.encode())] == lines(top))
 
+    def view_of(self, api):
+        return next(mount["view"] for mount in api.call("mount.list")["mounts"] if mount["path"] == self.a)
+
     def test_a_commit_of_the_whole_mount_merges_open_logs(self):
         """Other files that both nodes have written go to the last writer."""
         for name in "log", "config":
@@ -124,14 +127,34 @@ class Races(SharedMounts):
             os.write(fd, b"a")
         for name in "log", "config":
             write(f"{self.b}/{name}", b"b", "ab")
-        self.cluster[1].cli("commit", self.a)
+        with self.cluster[1].api() as api:  # A child process would close, and thus commit, the files.
+            api.call("view.commit", view=self.view_of(api))
         self.assertIn(read(f"{self.c}/log"), (b"1ba", b"1ab"))
         self.assertIn(read(f"{self.c}/config"), (b"a", b"ab"))
+
+    def test_commits_of_the_whole_mount_lose_no_line_of_busy_logs(self):
+        write(f"{self.a}/log", b"")
+        counts = {b"a": 0, b"b": 0}
+
+        def logger(top, letter, pause):
+            def run(stop):
+                with open(f"{top}/log", "ab", buffering=0) as file:
+                    while not stop.is_set():
+                        counts[letter] += file.write(letter)
+                        pause(file, stop)
+            return run
+
+        with self.cluster[1].api() as api, Threads(logger(self.a, b"a", lambda file, stop: stop.wait(0.001)),
+                                                   logger(self.b, b"b", lambda file, stop: (os.fsync(file), stop.wait(0.02)))):
+            for _ in range(scale(12, 100)):
+                api.call("view.commit", view=self.view_of(api))
+        found = read(f"{self.c}/log")
+        self.assertEqual({letter: found.count(letter) for letter in counts}, counts)
 
     def test_a_commit_of_the_whole_mount_takes_what_the_api_has_written(self):
         write(f"{self.a}/f", b"1")
         with self.cluster[1].api() as api:
-            view = next(mount["view"] for mount in api.call("mount.list")["mounts"] if mount["path"] == self.a)
+            view = self.view_of(api)
             held = self.open(f"{self.a}/open", os.O_CREAT | os.O_WRONLY)
             os.write(held, b"x")
             api.call("fs.copy", view=view, **{"from": "open", "to": "f"})
@@ -145,7 +168,8 @@ class Races(SharedMounts):
         write(f"{self.b}/log", b"1")
         os.write(self.open(f"{top}/log", os.O_WRONLY | os.O_APPEND), b"a")
         write(f"{self.b}/log", b"b", "ab")
-        self.cluster[1].cli("umount", top)
+        with self.cluster[1].api() as api:
+            api.call("mount.remove", path=top)
         self.assertIn(read(f"{self.c}/log"), (b"1ba", b"1ab"))
 
     def test_a_large_append_merges_into_a_large_file(self):

@@ -117,10 +117,15 @@ static bool has_inode(const struct rest *rest, struct replica_view *view, struct
 }
 
 /* Finds files that were written through the API, or by an earlier mount. */
-static int visit_dirty(void *context, struct replica_path path)
+static int visit_dirty(void *context, const struct replica_target_name *name)
 {
     struct rest *rest = context;
     struct replica_view *view = replica_view_find(mounts_views(rest->mounts), &rest->view);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path = name->path;
+    if (name->target == REPLICA_TARGET_OBJECT &&
+        replica_view_links_find(view, &name->object, text, &path) != 0)
+        return 0;
     const int rv = replica_view_select_base(view, path, NULL);
     return (rv == 0 || rv == REPLICA_E_BUSY) && !has_inode(rest, view, path) ? begin_part(rest, NULL, path)
                                                                              : 0;
@@ -132,7 +137,9 @@ static int begin_parts(struct rest *rest, struct replica_view *view)
     struct replica_path path;
     int rv = mount_shared_files_hold(rest->mount, &rest->files);
     if (rv == 0 && replica_view_info(view)->dirty > 0)
-        rv = replica_view_shared_each_dirty(view, visit_dirty, rest);
+        rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, visit_dirty, rest);
+    if (rv == 0 && replica_view_info(view)->dirty > 0)
+        rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, visit_dirty, rest);
     for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
         if (locate(rest, rest->files.inodes[i], text, &path))
             rv = begin_part(rest, rest->files.inodes[i], path);

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from remora import READY_S, Cluster, free_ports, full, scale, wait_for
 from restarts import Service, needs_resend
-from shared_mounts import SharedMounts, errno_of, read, write
+from shared_mounts import SharedMounts, at_once, errno_of, read, write
 from test_mount import FUSE, mounted
 
 PROGRAMS = os.path.join(os.path.dirname(__file__), "lock_programs.py")
@@ -93,6 +93,37 @@ class Semantics(LockingMounts):
         lock_range(c, fcntl.F_WRLCK, 15, 5)
         self.assertEqual([conflict(b, fcntl.F_RDLCK, start, 1) for start in (14, 15, 20)],
                          [(fcntl.F_WRLCK, 10, 5), (fcntl.F_WRLCK, 15, 5), (fcntl.F_WRLCK, 20, 10)])
+
+    def test_writes_under_disjoint_ranges_are_merged(self):
+        for size in 8, 5 << 20:
+            with self.subTest(size=size):
+                expected = bytearray(os.urandom(size))
+                fds, third = self.open_all(expected), size // 2
+                for i, fd in enumerate(fds):  # The last range extends the file.
+                    fcntl.lockf(fd, EX, third, i * third)
+                for i, fd in enumerate(fds):
+                    for offset in i * third + 1, (i + 1) * third - 1:
+                        os.pwrite(fd, b"ABC"[i:i + 1], offset)
+                        expected = expected.ljust(offset, b"\0")
+                        expected[offset:offset + 1] = b"ABC"[i:i + 1]
+                for fd in fds:
+                    fcntl.lockf(fd, UN)
+                self.assertTrue(read(f"{self.a}/f") == expected)
+
+    def test_counters_in_disjoint_ranges_lose_no_increment(self):
+        """Two threads share each mount, and all take turns at three counters."""
+        rounds = scale(6, 42)
+
+        def count(number):
+            fd = self.open(f"{self.tops[number % 3]}/f", os.O_RDWR)
+            for offset in [(number // 2 + i) % 3 * 4096 for i in range(rounds)]:
+                lock_range(fd, fcntl.F_WRLCK, offset, 1, fcntl.F_OFD_SETLKW)
+                os.pwrite(fd, bytes([os.pread(fd, 1, offset)[0] + 1]), offset)
+                lock_range(fd, fcntl.F_UNLCK, offset, 1)
+
+        write(f"{self.a}/f", bytes(3 * 4096))
+        at_once(count, range(6))
+        self.assertEqual(list(read(f"{self.a}/f")[::4096]), [2 * rounds] * 3)
 
     def test_any_close_ends_the_fcntl_locks_of_a_process(self):
         a, b, _ = self.open_all()

@@ -25,10 +25,25 @@
 
 #define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
 
+static bool is_range(const struct mount_change *change)
+{
+    return change->is_write && !change->appends && !change->is_writeback;
+}
+
+static int begin_shared_write(const struct mount_change *change)
+{
+    if (is_range(change))
+        return mount_shared_files_begin_range(change->mount, change->inode, change->offset, change->n);
+    return mount_shared_files_begin_write(change->mount, change->inode,
+                                          change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
+}
+
 /* Before the kernel gets its reply. */
 static void reply_to(struct mount_change *change, int code)
 {
-    if (change->mount->options.shared)
+    if (change->mount->options.shared && is_range(change))
+        mount_shared_files_end_range(change->mount, change->inode, change->offset, change->n);
+    else if (change->mount->options.shared)
         mount_shared_files_end_write(change->mount, change->inode);
     if (code == 0) {
         mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
@@ -197,9 +212,7 @@ void mount_draft_change(const struct mount_change *change)
     assert(now.act != NULL && now.done != NULL);
     if (now.req != NULL && !now.is_writeback)
         mount_writers_note(&now.mount->writers, fuse_req_ctx(now.req)->uid);
-    if (now.mount->options.shared &&
-        mount_shared_files_begin_write(now.mount, now.inode,
-                                       now.appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA) != 0) {
+    if (now.mount->options.shared && begin_shared_write(&now) != 0) {
         now.done(&now, REPLICA_E_NOMEM);
         return;
     }

@@ -25,6 +25,7 @@ struct mount_change {
     /* First the file loses its privileges (edit.h). If they cannot be taken, nothing is done: whoever hears of an
      * error may rely on what the file was. */
     bool takes_privileges;
+    bool is_write;     /* FUSE_WRITE */
     bool is_writeback; /* of a mapping: no program waits for the result */
     bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
     bool is_moved;     /* … and the kernel had expected another offset */

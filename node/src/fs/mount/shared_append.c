@@ -3,11 +3,14 @@
  *
  *   begin ──▸ their version gets an unnamed draft ──▸ a worker copies the tail ──▸ an edit copies the rest, and names the draft
  *
- * Programs go on appending until the edit, which replaces our change in one step. A failure or a crash before that loses nothing. */
+ * Programs go on appending until the edit, which replaces our change in one step. A failure or a crash before that loses nothing.
+ *
+ * Ranges that were written under locks are merged in the same way, but they keep their offsets. */
 #include "fs/files/file_source.h"
 #include "fs/mount/handles.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/tracker.h"
 
@@ -29,7 +32,9 @@ struct merge {
     struct node_file *merged;  /* NULL: the tail is empty. */
     struct replica_entry base; /* replica_view_select_base */
     struct replica_version theirs;
-    uint64_t copied; /* bytes of the tail */
+    uint64_t copied;                   /* bytes of the tail */
+    struct mount_shared_ranges ranges; /* None: there is a tail instead. */
+    size_t ranges_copied, range_begun;
     int code;
     struct replica_path path;
     char text[REPLICA_PATH_MAX + 1];
@@ -43,6 +48,7 @@ static void end_merge(struct merge *merge, int code)
     if (merge->ours != NULL)
         mount_file_close(waiter->mount, waiter->inode, false);
     replica_version_close(&merge->theirs);
+    free(merge->ranges.items);
     free(merge);
     waiter->done(waiter, code);
 }
@@ -88,6 +94,44 @@ static int copy_tail(struct merge *merge)
     }
     free(buffer);
     return rv;
+}
+
+/* Continues at the range that has failed. A write that has not been made yet may lie beyond the end of our file. */
+static int copy_ranges(struct merge *merge)
+{
+    char *buffer = malloc(BUFFER_SIZE);
+    int rv = buffer == NULL ? REPLICA_E_NOMEM : 0;
+    while (rv == 0 && merge->ranges_copied < merge->ranges.n) {
+        const struct mount_shared_range *range = &merge->ranges.items[merge->ranges_copied];
+        size_t n = 1;
+        for (uint64_t at = range->offset; rv == 0 && n > 0 && at < range->end; at += n) {
+            rv = node_file_read(merge->ours, buffer,
+                                range->end - at < BUFFER_SIZE ? (size_t)(range->end - at) : BUFFER_SIZE, at,
+                                &n);
+            if (rv == 0 && n > 0)
+                rv = node_file_write(merge->merged, buffer, n, at);
+        }
+        merge->ranges_copied += rv == 0;
+    }
+    free(buffer);
+    return rv;
+}
+
+/* Our file is paused. Errors: AGAIN (it has had a write of another kind). */
+static int copy_rest(struct merge *merge)
+{
+    const uint64_t changes = merge->ranges.changes;
+    bool was_writing = false;
+    if (merge->ranges.n == 0)
+        return copy_tail(merge);
+    for (size_t i = 0; i < merge->ranges.n; i++)
+        was_writing |= merge->ranges.items[i].state == RANGE_WRITING;
+    const int rv = mount_shared_files_copy_ranges(merge->waiter->mount, merge->waiter->inode, &merge->ranges);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? REPLICA_E_AGAIN : rv;
+    if (was_writing || merge->ranges.changes != changes)
+        merge->ranges_copied = 0;
+    return copy_ranges(merge);
 }
 
 /* The edit */
@@ -144,13 +188,13 @@ static int run_edit(void *context, struct replica_view *view, struct replica_kv_
     struct replica_entry base = {0};
     int rv = find_versions(merge, view, &base, &theirs);
     node_file_pause(merge->ours);
-    if (rv == 0 &&
-        (replica_stamp_compare(&theirs.stamp, &merge->theirs.stamp) != 0 || base.size != merge->base.size ||
-         is_overwritten(merge) || (merge->merged == NULL && size_of(merge->ours) != base.size)))
+    if (rv == 0 && (replica_stamp_compare(&theirs.stamp, &merge->theirs.stamp) != 0 ||
+                    base.size != merge->base.size || (merge->ranges.n == 0 && is_overwritten(merge)) ||
+                    (merge->merged == NULL && size_of(merge->ours) != base.size)))
         rv = REPLICA_E_AGAIN;
     if (rv == 0 && merge->merged == NULL)
         rv = replica_view_shared_revert(view, merge->path, log);
-    else if (rv == 0 && (rv = copy_tail(merge)) == 0)
+    else if (rv == 0 && (rv = copy_rest(merge)) == 0)
         rv = name_merged(merge, view, log);
     replica_version_close(&theirs);
     return rv == REPLICA_E_AGAIN ? REPLICA_E_BUSY : rv;
@@ -188,12 +232,27 @@ static void request_edit(struct merge *merge, int code)
 static void run_copy(struct node_job *job)
 {
     struct merge *merge = (struct merge *)job;
-    merge->code = copy_tail(merge);
+    merge->code = merge->ranges.n > 0 ? copy_ranges(merge) : copy_tail(merge);
+}
+
+/* The draft may need bytes of their version before it takes a range. */
+static void begin_range(struct merge *merge)
+{
+    const struct mount_shared_range *range = &merge->ranges.items[merge->ranges_copied];
+    merge->range_begun = merge->ranges_copied;
+    merge->beginning.offset = range->offset;
+    merge->beginning.n = range->end - range->offset;
+    node_file_begin(&merge->beginning);
 }
 
 static void on_copied(struct node_job *job)
 {
-    request_edit((struct merge *)job, ((struct merge *)job)->code);
+    struct merge *merge = (struct merge *)job;
+    if (merge->code == REPLICA_E_AGAIN && merge->ranges_copied > merge->range_begun &&
+        !merge->waiter->mount->mounts->is_stopped)
+        begin_range(merge);
+    else
+        request_edit(merge, merge->code);
 }
 
 static void on_draft(struct node_file_beginning *beginning, int code)
@@ -230,7 +289,10 @@ static int begin_draft(struct merge *merge)
                                                     .timeout_ms = mounts_read_timeout_ms(mount),
                                                     .done = on_draft,
                                                     .context = merge};
-    node_file_begin(&merge->beginning);
+    if (merge->ranges.n > 0)
+        begin_range(merge);
+    else
+        node_file_begin(&merge->beginning);
     return 0;
 }
 
@@ -248,7 +310,9 @@ static int begin_merge(struct merge *merge, struct node_mount *mount, struct mou
     mount_tracker_init(&merge->tracker, mount, inode);
     if (size_of(merge->ours) < merge->base.size)
         return REPLICA_E_MISMATCH;
-    if (size_of(merge->ours) > merge->base.size)
+    if ((rv = mount_shared_files_copy_ranges(mount, inode, &merge->ranges)) == REPLICA_E_NOMEM)
+        return rv;
+    if (merge->ranges.n > 0 || size_of(merge->ours) > merge->base.size)
         return begin_draft(merge);
     request_edit(merge, 0);
     return 0;

@@ -6,6 +6,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -13,6 +14,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
 
@@ -25,6 +27,8 @@ struct mount_unpublished {
     /* Under the lock of inodes */
     uint64_t writes_begun, writes_ended;
     uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
+    struct mount_shared_ranges ranges;
+    bool has_other_writes; /* than those in `ranges` */
     /* Loop only */
     bool is_committing;
     uint64_t writes_taken; /* that had ended when the commit began */
@@ -62,7 +66,9 @@ int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode 
         rv = REPLICA_E_NOMEM;
     if (rv == 0)
         file->writes_begun++;
-    if (rv == 0 && kind == MOUNT_WRITE_DATA && !inode->is_overwritten) {
+    if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_APPEND))
+        file->has_other_writes = true;
+    if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_RANGE) && !inode->is_overwritten) {
         inode->is_overwritten = true;
         mount_inodes_saved_update(&mount->inodes, inode);
     }
@@ -77,6 +83,72 @@ void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *
     inode->unpublished->writes_ended++;
     inode->unpublished->written_ms = node_now_ms();
     pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+static bool is_locked(struct node_mount *mount, const struct mount_inode *inode, uint64_t offset, uint64_t n)
+{
+    bool is_covered = false;
+    if (mount->locks.n == 0 || n == 0)
+        return false;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const uint64_t key = inode->lock_key;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    pthread_mutex_lock(&mount->locks.mutex);
+    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_bucket(&mount->locks, key), link)
+        is_covered |= lock->key == key && !lock->is_flock && lock->type == F_WRLCK && lock->first <= offset &&
+                      lock->last >= offset + n - 1;
+    pthread_mutex_unlock(&mount->locks.mutex);
+    return is_covered;
+}
+
+int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
+                                   uint64_t n)
+{
+    const bool is_covered = is_locked(mount, inode, offset, n);
+    const int rv =
+        mount_shared_files_begin_write(mount, inode, is_covered ? MOUNT_WRITE_RANGE : MOUNT_WRITE_DATA);
+    if (rv != 0 || !is_covered)
+        return rv;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (!mount_shared_ranges_begin_write(&inode->unpublished->ranges, offset, n))
+        inode->unpublished->has_other_writes = true;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return 0;
+}
+
+void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
+                                  uint64_t n)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (!inode->unpublished->has_other_writes)
+        mount_shared_ranges_end_write(&inode->unpublished->ranges, offset, n);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_shared_files_end_write(mount, inode);
+}
+
+/* Lock held. */
+static bool has_only_ranges(const struct mount_unpublished *file)
+{
+    return file != NULL && !file->has_other_writes && file->inode->is_overwritten;
+}
+
+int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
+                                   struct mount_shared_ranges *copy)
+{
+    int rv = REPLICA_E_NOTFOUND;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (has_only_ranges(inode->unpublished)) {
+        const struct mount_shared_ranges *ranges = &inode->unpublished->ranges;
+        struct mount_shared_range *items = calloc(ranges->n + 1, sizeof *items);
+        rv = items == NULL ? REPLICA_E_NOMEM : 0;
+        if (rv == 0 && ranges->n > 0)
+            memcpy(items, ranges->items, ranges->n * sizeof *items);
+        free(copy->items);
+        *copy = (struct mount_shared_ranges){
+            .items = items, .n = rv == 0 ? ranges->n : 0, .changes = ranges->changes};
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return rv;
 }
 
 /* Without memory, a sweep commits the file. */
@@ -97,6 +169,14 @@ static bool only_appends(struct node_mount *mount, const struct mount_inode *ino
     appends = inode->unpublished != NULL && !inode->is_overwritten;
     pthread_mutex_unlock(&mount->inodes.lock);
     return appends;
+}
+
+static bool can_merge(struct mount_unpublished *file)
+{
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    const bool can = !file->inode->is_overwritten || has_only_ranges(file);
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    return can;
 }
 
 /* Other writes hide nothing that will last, because they win when the file is closed. */
@@ -132,6 +212,7 @@ static bool forget_if_clean(struct mount_unpublished *file)
     struct mount_inodes *inodes = &file->mount->inodes;
     bool is_clean;
     pthread_mutex_lock(&inodes->lock);
+    mount_shared_ranges_committed(&file->ranges);
     is_clean = file->writes_begun == file->writes_taken;
     if (is_clean) {
         replica_list_remove(&file->mount->shared.unpublished, &file->link);
@@ -142,6 +223,7 @@ static bool forget_if_clean(struct mount_unpublished *file)
     pthread_mutex_unlock(&inodes->lock);
     if (is_clean) {
         mount_inodes_leave(inodes, file->inode);
+        free(file->ranges.items);
         free(file);
     }
     return is_clean;
@@ -212,7 +294,7 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
                                           .view = mount->origin.view,
                                           .timeout_ms = mounts_read_timeout_ms(mount),
-                                          .appends = may_merge && only_appends(mount, file->inode)};
+                                          .appends = may_merge && can_merge(file)};
     int rv = mount->mounts->is_stopped
                  ? REPLICA_E_CANCELLED
                  : mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
@@ -241,6 +323,7 @@ static void begin_commit(struct mount_unpublished *file)
     file->next_waiters = (struct replica_list){0};
     pthread_mutex_lock(&mount->inodes.lock);
     file->writes_taken = file->writes_ended;
+    mount_shared_ranges_begin_commit(&file->ranges);
     file->since_ms = node_now_ms();
     pthread_mutex_unlock(&mount->inodes.lock);
     mounts_keep(mount);
@@ -360,8 +443,10 @@ void mount_shared_files_tick(struct node_mount *mount)
 
 void mount_shared_files_close(struct node_mount *mount)
 {
-    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link) {
+        free(file->ranges.items);
         free(file);
+    }
 }
 
 /* What other nodes have written */

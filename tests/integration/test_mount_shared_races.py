@@ -172,6 +172,25 @@ class Races(SharedMounts):
             api.call("mount.remove", path=top)
         self.assertIn(read(f"{self.c}/log"), (b"1ba", b"1ab"))
 
+    def test_a_rename_merges_the_open_logs_that_it_moves(self):
+        for directory, source, target, moved in ("d", "d/log", "d/old", "d/old"), ("run.tmp", "run.tmp", "run", "run/log"):
+            os.mkdir(f"{self.a}/{directory}")
+            write(f"{self.a}/{directory}/log", b"0")
+            with open(f"{self.a}/{directory}/log", "ab", buffering=0) as log:
+                log.write(b"a")
+                write(f"{self.b}/{directory}/log", b"b", "ab")
+                os.rename(f"{self.a}/{source}", f"{self.a}/{target}")
+            self.assertIn(read(f"{self.c}/{moved}"), (b"0ba", b"0ab"))
+
+    def test_a_rotation_does_not_copy_the_old_log_into_the_new_one(self):
+        for i in range(4 * ROUNDS):
+            write(f"{self.a}/{i}", b"old\n")
+            with open(f"{self.a}/{i}", "ab", buffering=0) as log:
+                os.rename(f"{self.b}/{i}", f"{self.b}/{i}.1")
+                write(f"{self.b}/{i}", b"fresh\n")
+                log.write(b"new\n")
+            self.assertEqual((read(f"{self.c}/{i}"), read(f"{self.c}/{i}.1")), (b"fresh\nnew\n", b"old\n"))
+
     def test_a_large_append_merges_into_a_large_file(self):
         base, first, second = (os.urandom(n) for n in (2500000, 1000, 3000000))
         write(f"{self.a}/f", base)

@@ -99,8 +99,8 @@ void mount_shared_change_show(struct node_mount *mount);
 /* shared_append.c */
 /* Moves what was appended to the inode's file, or written under locks of ranges, onto the version that another node has committed. Errors: AGAIN (the file has
  * changed meanwhile), MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. The
- * caller keeps the mount and the inode. */
-void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
+ * caller keeps the mount and the inode. base_size is where the appends begin if the view takes the file for a new one. */
+void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode, uint64_t base_size,
                                struct mount_shared_waiter *waiter);
 
 /* shared_files.c */
@@ -125,6 +125,8 @@ int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_
                                    struct mount_shared_ranges *copy);
 /* The view may have an uncommitted version of the file, because it was just created, or was open when the last node ended. */
 void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind);
+/* Whether the file has uncommitted changes, which are all appends or all in locked ranges. */
+bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_inode *inode);
 /* Whether the file's uncommitted appends hide a version that another node has committed. */
 bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode);
 /* Any thread. Whether the file has uncommitted changes. Unless is_urgent, those that a close will commit do not count. */

@@ -9,6 +9,7 @@
 #include "fs/mount/interrupt.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_rest.h"
 
 #include "replica/error.h"
 #include "replica/view_shared.h"
@@ -124,18 +125,36 @@ static void on_changed(void *context, int code, const uint8_t *result, size_t n,
     free(change);
 }
 
-static void start_change(struct mount_wait *wait)
+static void request_change(void *context, int code)
 {
+    struct mount_wait *wait = context;
     struct node_mount *mount = wait->mount;
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_CHANGE,
                                                 .view = mount->origin.view,
                                                 .timeout_ms = mounts_read_timeout_ms(mount),
                                                 .edit = run_change,
                                                 .context = wait};
-    if (mount->mounts->is_stopped)
-        on_changed(wait, REPLICA_E_CANCELLED, NULL, 0, true);
+    if (code != 0 || mount->mounts->is_stopped)
+        on_changed(wait, mount->mounts->is_stopped ? REPLICA_E_CANCELLED : code, NULL, 0, true);
     else
         node_request(mount->node, &request, on_changed, wait);
+}
+
+/* If the commit of a log has an unknown outcome, the rename has still not happened. */
+static void on_logs_committed(void *context, int code)
+{
+    request_change(context, code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code);
+}
+
+static void start_change(struct mount_wait *wait)
+{
+    struct mount_edit *edit = ((struct change *)wait)->edit;
+    struct replica_path source;
+    if (edit->intent == MOUNT_INTENT_RENAME && !wait->mount->mounts->is_stopped &&
+        mount_edit_path(edit, &source) == 0)
+        mount_shared_rest_commit_logs(wait->mount, source, on_logs_committed, wait);
+    else
+        request_change(wait, 0);
 }
 
 void mount_shared_change_begin(struct mount_edit *edit)

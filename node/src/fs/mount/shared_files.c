@@ -11,6 +11,7 @@
 
 #include "replica/error.h"
 #include "replica/view_select.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -35,6 +36,8 @@ struct mount_unpublished {
     struct replica_list waiters, next_waiters;
     char *text;      /* of the path, during a commit */
     unsigned merges; /* for that commit */
+    bool knows_base;
+    uint64_t base_size; /* of the version that was appended to; note_base */
     struct replica_path path;
     struct mount_shared_waiter merge;
 };
@@ -171,11 +174,12 @@ static bool only_appends(struct node_mount *mount, const struct mount_inode *ino
     return appends;
 }
 
-static bool can_merge(struct mount_unpublished *file)
+bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_inode *inode)
 {
-    pthread_mutex_lock(&file->mount->inodes.lock);
-    const bool can = !file->inode->is_overwritten || has_only_ranges(file);
-    pthread_mutex_unlock(&file->mount->inodes.lock);
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool can =
+        inode->unpublished != NULL && (!inode->is_overwritten || has_only_ranges(inode->unpublished));
+    pthread_mutex_unlock(&mount->inodes.lock);
     return can;
 }
 
@@ -265,6 +269,7 @@ static void fail_commit(struct mount_unpublished *file, int code, const uint8_t 
 static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
+    file->knows_base = file->knows_base && code != 0;
     if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
         request_commit(file, code != REPLICA_E_MISMATCH);
     else
@@ -280,10 +285,24 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
         end_commit(file, 0);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
         file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
-        mount_shared_append_merge(file->mount, file->inode, &file->merge);
+        mount_shared_append_merge(file->mount, file->inode, file->base_size, &file->merge);
     } else {
         fail_commit(file, code, result, n);
     }
+}
+
+/* The view forgets the base of a write once it sees that another node has removed the file. */
+static void note_base(struct mount_unpublished *file)
+{
+    struct replica_view *view =
+        replica_view_find(mounts_views(file->mount->mounts), &file->mount->origin.view);
+    struct replica_version version = {0};
+    int rv = view == NULL ? REPLICA_E_CANCELLED : replica_view_select_base(view, file->path, &version.entry);
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_view_shared_lookup_committed(view, file->path, &version);
+    file->knows_base = true;
+    file->base_size = rv == 0 && version.entry.kind == REPLICA_KIND_FILE ? version.entry.size : 0;
+    replica_version_close(&version);
 }
 
 /* If another node has removed the file or its directory, the view has the writes under the last name. If even that is
@@ -294,7 +313,8 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
                                           .view = mount->origin.view,
                                           .timeout_ms = mounts_read_timeout_ms(mount),
-                                          .appends = may_merge && can_merge(file)};
+                                          .appends =
+                                              may_merge && mount_shared_files_can_merge(mount, file->inode)};
     int rv = mount->mounts->is_stopped
                  ? REPLICA_E_CANCELLED
                  : mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
@@ -307,6 +327,8 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
         rv = 0;
     }
     file->path = request.path;
+    if (rv == 0 && request.appends && !file->knows_base && only_appends(mount, file->inode))
+        note_base(file);
     if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
@@ -319,6 +341,8 @@ static void begin_commit(struct mount_unpublished *file)
     assert(!file->is_committing);
     file->is_committing = true;
     file->merges = 0;
+    file->knows_base = false;
+    file->base_size = 0;
     file->waiters = file->next_waiters;
     file->next_waiters = (struct replica_list){0};
     pthread_mutex_lock(&mount->inodes.lock);

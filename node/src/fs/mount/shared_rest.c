@@ -172,3 +172,31 @@ void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_i
                      : mounts->is_stopped ? REPLICA_E_CANCELLED
                                           : begin_part(rest, NULL, (struct replica_path){"", 0}));
 }
+
+void mount_shared_rest_commit_logs(struct node_mount *mount, struct replica_path path,
+                                   void (*done)(void *context, int code), void *context)
+{
+    struct rest *rest = malloc(sizeof *rest);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path own;
+    if (rest == NULL) {
+        done(context, REPLICA_E_NOMEM);
+        return;
+    }
+    *rest = (struct rest){.mounts = mount->mounts,
+                          .view = mount->origin.view,
+                          .mount = mount,
+                          .left = 1,
+                          .done = done,
+                          .context = context};
+    mounts_keep(mount);
+    int rv = mount_shared_files_hold(mount, &rest->files);
+    for (size_t i = 0; rv == 0 && i < rest->files.n; i++) {
+        struct mount_inode *inode = rest->files.inodes[i];
+        if (mount_shared_files_can_merge(mount, inode) && locate(rest, inode, text, &own) &&
+            (replica_path_is_below(own, path) ||
+             (own.size == path.size && memcmp(own.text, path.text, path.size) == 0)))
+            rv = begin_part(rest, inode, own);
+    }
+    count_down(rest, rv);
+}

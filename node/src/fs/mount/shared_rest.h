@@ -11,5 +11,9 @@ struct node_mount *mount_shared_rest_find(const struct node_mounts *mounts, cons
 /* `done` gets the first failure, and may be called before this returns. */
 void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_id *view,
                               void (*done)(void *context, int code), void *context);
+/* A rename commits the files that it moves, and cannot merge them either. This commits the mergeable files at or below the
+ * path beforehand. `done` is as above. */
+void mount_shared_rest_commit_logs(struct node_mount *mount, struct replica_path path,
+                                   void (*done)(void *context, int code), void *context);
 
 #endif

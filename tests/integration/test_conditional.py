@@ -103,6 +103,16 @@ class Conditional(unittest.TestCase):
         self.cache.cli("discard", self.volume, "-y")
         self.assertEqual(self.cache.cli("cat", self.volume, "other").stdout, b"theirs")
 
+    @needs_fuse
+    def test_run_does_not_publish_a_loser(self):
+        place = os.path.join(self.cache.directory, "run")
+        script = 'echo loser >"$1/n"; echo winner | "$0" put -f "$2" - /n --socket "$3"; "$0" commit "$1" --if-unchanged --socket "$3"; echo $?'
+        result = self.cache.cli("run", "-v", f"{self.volume}:{place}:commit=manual", "--", "sh", "-c", script,
+                                os.environ["REMORA"], place, self.volume, self.cache.socket, check=1)
+        self.assertEqual(result.stdout.split()[-1], b"6")
+        self.assertIn(b"conditional commit has failed", result.stderr)
+        self.assertEqual(self.cache.cli("cat", self.volume, "n").stdout, b"winner\n")
+
     def test_one_rival_creates_a_tag_and_one_moves_it(self):
         volume = self.volume
         for node in self.nodes:
@@ -119,6 +129,10 @@ class Conditional(unittest.TestCase):
             self.assertEqual(node.cli("cat", f"{volume}@live", "file").stdout, winner.encode())
         self.assertIn(f"is at by-{winner}, not at first".encode(),
                       self.cache.cli("tag", volume, "live", "--force", "--if-at", "first", check=6).stderr)
+        for spelling in f"@by-{winner}", f"{volume}@by-{winner}":
+            self.cache.cli("tag", f"{volume}@by-{winner}", "live", "--force", "--if-at", spelling)
+        for impossible in "a b", "@", f"other@by-{winner}":
+            self.cache.cli("tag", volume, "live", "--force", "--if-at", impossible, check=2)
         for key in "log_entry", "source":  # The second move finds a commit id as the source.
             self.cache.cli("tag", volume, "live", "--force", "--if-at", sources(self.cache, volume)["live"][key][:8])
         self.cache.cli("tag", volume, "missing", "--force", "--if-at", "first", check=6)

@@ -16,7 +16,8 @@ struct replica_view_group {
     uint64_t ops, bytes;
 };
 
-/* A rank waits on the view. Sets REPLICA_VIEW_FRAGMENT if the view has changes. The next commit that is published clears it. */
+/* A rank waits on the view, or its conditional commit has failed. Sets REPLICA_VIEW_FRAGMENT if the view has changes.
+ * The next commit that is published clears it. */
 void replica_view_group_wait(struct replica_view *view, struct replica_kv_batch *log);
 /* Records a published group, whose field `published` is ignored. Errors: CORRUPT, IO, NOMEM. */
 int replica_view_group_record(struct replica_view *view, struct replica_view_group group,

@@ -37,7 +37,8 @@ int mount_shared_check(struct node_mount *mount)
     char name[GOSSIP_NAME_MAX + 1];
     if (lent != NULL && replica_view_info(lent)->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT))
         snprintf(mount->message, sizeof mount->message,
-                 "%s: the view is held, or has the rest of a failed group commit, which a shared mount would "
+                 "%s: the view is held, or has the rest of a failed group or conditional commit, which a "
+                 "shared mount would "
                  "publish; commit or discard its changes first",
                  mount->path);
     else if (!mount->options.read_only && mount_shared_find_older(mount, name))

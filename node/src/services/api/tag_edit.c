@@ -44,7 +44,7 @@ struct tagging {
     struct api_call *call;
     char name[REPLICA_TAG_NAME_MAX + 1];
     char source_name[REPLICA_TAG_NAME_MAX + 1]; /* the X of a VOL@X with the tagged tree; empty: unknown */
-    char if_at[REPLICA_TAG_NAME_MAX + 1];       /* tag.move: where the tag must be; otherwise empty */
+    char if_at[VERSION_WORD_MAX + 1];           /* tag.move: where the tag must be; otherwise empty */
     struct replica_stamp pointer;               /* tag.move: the version of the pointer that is there */
     struct tag_view base, source;               /* The source is open only for a version. */
     struct replica_tag_edit_options options;
@@ -364,6 +364,27 @@ static bool abbreviates(const char *word, const char *id)
            strspn(id, "0123456789abcdef") == strlen(id) && strncmp(word, id, strlen(word)) == 0;
 }
 
+/* Reduces "@X" and "VOL@X", as listings show them, to X. No tag can ever be at a malformed X, so that is not a lost race.
+ * Returns 0, or answers the call. */
+static int read_position(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    const char *at = strchr(tagging->if_at, '@');
+    const size_t volume_n = at == NULL ? 0 : (size_t)(at - tagging->if_at);
+    char text[2 * VERSION_WORD_MAX + 2], message[VERSION_WORD_MESSAGE_MAX];
+    struct version_word word;
+    if (volume_n > 0 &&
+        (strlen(call->volume_name) != volume_n || memcmp(call->volume_name, tagging->if_at, volume_n) != 0))
+        return api_call_fail(call, REPLICA_E_INVALID, "%s is not a version of the volume %s", tagging->if_at,
+                             call->volume_name);
+    if (at != NULL)
+        memmove(tagging->if_at, at + 1, strlen(at));
+    snprintf(text, sizeof text, "%s@%s", call->volume_name, tagging->if_at);
+    return version_word_parse(text, strlen(text), &word, message) == 0
+               ? 0
+               : api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+}
+
 /* A tag is at its source, and at the commit that has set it. The condition of the commit keeps that true. */
 static void check_position(struct api_call *call)
 {
@@ -492,6 +513,8 @@ static int read_tagging(struct api_call *call, struct tagging *tagging)
     if (moves && tagging->if_at[0] == '\0')
         return api_call_fail(call, REPLICA_E_INVALID,
                              "the version at which the tag must be is empty; give its source");
+    if (moves && read_position(call) != 0)
+        return REPLICA_E_INVALID;
     memcpy(tagging->name, name, n);
     tagging->action = force || moves ? REPLICA_TAG_MOVE
                       : creates      ? REPLICA_TAG_CREATE

@@ -7,6 +7,7 @@
 #include "services/api/fs.h"
 
 #include "replica/condition.h"
+#include "replica/view_group.h"
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
 
@@ -51,12 +52,15 @@ struct committing {
     struct replica_space_wait wait; /* what this call has seen of the free space */
     struct replica_message message;
     struct replica_buffer conditions;
+    int code; /* of a conditional commit that has failed, and its reason */
+    struct replica_buffer reason;
 };
 
 static void free_committing(void *state)
 {
     struct committing *committing = state;
     replica_buffer_close(&committing->conditions);
+    replica_buffer_close(&committing->reason);
     free(committing);
 }
 
@@ -70,11 +74,21 @@ void api_view_commit_tell_settling(struct api_call *call)
     api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
 }
 
+/* The end of `remora run` must not publish a loser's changes without their conditions. */
+static int mark_unpublished(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_group_wait(view, log);
+    return 0;
+}
+
 static void commit_view(struct api_call *call)
 {
     struct committing *committing = call->state;
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = call->view_id, .conditions = &committing->conditions};
+    const struct gossip_peer_request mark = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id, .edit = mark_unpublished};
     bool skip_busy; /* It has no effect: through this socket, every write is whole. */
     API_TASK (call) {
         if (API_PARAMS(call, API_BOOL("skip_busy", &skip_busy)) != 0 ||
@@ -92,7 +106,15 @@ static void commit_view(struct api_call *call)
                 break;
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
-        api_view_commit_reply(call, call->code, call->answer, call->answer_n);
+        if (call->code == 0 || committing->conditions.size == 0) {
+            api_view_commit_reply(call, call->code, call->answer, call->answer_n);
+            return;
+        }
+        committing->code = call->code;
+        if (call->answer_n > 0)
+            (void)replica_buffer_append(&committing->reason, call->answer, call->answer_n);
+        API_AWAIT(call, api_request_await(call, &mark));
+        api_view_commit_reply(call, committing->code, committing->reason.data, committing->reason.size);
     }
 }
 

@@ -344,7 +344,7 @@ static const struct cli_option TAG[] = {
     {'l', "list", CLI_FLAG, NULL, "list the tags (the default without NAME)"},
     {'d', "delete", CLI_FLAG, NULL, "delete the tag"},
     {'f', "force", CLI_FLAG, NULL, "move the tag if it already exists"},
-    {0, "if-at", CLI_TEXT, "X", "with --force: exit with 6 unless the tag's source is still X"},
+    {0, "if-at", CLI_TEXT, "X", "with --force: exit with 6 unless the tag's source or log_entry is still X"},
     {0, "wait", CLI_FLAG, NULL, "wait until all mounts that follow the tag have switched"},
     LOCAL,
     END,

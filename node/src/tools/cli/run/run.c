@@ -262,10 +262,10 @@ static int publish(struct run *run, const struct run_place *place)
     snprintf(what, sizeof what, "%s: published", place->words.volume);
     struct cli_group_state group;
     if (cli_group_state(run->cli, &place->view, &group) && group.is_fragment)
-        return cli_fail(
-            CLI_FAILED,
-            "%s: the program's last group commit has failed, so its changes may be an incomplete checkpoint",
-            place->words.volume);
+        return cli_fail(CLI_FAILED,
+                        "%s: the program's last group commit or conditional commit has failed, so its "
+                        "changes may be an incomplete checkpoint, or overwrite those of another writer",
+                        place->words.volume);
     run->cli->view = place->view;
     return cli_commit(run->cli, what, NULL);
 }

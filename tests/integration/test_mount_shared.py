@@ -126,6 +126,14 @@ class Identity(SharedMounts):
         self.assertEqual(os.listxattr(f"{self.b}/g"), [])
         self.assertNotIn(b"remora.inode", self.cluster[1].cli("stat", self.volume, "g", "--json").stdout)
 
+    def test_chmod_succeeds_for_a_lock_file_that_another_node_has_removed(self):
+        for name, data, error in ("lock", b"", 0), ("data", b"x", errno.ESTALE):
+            write(f"{self.a}/{name}", data)
+            held = self.open(f"{self.a}/{name}", os.O_RDWR)
+            os.unlink(f"{self.b}/{name}")
+            self.assertEqual(errno_of(os.fchmod, held, 0o600), error)
+        self.assertEqual(os.listdir(self.c), [])
+
     def test_a_copy_is_another_file(self):
         write(f"{self.a}/log", b"1")
         os.setxattr(f"{self.a}/log", "user.kept", b"yes")

@@ -100,10 +100,25 @@ static int set_attributes(struct mount_edit *edit, struct replica_entry *entry)
     return rv;
 }
 
+/* Programs open a lock file and then set its mode, while its last holder on another node may remove it. Other files still get
+ * ESTALE, because they may only have been renamed. */
+static bool is_chmod_of_lock_file(struct mount_edit *edit)
+{
+    bool is_empty;
+    pthread_mutex_lock(&edit->mount->inodes.lock);
+    is_empty = edit->inode->found.kind == REPLICA_KIND_FILE && edit->inode->found.size == 0;
+    pthread_mutex_unlock(&edit->mount->inodes.lock);
+    return edit->mount->options.shared && is_empty && edit->flags & FUSE_SET_ATTR_MODE &&
+           !(edit->flags & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID | FUSE_SET_ATTR_MTIME)) &&
+           mount_file_is_open(edit->mount, edit->inode);
+}
+
 static int run_setattr(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
 {
-    if (edit->inode->standing != MOUNT_UNLINKED)
-        return mount_change_entry(edit, view, log, set_attributes);
+    if (edit->inode->standing != MOUNT_UNLINKED) {
+        const int rv = mount_change_entry(edit, view, log, set_attributes);
+        return (rv == REPLICA_E_STALE || rv == REPLICA_E_NOTFOUND) && is_chmod_of_lock_file(edit) ? 0 : rv;
+    }
     /* Only the inode keeps the attributes of an unlinked file, and its draft keeps the time. */
     return edit->flags & FUSE_SET_ATTR_MTIME && mount_file_is_open(edit->mount, edit->inode) ? NEEDS_DRAFT
                                                                                              : 0;

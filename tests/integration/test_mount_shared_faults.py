@@ -1,5 +1,6 @@
 """Shared mounts without a quorum, across restarts of their node, and beside older voters."""
 import errno
+import fcntl
 import os
 import re
 import signal
@@ -9,7 +10,7 @@ import unittest
 
 from remora import READY_S, Cluster, Threads, full, scale, wait_for
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
-from test_mount import FUSE
+from test_mount import FUSE, mounted
 from test_mount_waits import status
 
 OLDER = os.environ.get("REMORA_PREVIOUS") or os.environ.get("REMORA_OLDER")
@@ -191,6 +192,10 @@ class Others(unittest.TestCase):
             cluster[1].cli("volume", "create", "v")
             result = cluster[1].cli("mount", "v", f"{cluster.directory}/top", "--shared", check=2)
             self.assertRegex(result.stderr, rb"node n2 .* upgrade")
+            cluster[1].cli("put", "v", __file__, "/f")
+            with mounted(cluster[1], "v", "--shared", "--read-only") as top, open(f"{top}/f", "rb") as file:
+                self.assertEqual(errno_of(fcntl.flock, file, fcntl.LOCK_SH), errno.ENOLCK)
+            self.assertRegex(cluster[1].tail(), "lock_failed .*node n2 .* upgrade")
 
 
 if __name__ == "__main__":

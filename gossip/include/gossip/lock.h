@@ -20,8 +20,8 @@
 
 #define GOSSIP_LOCK_HELD_MAX 1024  /* locks and requests of one holder; each message lists them all */
 #define GOSSIP_LOCK_LEASE_MS 15000 /* After this silence, a session that is in another's way is revoked. */
-#define GOSSIP_LOCK_TIMEOUT_MS                                                                               \
-    60000 /* for a request without an arbiter: a failover, a lease and a commit fit in */
+/* For a request without an arbiter. A failover, a lease and a commit fit in. */
+#define GOSSIP_LOCK_TIMEOUT_MS 60000
 
 /* Messages of GOSSIP_MODULE_LEASE, after those of gossip/lease.h. */
 enum gossip_lock_message_type { GOSSIP_LOCK_CLAIMS = 3, GOSSIP_LOCK_STATUS = 4 };

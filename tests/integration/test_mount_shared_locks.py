@@ -3,6 +3,7 @@ import contextlib
 import errno
 import fcntl
 import glob
+import mmap
 import os
 import random
 import signal
@@ -124,6 +125,49 @@ class Semantics(LockingMounts):
         write(f"{self.a}/f", bytes(3 * 4096))
         at_once(count, range(6))
         self.assertEqual(list(read(f"{self.a}/f")[::4096]), [2 * rounds] * 3)
+
+    def test_stores_into_locked_pages_are_merged(self):
+        page, rounds = mmap.PAGESIZE, 8
+        fds = self.open_all(bytes(3 * page))
+
+        def count(number):
+            with mmap.mmap(fds[number], 3 * page) as mapping:
+                for _ in range(rounds):
+                    lock_range(fds[number], fcntl.F_WRLCK, number * page, page, fcntl.F_OFD_SETLKW)
+                    mapping[number * page] += 1
+                    lock_range(fds[number], fcntl.F_UNLCK, number * page, page)
+
+        at_once(count, range(3))
+        self.assertEqual(list(read(f"{self.a}/f")[::page]), [rounds] * 3)
+
+    def test_a_change_that_cannot_be_merged_fails_the_release_of_a_range_and_is_kept(self):
+        def store(fd):
+            mapping = self.enterContext(mmap.mmap(fd, 8))
+            mapping[:4] = b"AAAA"
+
+        def shorten(fd):
+            os.pwrite(fd, b"AAAA", 0)
+            os.ftruncate(fd, 7)
+
+        def unlock(fd):
+            lock_range(fd, fcntl.F_UNLCK, 0, 4)
+
+        for name, change, release, kept in ("mapped", store, unlock, b"AAAA...."), ("cut", shorten, os.close, b"AAAA..."):
+            write(f"{self.a}/{name}", b"........")
+            ours, theirs = os.open(f"{self.a}/{name}", os.O_RDWR), self.open(f"{self.b}/{name}", os.O_RDWR)
+            if release is unlock:
+                self.addCleanup(errno_of, os.close, ours)
+            lock_range(ours, fcntl.F_WRLCK, 0, 4)
+            lock_range(theirs, fcntl.F_WRLCK, 4, 4)
+            change(ours)
+            os.pwrite(theirs, b"BBBB", 4)
+            lock_range(theirs, fcntl.F_UNLCK, 4, 4)
+            self.assertEqual(errno_of(release, ours), errno.EIO)
+            wait_for("the file is kept", lambda name=name: glob.glob(f"{self.c}/lost+found-*/{name}"))
+            self.assertEqual([read(path) for path in glob.glob(f"{self.c}/lost+found-*/{name}")], [kept])
+            self.assertEqual(read(f"{self.c}/{name}"), b"....BBBB")
+            wait_for("the mount works again", lambda: errno_of(write, f"{self.a}/probe", b"x") == 0)
+        self.assertIn("lock the whole file", self.logs())
 
     def test_any_close_ends_the_fcntl_locks_of_a_process(self):
         a, b, _ = self.open_all()

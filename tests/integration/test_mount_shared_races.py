@@ -200,6 +200,57 @@ class Races(SharedMounts):
         os.fsync(held)
         self.assertTrue(read(f"{self.c}/f") == os.pread(held, 1 << 23, 0) == base + first + second)
 
+    def test_ranks_write_their_slices_of_one_file_without_locks(self):
+        size = 1200001
+        slices, rest = [os.urandom(size) for _ in self.tops], 5
+        for name, prepare, tail in (("existing", lambda fd: None, rest), ("new", lambda fd: None, 0),
+                                    ("extended", lambda fd: os.ftruncate(fd, 3 * size + rest), rest),
+                                    ("allocated", lambda fd: os.posix_fallocate(fd, 0, 3 * size + rest), rest)):
+            with self.subTest(name):
+                if name == "existing":
+                    write(f"{self.a}/{name}", os.urandom(3 * size) + bytes(rest))
+                fds = [os.open(f"{top}/{name}", os.O_CREAT | os.O_WRONLY) for top in self.tops]
+                for rank, fd in enumerate(fds):
+                    prepare(fd)
+                    os.pwrite(fd, slices[rank], rank * size)
+                at_once(os.close, fds)
+                for top in self.tops:
+                    self.assertTrue(read(f"{top}/{name}") == b"".join(slices) + bytes(tail))
+        self.assertNotRegex(self.logs(), rf"version_lost volume={self.volume} ")
+
+    def test_an_extension_is_merged_with_a_write(self):
+        write(f"{self.a}/f", b"....")
+        extended, written = (self.open(f"{top}/f", os.O_RDWR) for top in (self.a, self.b))
+        os.pwrite(extended, b"A", 0)
+        os.ftruncate(extended, 6)
+        os.pwrite(written, b"B", 2)
+        os.fsync(written)
+        os.fsync(extended)
+        self.assertEqual(read(f"{self.c}/f"), b"A.B.\0\0")
+
+    def test_writes_that_go_on_during_a_merge_are_kept(self):
+        records = 150
+        write(f"{self.a}/f", b"")
+        fds = [self.open(f"{top}/f", os.O_RDWR) for top in self.tops]
+
+        def fill(number):
+            for i in range(records):
+                os.pwrite(fds[number % 3], bytes([number + 1]) * 100, (i * 6 + number) * 100)
+                if i % 15 == 14:
+                    os.fsync(fds[number % 3])
+
+        at_once(fill, range(6))
+        self.assertTrue(read(f"{self.c}/f") == b"".join(bytes([number + 1]) * 100 for number in range(6)) * records)
+
+    def test_a_write_is_not_merged_into_a_file_that_has_replaced_its_own(self):
+        write(f"{self.a}/f", b"old")
+        fd = os.open(f"{self.a}/f", os.O_WRONLY)
+        os.write(fd, b"A")
+        write(f"{self.b}/new", b"NEW")
+        os.rename(f"{self.b}/new", f"{self.b}/f")
+        errno_of(os.close, fd)
+        self.assertIn(read(f"{self.c}/f"), (b"NEW", b"Ald"))
+
     def test_the_last_close_wins_and_the_loss_is_reported(self):
         first, last = (self.open(f"{top}/config", os.O_CREAT | os.O_WRONLY | os.O_TRUNC) for top in (self.a, self.b))
         for fd, data in (first, b"first"), (last, b"last"):

@@ -291,21 +291,27 @@ static void truncated(struct mount_change *change, int code)
 static void begin_truncating(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, int what,
                              const struct stat *status)
 {
-    const struct mount_change change = {.mount = mount,
-                                        .req = req,
-                                        .inode = inode,
-                                        .act = truncate_file,
-                                        .done = truncated,
-                                        .keep = (uint64_t)status->st_size,
-                                        .offset = (uint64_t)status->st_size,
-                                        .what = what & ~(FUSE_SET_ATTR_SIZE | TAKE_PRIVILEGES),
-                                        .status = *status,
-                                        .takes_privileges = what & TAKE_PRIVILEGES};
-    int rv = mount_file_open(mount, inode, false);
-    if (rv != 0)
+    struct mount_change change = {.mount = mount,
+                                  .req = req,
+                                  .inode = inode,
+                                  .act = truncate_file,
+                                  .done = truncated,
+                                  .keep = (uint64_t)status->st_size,
+                                  .offset = (uint64_t)status->st_size,
+                                  .what = what & ~(FUSE_SET_ATTR_SIZE | TAKE_PRIVILEGES),
+                                  .status = *status,
+                                  .takes_privileges = what & TAKE_PRIVILEGES};
+    struct node_file_times times;
+    const int rv = mount_file_open(mount, inode, false);
+    if (rv != 0) {
         fuse_reply_err(req, mount_attributes_errno(rv));
-    else
-        mount_draft_change(&change);
+        return;
+    }
+    if (mount->options.shared && change.offset > 0 && inode->file != NULL) {
+        node_files_look(inode->file, &times);
+        change.only_extends = change.offset >= times.size;
+    }
+    mount_draft_change(&change);
 }
 
 /* Archivers set the times, owner and mode of each file that they write. That rarely needs an edit: the draft keeps the time,

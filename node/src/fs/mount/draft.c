@@ -13,6 +13,8 @@
 #include "fs/mount/life.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_locks.h"
+#include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 
 #include "replica/error.h"
@@ -25,15 +27,33 @@
 
 #define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
 
+/* The kernel writes a mapping back in whole pages, which may have old bytes of another node's range. */
 static bool is_range(const struct mount_change *change)
 {
-    return change->is_write && !change->appends && !change->is_writeback;
+    return change->only_extends ||
+           (change->is_write && !change->appends && (!change->is_writeback || change->is_covered));
 }
 
-static int begin_shared_write(const struct mount_change *change)
+static struct mount_shared_range range_of(const struct mount_change *change)
 {
+    const uint64_t end = change->offset + change->n;
+    return (struct mount_shared_range){.offset = change->only_extends ? end : change->offset, .end = end};
+}
+
+/* Whether such a page has been written over a version that is newer than the page. */
+static bool has_torn(const struct mount_change *change)
+{
+    return change->is_writeback && !change->is_covered &&
+           (change->has_caught_up || change->inode->drops > 0) &&
+           mount_shared_locks_parts_exist(change->mount, change->inode);
+}
+
+static int begin_shared_write(struct mount_change *change)
+{
+    change->is_covered = change->is_writeback && mount_shared_locks_parts_cover(change->mount, change->inode,
+                                                                                change->offset, change->n);
     if (is_range(change))
-        return mount_shared_files_begin_range(change->mount, change->inode, change->offset, change->n);
+        return mount_shared_files_begin_range(change->mount, change->inode, range_of(change));
     return mount_shared_files_begin_write(change->mount, change->inode,
                                           change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
 }
@@ -41,8 +61,10 @@ static int begin_shared_write(const struct mount_change *change)
 /* Before the kernel gets its reply. */
 static void reply_to(struct mount_change *change, int code)
 {
+    if (change->mount->options.shared && code == 0 && has_torn(change))
+        mount_shared_files_tear(change->mount, change->inode);
     if (change->mount->options.shared && is_range(change))
-        mount_shared_files_end_range(change->mount, change->inode, change->offset, change->n);
+        mount_shared_files_end_range(change->mount, change->inode, range_of(change));
     else if (change->mount->options.shared)
         mount_shared_files_end_write(change->mount, change->inode);
     if (code == 0) {
@@ -151,8 +173,10 @@ static void on_begun(struct node_file_beginning *beginning, int code)
 {
     struct mount_change *change = beginning->context;
     if (code == REPLICA_E_STALE && change->mount->options.shared && !is_carried(change) &&
-        mount_shared_files_catch_up(change->mount, change->inode) == 0)
+        mount_shared_files_catch_up(change->mount, change->inode) == 0) {
+        change->has_caught_up = true;
         code = 0; /* The change finds no draft, and asks again. */
+    }
     resume(change, code);
 }
 

@@ -26,6 +26,7 @@ struct mount_change {
      * error may rely on what the file was. */
     bool takes_privileges;
     bool is_write;     /* FUSE_WRITE */
+    bool only_extends; /* The file becomes at least offset + n bytes long, and keeps its data. */
     bool is_writeback; /* of a mapping: no program waits for the result */
     bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
     bool is_moved;     /* … and the kernel had expected another offset */
@@ -42,6 +43,8 @@ struct mount_change {
     struct mount_tracker tracker;
     int attempts, code;
     bool copied;
+    bool is_covered;    /* A writeback lies within exclusive fcntl locks. */
+    bool has_caught_up; /* The file was switched to another node's version on the way. */
 };
 
 /* change is copied. The inode stays held and open until done has returned. */

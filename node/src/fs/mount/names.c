@@ -231,7 +231,7 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
     edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
     if (rv == 0 && edit->mount->options.shared && edit->is_data)
         mount_shared_files_adopt(edit->mount, inode,
-                                 edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_APPEND);
+                                 edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_CREATE);
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
 }
 

@@ -5,7 +5,7 @@
  *   shared_calls.c   the kernel's requests that wait for a refresh or a commit
  *   shared_change.c  changes of names and attributes, which are committed before their reply
  *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
- *   shared_append.c  merging appends, and ranges that were written under locks
+ *   shared_append.c  merging appends, and written ranges
  *   shared_ranges.c  the list of such ranges
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
@@ -29,6 +29,7 @@
 #include <fcntl.h>
 
 struct mount_edit;
+struct mount_shared_range;
 struct mount_shared_ranges;
 
 /* Borrowed until `done`, which may be called before the function that took the waiter returns. code: 0, or of the replica
@@ -97,7 +98,7 @@ void mount_shared_change_stepped(struct node_mount *mount, const struct replica_
 void mount_shared_change_show(struct node_mount *mount);
 
 /* shared_append.c */
-/* Moves what was appended to the inode's file, or written under locks of ranges, onto the version that another node has committed. Errors: AGAIN (the file has
+/* Moves what was appended to the inode's file, or written at offsets, onto the version that another node has committed. Errors: AGAIN (the file has
  * changed meanwhile), MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. The
  * caller keeps the mount and the inode. base_size is where the appends begin if the view takes the file for a new one. */
 void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode, uint64_t base_size,
@@ -107,6 +108,7 @@ void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *ino
 enum mount_write {
     MOUNT_WRITE_DATA,
     MOUNT_WRITE_APPEND,
+    MOUNT_WRITE_CREATE,     /* of an empty file, without O_TRUNC */
     MOUNT_WRITE_RANGE,      /* only by mount_shared_files_begin_range */
     MOUNT_WRITE_ATTRIBUTES, /* They join the uncommitted data of a file that is open for writing. */
 };
@@ -115,11 +117,13 @@ enum mount_write {
 int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode,
                                    enum mount_write kind);
 void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *inode);
-/* Any thread. The same for a write(2) at an offset. It can be merged if an exclusive fcntl lock covers it. */
-int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
-                                   uint64_t n);
-void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
-                                  uint64_t n);
+/* Any thread. The same for a change that touches only that range. */
+int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode,
+                                   struct mount_shared_range range);
+void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode,
+                                  struct mount_shared_range range);
+/* Any thread, during a write. It may have undone what another node wrote under a lock, so the file's commits fail. */
+void mount_shared_files_tear(struct node_mount *mount, struct mount_inode *inode);
 /* Replaces `copy` by the file's ranges. Errors: NOTFOUND (it has other uncommitted writes, or none), NOMEM. */
 int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
                                    struct mount_shared_ranges *copy);

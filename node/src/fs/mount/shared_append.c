@@ -5,7 +5,7 @@
  *
  * Programs go on appending until the edit, which replaces our change in one step. A failure or a crash before that loses nothing.
  *
- * Ranges that were written under locks are merged in the same way, but they keep their offsets. */
+ * Written ranges are merged in the same way, but they keep their offsets. */
 #include "fs/files/file_source.h"
 #include "fs/mount/handles.h"
 #include "fs/mount/opened.h"
@@ -99,21 +99,32 @@ static int copy_tail(struct merge *merge)
     return rv;
 }
 
-/* Continues at the range that has failed. A write that has not been made yet may lie beyond the end of our file. */
-static int copy_ranges(struct merge *merge)
+/* A change that has not been made yet may lie beyond the end of our file. */
+static int copy_range(struct merge *merge, const struct mount_shared_range *range, char *buffer)
+{
+    const uint64_t size = size_of(merge->ours), end = range->end < size ? range->end : size;
+    size_t n = 1;
+    int rv = 0;
+    if (range->offset == range->end && size_of(merge->merged) < end)
+        return node_file_truncate(merge->merged, end);
+    for (uint64_t at = range->offset; rv == 0 && n > 0 && at < end; at += n) {
+        rv = node_file_read(merge->ours, buffer, end - at < BUFFER_SIZE ? (size_t)(end - at) : BUFFER_SIZE,
+                            at, &n);
+        if (rv == 0 && n > 0)
+            rv = node_file_write(merge->merged, buffer, n, at);
+    }
+    return rv;
+}
+
+/* Copies the ranges that may have changed after `since`. It continues at the one that has failed. */
+static int copy_ranges(struct merge *merge, uint64_t since)
 {
     char *buffer = malloc(BUFFER_SIZE);
     int rv = buffer == NULL ? REPLICA_E_NOMEM : 0;
     while (rv == 0 && merge->ranges_copied < merge->ranges.n) {
         const struct mount_shared_range *range = &merge->ranges.items[merge->ranges_copied];
-        size_t n = 1;
-        for (uint64_t at = range->offset; rv == 0 && n > 0 && at < range->end; at += n) {
-            rv = node_file_read(merge->ours, buffer,
-                                range->end - at < BUFFER_SIZE ? (size_t)(range->end - at) : BUFFER_SIZE, at,
-                                &n);
-            if (rv == 0 && n > 0)
-                rv = node_file_write(merge->merged, buffer, n, at);
-        }
+        if (range->changed > since || range->state == RANGE_WRITING)
+            rv = copy_range(merge, range, buffer);
         merge->ranges_copied += rv == 0;
     }
     free(buffer);
@@ -123,18 +134,14 @@ static int copy_ranges(struct merge *merge)
 /* Our file is paused. Errors: AGAIN (it has had a write of another kind). */
 static int copy_rest(struct merge *merge)
 {
-    const uint64_t changes = merge->ranges.changes;
-    bool was_writing = false;
+    const uint64_t since = merge->ranges.changes;
     if (merge->ranges.n == 0)
         return copy_tail(merge);
-    for (size_t i = 0; i < merge->ranges.n; i++)
-        was_writing |= merge->ranges.items[i].state == RANGE_WRITING;
     const int rv = mount_shared_files_copy_ranges(merge->waiter->mount, merge->waiter->inode, &merge->ranges);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? REPLICA_E_AGAIN : rv;
-    if (was_writing || merge->ranges.changes != changes)
-        merge->ranges_copied = 0;
-    return copy_ranges(merge);
+    merge->ranges_copied = 0;
+    return copy_ranges(merge, since);
 }
 
 /* The edit */
@@ -235,7 +242,7 @@ static void request_edit(struct merge *merge, int code)
 static void run_copy(struct node_job *job)
 {
     struct merge *merge = (struct merge *)job;
-    merge->code = merge->ranges.n > 0 ? copy_ranges(merge) : copy_tail(merge);
+    merge->code = merge->ranges.n > 0 ? copy_ranges(merge, 0) : copy_tail(merge);
 }
 
 /* The draft may need bytes of their version before it takes a range. */
@@ -299,6 +306,15 @@ static int begin_draft(struct merge *merge)
     return 0;
 }
 
+/* Whether their version is another file. An empty base may be a file that both sides have created. */
+static bool is_replaced(const struct merge *merge)
+{
+    pthread_mutex_lock(&merge->waiter->mount->inodes.lock);
+    const uint64_t identity = merge->waiter->inode->found.identity;
+    pthread_mutex_unlock(&merge->waiter->mount->inodes.lock);
+    return merge->base.size > 0 && identity != 0 && identity != mount_xattr_identity(&merge->theirs.entry);
+}
+
 static int begin_merge(struct merge *merge, struct node_mount *mount, struct mount_inode *inode)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
@@ -315,6 +331,8 @@ static int begin_merge(struct merge *merge, struct node_mount *mount, struct mou
         return REPLICA_E_MISMATCH;
     if ((rv = mount_shared_files_copy_ranges(mount, inode, &merge->ranges)) == REPLICA_E_NOMEM)
         return rv;
+    if (merge->ranges.n > 0 && is_replaced(merge))
+        return REPLICA_E_MISMATCH;
     if (merge->ranges.n > 0 || size_of(merge->ours) > merge->base.size)
         return begin_draft(merge);
     request_edit(merge, 0);

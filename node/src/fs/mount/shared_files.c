@@ -6,16 +6,17 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_locks.h"
 #include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 
+#include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/view_select.h"
 #include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
 
@@ -30,8 +31,11 @@ struct mount_unpublished {
     uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
     struct mount_shared_ranges ranges;
     bool has_other_writes; /* than those in `ranges` */
+    bool is_torn;          /* mount_shared_files_tear */
     /* Loop only */
     bool is_committing;
+    bool
+        must_merge; /* A part of it was locked, so it may not replace another version, until a commit succeeds. */
     uint64_t writes_taken; /* that had ended when the commit began */
     struct replica_list waiters, next_waiters;
     char *text;      /* of the path, during a commit */
@@ -88,45 +92,43 @@ void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-static bool is_locked(struct node_mount *mount, const struct mount_inode *inode, uint64_t offset, uint64_t n)
+int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode,
+                                   struct mount_shared_range range)
 {
-    bool is_covered = false;
-    if (mount->locks.n == 0 || n == 0)
-        return false;
-    pthread_mutex_lock(&mount->inodes.lock);
-    const uint64_t key = inode->lock_key;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_bucket(&mount->locks, key), link)
-        is_covered |= lock->key == key && !lock->is_flock && lock->type == F_WRLCK && lock->first <= offset &&
-                      lock->last >= offset + n - 1;
-    pthread_mutex_unlock(&mount->locks.mutex);
-    return is_covered;
-}
-
-int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
-                                   uint64_t n)
-{
-    const bool is_covered = is_locked(mount, inode, offset, n);
-    const int rv =
-        mount_shared_files_begin_write(mount, inode, is_covered ? MOUNT_WRITE_RANGE : MOUNT_WRITE_DATA);
-    if (rv != 0 || !is_covered)
+    const int rv = mount_shared_files_begin_write(mount, inode, MOUNT_WRITE_RANGE);
+    if (rv != 0)
         return rv;
     pthread_mutex_lock(&mount->inodes.lock);
-    if (!mount_shared_ranges_begin_write(&inode->unpublished->ranges, offset, n))
-        inode->unpublished->has_other_writes = true;
+    struct mount_unpublished *file = inode->unpublished;
+    if (!file->has_other_writes && !mount_shared_ranges_begin_write(&file->ranges, range))
+        file->has_other_writes = true;
     pthread_mutex_unlock(&mount->inodes.lock);
     return 0;
 }
 
-void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode, uint64_t offset,
-                                  uint64_t n)
+void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode,
+                                  struct mount_shared_range range)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     if (!inode->unpublished->has_other_writes)
-        mount_shared_ranges_end_write(&inode->unpublished->ranges, offset, n);
+        mount_shared_ranges_end_write(&inode->unpublished->ranges, range);
     pthread_mutex_unlock(&mount->inodes.lock);
     mount_shared_files_end_write(mount, inode);
+}
+
+void mount_shared_files_tear(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->unpublished->is_torn = true;
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+static bool is_torn(const struct mount_unpublished *file)
+{
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    const bool torn = file->is_torn;
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    return torn;
 }
 
 /* Lock held. */
@@ -138,18 +140,10 @@ static bool has_only_ranges(const struct mount_unpublished *file)
 int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
                                    struct mount_shared_ranges *copy)
 {
-    int rv = REPLICA_E_NOTFOUND;
     pthread_mutex_lock(&mount->inodes.lock);
-    if (has_only_ranges(inode->unpublished)) {
-        const struct mount_shared_ranges *ranges = &inode->unpublished->ranges;
-        struct mount_shared_range *items = calloc(ranges->n + 1, sizeof *items);
-        rv = items == NULL ? REPLICA_E_NOMEM : 0;
-        if (rv == 0 && ranges->n > 0)
-            memcpy(items, ranges->items, ranges->n * sizeof *items);
-        free(copy->items);
-        *copy = (struct mount_shared_ranges){
-            .items = items, .n = rv == 0 ? ranges->n : 0, .changes = ranges->changes};
-    }
+    const int rv = has_only_ranges(inode->unpublished)
+                       ? mount_shared_ranges_copy(&inode->unpublished->ranges, copy)
+                       : REPLICA_E_NOTFOUND;
     pthread_mutex_unlock(&mount->inodes.lock);
     return rv;
 }
@@ -247,6 +241,7 @@ static void end_commit(struct mount_unpublished *file, int code)
     struct replica_list waiters = file->waiters, next_waiters = file->next_waiters;
     file->waiters = (struct replica_list){0};
     file->is_committing = false;
+    file->must_merge = file->must_merge && code != 0;
     free(file->text);
     file->text = NULL;
     if (code == 0)
@@ -265,12 +260,26 @@ static void fail_commit(struct mount_unpublished *file, int code, const uint8_t 
     end_commit(file, code);
 }
 
-/* If the appends cannot be merged, they win, and the commit reports the other version as lost. */
+/* The release of the lock fails too, and its recovery keeps the file. */
+static void refuse_commit(struct mount_unpublished *file)
+{
+    node_log(NODE_LOG_WARNING, "shared_commit_failed",
+             "path=\"%s\" file=\"%.*s\" error=CONFLICT text=\"another node has changed the file while a part "
+             "of it was "
+             "locked here, and the changes cannot be merged; lock the whole file to truncate it, append to "
+             "it or map it\"",
+             file->mount->path, (int)file->path.size, file->path.text);
+    end_commit(file, REPLICA_E_IO);
+}
+
+/* Writes that cannot be merged win, unless they must merge, and the commit reports the other version as lost. */
 static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
     file->knows_base = file->knows_base && code != 0;
-    if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
+    if (code == REPLICA_E_MISMATCH && file->must_merge)
+        refuse_commit(file);
+    else if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
         request_commit(file, code != REPLICA_E_MISMATCH);
     else
         fail_commit(file, code, NULL, 0);
@@ -283,6 +292,9 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
         return;
     if (code == 0) {
         end_commit(file, 0);
+    } else if (code == REPLICA_E_CONFLICT && file->must_merge &&
+               !mount_shared_files_can_merge(file->mount, file->inode)) {
+        refuse_commit(file);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
         file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
         mount_shared_append_merge(file->mount, file->inode, file->base_size, &file->merge);
@@ -310,11 +322,12 @@ static void note_base(struct mount_unpublished *file)
 static void request_commit(struct mount_unpublished *file, bool may_merge)
 {
     struct node_mount *mount = file->mount;
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
-                                          .view = mount->origin.view,
-                                          .timeout_ms = mounts_read_timeout_ms(mount),
-                                          .appends =
-                                              may_merge && mount_shared_files_can_merge(mount, file->inode)};
+    file->must_merge = file->must_merge || mount_shared_locks_has_part(mount, file->inode);
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_PUBLISH,
+        .view = mount->origin.view,
+        .timeout_ms = mounts_read_timeout_ms(mount),
+        .appends = may_merge && (file->must_merge || mount_shared_files_can_merge(mount, file->inode))};
     int rv = mount->mounts->is_stopped
                  ? REPLICA_E_CANCELLED
                  : mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
@@ -329,7 +342,9 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
     file->path = request.path;
     if (rv == 0 && request.appends && !file->knows_base && only_appends(mount, file->inode))
         note_base(file);
-    if (rv == 0)
+    if (rv == 0 && is_torn(file))
+        refuse_commit(file);
+    else if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
         end_commit(file, rv == REPLICA_E_NOTFOUND /* It was unlinked here. */ ? 0 : rv);

@@ -26,7 +26,9 @@ struct lock_request {
     enum mount_lock_action action;
     struct mount_lock wanted;
     bool is_converting, is_resent;
-    bool is_serving; /* An order is being carried out. */
+    bool had_part;    /* mount_shared_locks_parts_exist, before the request changed the table */
+    bool is_flushing; /* The kernel writes mappings back. The core has no call yet. */
+    bool is_serving;  /* An order is being carried out. */
     struct mount_shared_waiter waiter;
     struct mount_interrupt interrupt;
     struct node_timer *timer;
@@ -103,6 +105,16 @@ static int own_type(struct node_mount *mount, const struct mount_lock *wanted)
             type = held->type;
     pthread_mutex_unlock(&mount->locks.mutex);
     return type;
+}
+
+bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode)
+{
+    if (mount->shared_locks == NULL)
+        return false;
+    bool has_part = mount_shared_locks_parts_exist(mount, inode);
+    REPLICA_LIST_EACH (struct lock_request, request, &mount->shared_locks->requests, link)
+        has_part |= request->inode == inode && request->had_part;
+    return has_part;
 }
 
 static bool is_key_in_use(const struct lock_request *request, uint64_t key)
@@ -225,6 +237,7 @@ static void report_table(struct lock_request *request)
 /* If the lock does not enter the table, the report gives it back. */
 static void set_lock(struct lock_request *request, enum mount_record_kind kind, const struct mount_lock *lock)
 {
+    request->had_part = mount_shared_locks_parts_exist(request->mount, request->inode);
     const int error = change_table(request->mount, kind, lock);
     if (error != 0 && request->req != NULL) {
         fuse_reply_err(request->req, error);
@@ -303,7 +316,7 @@ static void poll_signals(void *context)
         return;
     if (is_waiting && fuse_req_interrupted(request->req) && gossip_lock_cancel(&request->call)) {
         end_request(request, EINTR);
-    } else if (!mount_interrupt_poll(&request->interrupt, request->req)) {
+    } else if (request->is_flushing || !mount_interrupt_poll(&request->interrupt, request->req)) {
         node_loop_timer_set(request->timer, node_now_ms() + POLL_MS);
     } else {
         fuse_reply_err(request->req, EINTR);
@@ -311,6 +324,26 @@ static void poll_signals(void *context)
         if (gossip_lock_cancel(&request->call))
             free_request(request);
     }
+}
+
+static void on_flushed(void *context)
+{
+    struct lock_request *request = context;
+    request->is_serving = request->is_flushing = false;
+    if (replica_list_is_linked(&request->link))
+        set_lock(request, RECORD_LOCK, &request->wanted);
+    else
+        free_request(request);
+}
+
+/* Stores into a mapping can be merged only if they arrive while the table has their lock. */
+static void begin_release(struct lock_request *request)
+{
+    struct node_mount *mount = request->mount;
+    request->is_serving = request->is_flushing = true;
+    if (request->wanted.is_flock || !mount_shared_locks_parts_exist(mount, request->inode) ||
+        !node_mounts_flush(mount->mounts, &mount->origin.view, on_flushed, request))
+        on_flushed(request);
 }
 
 static void begin_change(struct lock_request *request)
@@ -322,7 +355,7 @@ static void begin_change(struct lock_request *request)
     if (request->is_converting)
         set_lock(request, RECORD_LOCK, &unlock);
     else if (type == F_UNLCK || (own == F_WRLCK && type == F_RDLCK))
-        set_lock(request, RECORD_LOCK, &request->wanted);
+        begin_release(request);
     else
         acquire_lock(request);
 }

@@ -6,6 +6,7 @@
  *
  *   shared_locks.c           the kernel's requests
  *   shared_locks_publish.c   the commit that ends an exclusive lock
+ *   shared_locks_parts.c     locks on parts of a file
  *   shared_locks_holder.c    which views are holders
  *   shared_locks_recovery.c  the recovery from a lost session
  *
@@ -53,12 +54,21 @@ void mount_shared_locks_request(struct node_mount *mount, fuse_req_t req, fuse_i
                                 enum mount_lock_action action, const struct mount_lock *lock);
 /* Tells the core what the table has under call->lock.key. Errors: as gossip_lock_hold. */
 int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call *call);
+/* Whether a part of the file is locked exclusively in this mount, or such a lock is being released. Other nodes may then write
+ * to the rest. */
+bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode);
 /* Forgets the requests without a reply, so that the next node gets them again. */
 void mount_shared_locks_abandon(struct node_mount *mount);
 
 /* shared_locks_publish.c */
 /* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */
 void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter);
+
+/* shared_locks_parts.c; any thread. These look at the exclusive fcntl locks in the table. */
+/* Whether one of them leaves a part of the file to others. */
+bool mount_shared_locks_parts_exist(struct node_mount *mount, const struct mount_inode *inode);
+bool mount_shared_locks_parts_cover(struct node_mount *mount, const struct mount_inode *inode,
+                                    uint64_t offset, uint64_t n);
 
 /* shared_locks_holder.c */
 /* Before a mount serves its first request; does nothing unless it is shared. Without memory, its locks fail with ENOLCK. */

@@ -123,6 +123,7 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
                                         .done = answer,
                                         .keep = UINT64_MAX,
                                         .mode = mode,
+                                        .only_extends = mode == 0,
                                         .n = (uint64_t)n,
                                         .offset = (uint64_t)offset,
                                         /* the kernel does not say who may keep them */

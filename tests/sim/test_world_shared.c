@@ -291,6 +291,40 @@ static void a_refresh_shows_nothing_that_a_power_loss_can_take(void **state)
         lose_power_while_refreshing(seed);
 }
 
+/* The close waits for the sequencer's sync of the dot and for that of another voter, but not for a third one. */
+static void a_close_is_durable_after_two_syncs_of_the_voters(void **state)
+{
+    enum { SYNC_MS = 100 };
+    const struct world_disk slow = {.sync = {SYNC_MS, SYNC_MS}};
+    size_t fast_n = 0;
+    (void)state;
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        begin(seed);
+        save(A, "file", "first");
+        write_text(A, "file", "closed");
+        world_run_for(three.world, 1000);
+        struct world_call *call = publish(A, "file");
+        while (replica_view_info(view_of(A))->commit != REPLICA_COMMIT_STAMPED)
+            world_run_for(three.world, 1);
+        for (size_t voter = 0; voter < 3; voter++)
+            world_disk_set(three.world, voter, &slow);
+        const uint64_t began_ms = world_now(three.world);
+        assert_int_equal(await(call), 0);
+        fast_n += world_now(three.world) - began_ms < 3 * SYNC_MS;
+        for (size_t node = 0; node <= A; node++) {
+            world_node_crash(three.world, node, false);
+            world_disk_set(three.world, node, NULL);
+        }
+        for (size_t voter = 0; voter < 3; voter++)
+            world_node_boot(three.world, voter);
+        see(B, "file", "closed");
+        world_node_boot(three.world, A);
+        see(A, "file", "closed");
+        end();
+    }
+    assert_true(fast_n >= 4); /* The others found an unrelated sync in progress. */
+}
+
 /* One winner */
 
 static void race(enum world_change kind, const char *path_format, const char *to_format, int lost_with)
@@ -865,6 +899,7 @@ int main(void)
         cmocka_unit_test(a_refresh_does_not_join_an_earlier_round),
         cmocka_unit_test(an_idle_refresh_takes_one_round_trip_and_writes_nothing),
         cmocka_unit_test(a_refresh_shows_nothing_that_a_power_loss_can_take),
+        cmocka_unit_test(a_close_is_durable_after_two_syncs_of_the_voters),
         cmocka_unit_test(rivals_have_one_winner),
         cmocka_unit_test(a_change_does_not_fail_on_an_old_snapshot),
         cmocka_unit_test(a_loser_does_not_fail_its_batch),

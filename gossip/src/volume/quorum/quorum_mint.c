@@ -18,6 +18,14 @@
 
 #define STAMP_AHEAD_MS ((uint64_t)24 * 3600 * 1000) /* clocks that are wrong by hours are real */
 
+/* A majority has the dot on disk. The answer waits for a sync all the same if its held vector is not durable. A plain commit
+ * always waits, so that its coordinator shows it by the time that it returns. */
+static bool success_needs_sync(const struct attached_volume *attached, const struct waiter *waiter)
+{
+    return !waiter->tells_stamp ||
+           !replica_vector_covers(&attached->durable, &replica_volume_state(attached->volume)->held);
+}
+
 static void send_success(const struct attached_volume *attached, const struct waiter *waiter,
                          struct gossip_update *update)
 {
@@ -25,7 +33,8 @@ static void send_success(const struct attached_volume *attached, const struct wa
     quorum_count_all_held(attached, &outcome.held);
     if (waiter->tells_stamp && replica_volume_find_hlc(attached->volume, &waiter->commit, &outcome.hlc) != 0)
         return; /* The writer asks again. */
-    QUORUM_SEND(update, &waiter->writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome, true);
+    QUORUM_SEND(update, &waiter->writer, QUORUM_OUTCOME, &attached->id, quorum_wire_outcome, &outcome,
+                success_needs_sync(attached, waiter));
 }
 
 void quorum_mint_refuse(const struct attached_volume *attached, const struct replica_id *commit,

@@ -165,7 +165,8 @@ static bool read_last(const struct replica_buffer *records, size_t count, struct
 }
 
 /* Only the coordinator counts the acks. The other seats learn of the commit here, and pass it on to their subscribers. The
- * writer's commit returns once the writer has applied the delta, which it would otherwise have to pull. */
+ * writer's commit returns once the writer has applied the delta, which it would otherwise have to pull. Like the OUTCOME of a
+ * conditional commit, its PUSH does not wait for a sync, so that both nodes sync the delta's place at the same time. */
 static void push_committed(struct gossip_replication *replication, const struct attached_volume *attached,
                            const struct replica_buffer *records, size_t count, struct gossip_update *update)
 {
@@ -174,6 +175,7 @@ static void push_committed(struct gossip_replication *replication, const struct 
     const struct replica_id writer = is_sound ? last.node : (struct replica_id){{0}};
     const bool is_bulk =
         is_sound && last.tag.action == REPLICA_TAG_CATALOG && records->size > CATALOG_PUSH_SIZE_MAX;
+    const bool is_conditional = is_sound && last.conditions_size > 0;
     const struct replica_buffer none = {.size = 0};
     struct gossip_seats seats;
     struct replica_id to;
@@ -184,7 +186,7 @@ static void push_committed(struct gossip_replication *replication, const struct 
             send_deltas(attached, &seats.stores[i], MESSAGE_PUSH, is_bulk ? &none : records,
                         is_bulk ? 0 : count, false, true, update);
     if (gossip_seats_index(&seats, &writer) < 0 && gossip_member_is_alive(replication->member, &writer))
-        send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, true, update);
+        send_deltas(attached, &writer, MESSAGE_PUSH, records, count, false, !is_conditional, update);
     for (uint32_t i = 0; i < replication->options.fanout && !is_bulk; i++)
         if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
             !replica_id_equal(&to, &writer) && replication_may_push(replication, &attached->id, &to))

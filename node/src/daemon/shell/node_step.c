@@ -87,6 +87,8 @@ static void request_sync(struct node *node)
     assert(node->batch >= node->requested);
     node->contents_dirty = false;
     node->requested = node->batch;
+    node->quiet_at_ms = UINT64_MAX; /* This sync covers the batches for which the timer was armed. */
+    node_loop_timer_set(node->quiet, UINT64_MAX);
     node_syncer_request(node->syncer, node->batch);
 }
 

@@ -3,6 +3,7 @@
 #include "oracle/bucket.h"
 
 #include "gossip/bucket_status.h"
+#include "gossip/quorum.h"
 
 #include <stdio.h>
 
@@ -175,6 +176,15 @@ static const char *why_too_large(struct place place)
     return referenced.has_need ? "need records keep its garbage" : "it has too much garbage";
 }
 
+/* The proposal of a writer that never returns keeps its data until its lease ends. */
+static void outwait_proposals(struct place place)
+{
+    const uint64_t until_ms = world_now(place.world) + GOSSIP_LEASE_MS;
+    while (!place.world->failed && world_now(place.world) < until_ms && why_too_large(place) != NULL &&
+           sum_referenced(place).has_need)
+        world_run_for(place.world, PAUSE_MS);
+}
+
 static void await(struct place place, const char *what, const char *(*why_not)(struct place place))
 {
     const uint64_t until_ms = world_now(place.world) + PATIENCE_MS;
@@ -195,8 +205,10 @@ bool oracle_bucket_end(struct world *world, bool shrinks)
             continue;
         await(place, "take a FLUSH", why_not_flushed);
         await(place, "catch up", why_lagging);
-        if (shrinks && oracle_bucket_end_has_all_voters(world, place.volume))
+        if (shrinks && oracle_bucket_end_has_all_voters(world, place.volume)) {
+            outwait_proposals(place);
             await(place, "shrink", why_too_large);
+        }
         await(place, "get all data", why_unlocated);
     }
     return !world->failed;

@@ -2,6 +2,7 @@
 #include "point_support.h"
 
 #include "replica/hlc.h"
+#include "replica/horizon.h"
 #include "volume/quorum/quorum.h"
 
 #include <stdio.h>
@@ -110,6 +111,62 @@ static void a_point_waits_for_its_data(void **state)
     assert_int_equal(status.objects, world_bucket_count(test.bucket, TEST_BUCKET_DATA));
     assert_int_equal(status.bytes, world_bucket_bytes(test.bucket, TEST_BUCKET_DATA));
     assert_int_equal(status.point_ms, newest_shape(&test).stamp_ms);
+    test_bucket_end(&test);
+}
+
+static int starve_archiver(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)type;
+    return (from == 0 || to == 0) && module == GOSSIP_MODULE_SWARM ? 1 /* drop */ : 0;
+}
+
+/* The archiver gets no data of a version until that is replaced, and then catches up by fetching only the current state.
+ * The bucket refuses all data. Returns that version's content. */
+static struct replica_content_id skip_history(struct test_bucket *test)
+{
+    static struct test_point_filter data = {REPLICA_CATALOG_DATA, REPLICA_E_NOSPACE};
+    begin_with_files(test, 10 /* files */);
+    struct world *world = test->three.world;
+    world_bucket_set_filter(world, test_point_filter_puts, &data);
+    world_network_set_filter(world, starve_archiver, NULL);
+    const struct replica_content_id old =
+        test_bucket_publish(test, 3, "weights", GOSSIP_CARRIED_MAX + 1, 1 /* seed */);
+    (void)test_bucket_publish(test, 3, "weights", 10 /* bytes */, 2 /* seed */);
+    world_run_for(world, 60000 /* ms */);
+    test_sound(world);
+    assert_true(replica_volume_horizon_skipped(world_volume(world, 0, &test->three.volume)) > 0);
+    assert_int_equal(test_point_flush(test, 0), REPLICA_E_UNAVAILABLE);
+    return old;
+}
+
+static void a_point_has_history_that_the_archiver_lacks(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    const struct replica_content_id old = skip_history(&test);
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    assert_int_equal(test_point_flush(&test, 0), 0);
+    assert_true(test_bucket_covers(&test, 0, &old, replica_catalog_is_verified));
+    world_network_set_filter(test.three.world, NULL, NULL);
+    test_bucket_end(&test);
+}
+
+static void history_that_cannot_be_uploaded_delays_points_for_ten_minutes(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    (void)skip_history(&test);
+    /* A foreign object switches off the oracle that demands the history of each point. */
+    world_bucket_write(test.bucket, TEST_BUCKET "/foreign", "x", 1);
+    world_run_for(test.three.world, 500000 /* ms */);
+    assert_int_equal(test_point_flush(&test, 0), REPLICA_E_UNAVAILABLE);
+    assert_false(test_point_has(&test, "weights"));
+    world_run_for(test.three.world, 100000 /* ms */);
+    assert_int_equal(test_point_flush(&test, 0), 0);
+    assert_true(test_point_has(&test, "weights"));
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    world_network_set_filter(test.three.world, NULL, NULL);
     test_bucket_end(&test);
 }
 
@@ -393,6 +450,8 @@ int main(void)
         cmocka_unit_test(an_idle_volume_has_a_point_and_makes_no_commits),
         cmocka_unit_test(a_full_bucket_causes_few_marks),
         cmocka_unit_test(a_point_waits_for_its_data),
+        cmocka_unit_test(a_point_has_history_that_the_archiver_lacks),
+        cmocka_unit_test(history_that_cannot_be_uploaded_delays_points_for_ten_minutes),
         cmocka_unit_test(a_late_commit_within_the_cut_has_its_data),
         cmocka_unit_test(a_point_with_done_has_the_shards),
         cmocka_unit_test(points_keep_up_with_a_continuous_load),

@@ -18,6 +18,8 @@ struct replica_horizon {
 struct replica_horizon replica_volume_horizon_own(const struct replica_volume *volume);
 /* This voter has fetched only the current state of the volume, so it may lack the data of all history so far. */
 void replica_volume_horizon_skip_history(struct replica_volume *volume, struct replica_kv_batch *log);
+/* The volume's highest hlc when that last happened; 0: never. */
+uint64_t replica_volume_horizon_skipped(const struct replica_volume *volume);
 /* Records what the voters have reported, until the next report or restart. It also moves replica_volume_whole_from.
  * Errors: CORRUPT, IO, NOMEM. */
 int replica_volume_horizon_adopt(struct replica_volume *volume, struct replica_horizon voters, size_t *reads);

@@ -243,6 +243,7 @@
     X(POINT_WITHOUT_RELOAD, "a recovery point has all commits that had returned before its cut")             \
     X(POINT_BEFORE_DATA, "a recovery point is written after its data")                                       \
     X(POINT_WITH_LATE_COMMIT, "a commit that joins a cut late has its data uploaded too")                    \
+    X(POINT_WITHOUT_HISTORY, "an archiver that has skipped history has the other voters upload it")          \
     X(POINT_ON_STALE_BASE, "no increment extends a base that a later one has superseded")                    \
     X(POINT_WITHOUT_CHECK, "a recovery point counts only if no later epoch is listed after it")              \
     X(CLEAN_WITHOUT_POINT, "a superseded base is deleted only after another point")                          \

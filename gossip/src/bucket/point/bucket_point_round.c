@@ -1,11 +1,13 @@
 /* One round of the archiver.
  *
- *   own ──▶ load ──▶ drain ──▶ mark ──▶ reload ──▶ drain ──▶ list ──▶ export ──▶ PUT point ──▶ check
+ *   own ──▶ load ──▶ drain ──▶ mark ──▶ reload ──▶ drain ──▶ [gather] ──▶ list ──▶ export ──▶ PUT point ──▶ check
  *
  *   own, load   Once: the prefix is this volume's, and the newest point in it is known.
  *   drain       The backlog goes to the bucket. The first drain does most of that, so that the cut is recent.
  *   mark        An empty commit gets a stamp, which is the cut. A commit that begins later is stamped above it.
  *   reload      Every commit that had returned by then is applied here, and with it whatever precedes a commit in the cut.
+ *   gather      A voter that has caught up by learning lacks the data of older versions, so its drain does not upload them.
+ *               It has the other live voters drain too.
  *   list        An increment extends the last point only if nobody has written a later base. Since this is listed after
  *               the mark, bucket_point_clean.c can tell when no newest point will ever use an earlier base again.
  *   export      A commit within the cut may have been applied only after the drain began; the round then drains again.
@@ -17,6 +19,7 @@
 #include "bucket/point/bucket_point_state.h"
 
 #include "bucket/backlog/bucket_backlog.h"
+#include "bucket/backlog/bucket_delegate.h"
 #include "bucket/owner/bucket_owner.h"
 #include "gossip/answer.h"
 #include "replica/horizon.h"
@@ -24,6 +27,7 @@
 #include "volume/quorum/quorum.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define PUTS_MAX 8 /* bounds the memory of an export to 24 MiB */
@@ -31,6 +35,8 @@
 #define INCREMENT_PARTS_MAX 1024
 #define PLACES_MAX          100 /* examined in one step */
 #define BUSY_RETRY_MS       100
+/* For this long, history that the other voters fail to upload may delay a point of the current files. */
+#define GATHER_PATIENCE_MS 600000
 
 struct point_round {
     struct bucket_job job;
@@ -87,6 +93,74 @@ static int fail_fenced(struct gossip_bucket *bucket, struct point_round *round)
 {
     return bucket_job_fail(bucket, round, REPLICA_E_READONLY, "%s",
                            bucket_owner_error(bucket, round->points->volume));
+}
+
+/* Skipped history */
+
+struct gathering {
+    struct bucket_job job;
+    struct bucket_points *points;
+    uint64_t skipped_hlc;
+    size_t at, drained_n; /* among the voters */
+    char failure[BUCKET_REASON_MAX];
+};
+
+/* A majority without this voter has held each skipped commit, so half of the others include a holder. */
+static int end_gathering(struct gossip_bucket *bucket, struct gathering *gathering)
+{
+    struct bucket_points *points = gathering->points;
+    if (gathering->failure[0] != '\0' &&
+        gathering->drained_n < gathering->job.entry.configuration.voters_n / 2) {
+        if (points->gather_until_ms == 0)
+            points->gather_until_ms = bucket->time.now_ms + GATHER_PATIENCE_MS;
+        if (bucket->time.now_ms < points->gather_until_ms)
+            return bucket_job_fail(bucket, gathering, REPLICA_E_UNAVAILABLE,
+                                   "another voter cannot upload old versions that this one lacks: %s",
+                                   gathering->failure);
+    }
+    points->gathered_hlc = gathering->skipped_hlc;
+    points->gather_until_ms = 0;
+    return bucket_job_succeed(bucket, gathering, NULL);
+}
+
+static int run_gathering(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct gathering *gathering = job;
+    const struct gossip_configuration *configuration = &gathering->job.entry.configuration;
+    BUCKET_TASK (job) {
+        for (; gathering->at < configuration->voters_n; gathering->at++) {
+            const struct replica_id *voter = &configuration->voters[gathering->at];
+            if (replica_id_equal(voter, &bucket->self) || !gossip_member_is_alive(bucket->member, voter))
+                continue;
+            BUCKET_TRY(job,
+                       bucket_delegate(bucket, gathering->points->volume, voter, bucket_job_resume, job));
+            if (answer->code == 0)
+                gathering->drained_n++;
+            else if (answer->code == REPLICA_E_REFUSED)
+                snprintf(gathering->failure, sizeof gathering->failure, "%s",
+                         answer->reason[0] != '\0' ? answer->reason : "it does not answer");
+            else
+                return bucket_job_finish(bucket, job, answer);
+        }
+    }
+    return end_gathering(bucket, gathering);
+}
+
+static bool must_gather(const struct gossip_bucket *bucket, const struct point_round *round)
+{
+    return replica_volume_horizon_skipped(replica_of(bucket, round)) > round->points->gathered_hlc &&
+           !REPLICA_MUTANT(POINT_WITHOUT_HISTORY);
+}
+
+static int gather(struct gossip_bucket *bucket, struct point_round *round)
+{
+    struct gathering *gathering = bucket_job_new(
+        bucket, sizeof *gathering, bucket_entry(bucket, round->points->volume), bucket_job_resume, round);
+    if (gathering == NULL)
+        return REPLICA_E_NOMEM;
+    gathering->points = round->points;
+    gathering->skipped_hlc = replica_volume_horizon_skipped(replica_of(bucket, round));
+    return bucket_job_run(bucket, gathering, run_gathering);
 }
 
 /* The point */
@@ -365,6 +439,8 @@ static int run_round(struct gossip_bucket *bucket, void *job, const struct bucke
             BUCKET_AWAIT(job, bucket_job_reload(bucket, job, bucket_job_resume));
         BUCKET_AWAIT(job, drain_cut(bucket, round));
         do {
+            if (must_gather(bucket, round))
+                BUCKET_AWAIT(job, gather(bucket, round));
             if (replica_volume_horizon_own(replica_of(bucket, round)).freed_hlc > round->cut.hlc)
                 return bucket_job_fail(bucket, job, REPLICA_E_UNAVAILABLE,
                                        "history was freed while a recovery point was being written; the "

@@ -38,6 +38,9 @@ struct bucket_points {
     uint64_t rounds;      /* that have begun */
     uint64_t marks_n;     /* committed since the last point was written */
     uint64_t round_at_ms, clean_at_ms;
+    /* The other voters have uploaded the history that this one skipped at that hlc. While they fail to, so do the
+     * rounds, until gather_until_ms (0: they have not failed). */
+    uint64_t gathered_hlc, gather_until_ms;
     char error[BUCKET_REASON_MAX],
         clean_error[BUCKET_REASON_MAX]; /* of the last round, and the last cleaning */
     struct replica_list waiters;

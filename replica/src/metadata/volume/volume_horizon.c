@@ -64,6 +64,11 @@ void replica_volume_horizon_skip_history(struct replica_volume *volume, struct r
     volume_horizon_write(volume, log);
 }
 
+uint64_t replica_volume_horizon_skipped(const struct replica_volume *volume)
+{
+    return volume->horizon.skipped_hlc;
+}
+
 static int read_hlc_at(const struct replica_volume *volume, uint64_t seq, size_t *reads, uint64_t *ret_hlc)
 {
     struct replica_buffer record;

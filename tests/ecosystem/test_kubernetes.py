@@ -84,7 +84,8 @@ def test_the_chart(kubectl, values):
     assert set(re.findall(r"REMORA_\w+", text)) <= set(re.findall(r"REMORA_\w+", nodes.run("node", "--help").stdout.decode()))
 
 
-@pytest.mark.parametrize("value", ["image=", "voters.replicas=2", "sidecar.user=0", "hub.enable=true", "bucket.url=b"])
+@pytest.mark.parametrize("value", ["image=", "voters.replicas=2", "sidecar.user=0", "hub.enable=true", "bucket.url=b",
+                                   "csi.cacheSize=lots", "csi.storageClass.parameters.volume=x"])
 def test_the_chart_rejects_wrong_values(value):
     with pytest.raises(subprocess.CalledProcessError):
         chart.render(value)

@@ -17,6 +17,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: model
+  namespace: serving
 spec:
   storageClassName: ""
   volumeName: weights-production
@@ -27,6 +28,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: server
+  namespace: serving
 spec:
   replicas: 2
   selector:
@@ -39,7 +41,9 @@ spec:
       containers:
         - name: server
           image: registry.example/server
-          command: [python3, serve.py, /model] # It must load the model again when the files change.
+          # Resolve the link @current once per load: the files directly in /model can change in the middle of one.
+          # This server keeps its version until it restarts. docs/examples/serve_production.py switches by itself.
+          command: [sh, -c, 'exec python3 serve.py "$(realpath /model/@current)"']
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: model, mountPath: /model, readOnly: true }

@@ -51,6 +51,20 @@ class WithoutQuorum(SharedMounts):
         wait_for("the kept data", lambda: os.path.exists(f"{self.b}/new"))
         self.assertEqual((read(f"{self.b}/new"), sorted(os.listdir(self.b))), (b"kept", ["new", "old"]))
 
+    @full("waits for a timeout")
+    def test_closes_of_an_inherited_descriptor_share_one_timeout(self):
+        top = self.mount(self.cluster[1], "inherited", "--timeout", "10")
+        wait_for("a commit within the timeout", lambda: errno_of(write, f"{top}/first", b"") == 0)
+        writer = self.open(f"{top}/inherited", os.O_CREAT | os.O_WRONLY)
+        with self.without_quorum():
+            os.write(writer, b"kept")
+            self.assertEqual([errno_of(os.close, os.dup(writer)) for _ in range(2)], [errno.ETIMEDOUT] * 2)
+            self.assertEqual(len(re.findall(r'shared_commit_failed .* file="inherited"', self.cluster[1].tail())), 1)
+        wait_for("the kept data", lambda: os.path.exists(f"{self.b}/inherited") and read(f"{self.b}/inherited") == b"kept")
+        os.close(writer)
+        for name in "first", "inherited":
+            os.unlink(f"{self.b}/{name}")
+
     @full("waits for many timeouts")
     def test_a_failed_change_is_undone_or_its_outcome_is_logged_as_unknown(self):
         """The voters stop at a random moment of a stream of changes."""

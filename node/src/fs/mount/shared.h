@@ -37,6 +37,7 @@ struct mount_shared_ranges;
 struct mount_shared_waiter {
     void (*done)(struct mount_shared_waiter *waiter, int code);
     void *context;
+    uint64_t close_ms; /* when a close began to wait; 0: it is another call */
     /* private */
     struct node_mount *mount;
     struct mount_inode *inode;

@@ -19,6 +19,7 @@ struct call {
     /* On the loop, if the wait has succeeded and the program is still there. It must end the call. */
     void (*resume)(struct call *call);
     void (*reply)(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode);
+    bool is_close;
     struct fuse_file_info info;
     size_t size;    /* of a listing … */
     fuse_req_t req; /* … which a worker answers */
@@ -63,7 +64,8 @@ static void begin_call(fuse_req_t req, fuse_ino_t number, const struct call *cal
     }
     *copy = *call;
     copy->inode = inode;
-    copy->waiter = (struct mount_shared_waiter){.done = on_waited, .context = copy};
+    copy->waiter = (struct mount_shared_waiter){
+        .done = on_waited, .context = copy, .close_ms = call->is_close ? node_now_ms() : 0};
     mount_wait_begin(&copy->wait, req, start);
 }
 
@@ -217,7 +219,7 @@ void mount_shared_calls_flush(fuse_req_t req, fuse_ino_t number, uint64_t handle
     struct node_mount *mount = fuse_req_userdata(req);
     const struct mount_handle *handle = mount_handles_find(mount, handle_id);
     if (handle != NULL && handle->is_writer && needs_commit(mount, handle->inode))
-        begin_call(req, number, &(struct call){.resume = resume_committed}, start_publish);
+        begin_call(req, number, &(struct call){.resume = resume_committed, .is_close = true}, start_publish);
     else
         fuse_reply_err(req, 0);
 }

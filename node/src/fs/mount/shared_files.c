@@ -20,6 +20,9 @@
 
 #define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
 
+#define RETRY_MS (2 * IDLE_MS) /* within which a commit counts as the retry of one that found no quorum */
+#define CLOSE_MS 1000          /* for which a close waits for such a retry */
+
 #define MERGES_MAX 1000 /* for one commit. Each lost race is another node's progress. */
 
 struct mount_unpublished {
@@ -36,6 +39,7 @@ struct mount_unpublished {
     bool is_committing;
     bool
         must_merge; /* A part of it was locked, so it may not replace another version, until a commit succeeds. */
+    uint64_t failed_ms;    /* when the last commit ended without a quorum; 0: it did not */
     uint64_t writes_taken; /* that had ended when the commit began */
     struct replica_list waiters, next_waiters;
     char *text;      /* of the path, during a commit */
@@ -242,6 +246,7 @@ static void end_commit(struct mount_unpublished *file, int code)
     file->waiters = (struct replica_list){0};
     file->is_committing = false;
     file->must_merge = file->must_merge && code != 0;
+    file->failed_ms = code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_INDETERMINATE ? node_now_ms() : 0;
     free(file->text);
     file->text = NULL;
     if (code == 0)
@@ -469,12 +474,37 @@ static void sweep(struct node_mount *mount, uint64_t now_ms)
     node_request(mount->node, &request, on_swept, mount);
 }
 
+static void take_closes(struct replica_list *waiters, uint64_t now_ms, struct replica_list *closes)
+{
+    REPLICA_LIST_EACH (struct mount_shared_waiter, waiter, waiters, link)
+        if (waiter->close_ms != 0 && waiter->close_ms + CLOSE_MS <= now_ms) {
+            replica_list_remove(waiters, &waiter->link);
+            replica_list_append(closes, &waiter->link);
+        }
+}
+
+/* Every process that inherits a descriptor closes it, and no signal ends the close of a process that exits. They must not
+ * each wait for a whole timeout. The commit continues without them. */
+static void fail_closes(struct node_mount *mount, uint64_t now_ms)
+{
+    struct replica_list closes = {0};
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (file->failed_ms != 0 && file->since_ms < file->failed_ms + RETRY_MS) {
+            take_closes(&file->waiters, now_ms, &closes);
+            take_closes(&file->next_waiters, now_ms, &closes);
+        }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    wake_all(&closes, REPLICA_E_UNAVAILABLE);
+}
+
 void mount_shared_files_tick(struct node_mount *mount)
 {
     const uint64_t now_ms = node_now_ms();
     struct mount_unpublished *file;
     if (mount->picture == NULL || mount->state == MOUNT_OPENING || mount->mounts->leaving)
         return;
+    fail_closes(mount, now_ms);
     while ((file = find_idle(mount, now_ms)) != NULL)
         begin_commit(file);
     sweep(mount, now_ms);

@@ -353,7 +353,8 @@ static void look_at_voters(struct api_call *call, struct doctor_report *report)
            lacking_n = node_alarm_volumes_lacking(node, false, lacking, sizeof lacking);
     if (stopped_n > 0)
         doctor_say(report, "voters", DOCTOR_WRONG, "start the nodes that `remora volume voters NAME` lists",
-                   "a majority of the voters is offline for %s, so commits fail", stopped);
+                   "a majority of the voters is offline for %s, so commits and calls in shared mounts fail",
+                   stopped);
     if (lacking_n > 0)
         doctor_say(report, "voters", DOCTOR_WARNING,
                    "start the offline voters, or replace them (docs/guides/operations.md, \"Who votes\")",

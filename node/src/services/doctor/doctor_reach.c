@@ -131,5 +131,5 @@ void doctor_reach(struct doctor_report *report, const char *check, const struct 
         }
     if (failed == 0 && trials_n > 0)
         doctor_say(report, check, DOCTOR_WELL, "", "all ports answer at %s%s", peers[0].endpoint,
-                   n > 1 ? " and all other peers" : "");
+                   n > 1 ? " and the other peers that were tried" : "");
 }

@@ -39,7 +39,7 @@ static void read_row(const struct cli_value *mount, struct row *row)
     if (at[0] != '\0')
         snprintf(row->cells[VERSION], CELL_TEXT, "@%s%s", at,
                  cli_value_bool(mount, "tag_moved") ? " (moved)" : "");
-    else if (behind > 0)
+    else if (behind > 0 && !cli_value_bool(mount, "shared")) /* Its next call catches up. */
         snprintf(row->cells[VERSION], CELL_TEXT, "%llu behind", (unsigned long long)behind);
     else
         strcpy(row->cells[VERSION], "latest");

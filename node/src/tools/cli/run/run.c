@@ -52,7 +52,7 @@ static int read_place(const char *text, struct run_place *place)
     const char *path;
     size_t n;
     if (mount_words_parse(text, &place->words, message) != 0)
-        return cli_fail(CLI_REFUSED, "--volume %s", message);
+        return cli_fail(CLI_REFUSED, "--volume: %s", message);
     n = cli_path_after_volume(place->words.volume, &path);
     if (n > 0)
         return cli_fail(CLI_FAILED,

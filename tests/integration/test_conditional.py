@@ -104,6 +104,23 @@ class Conditional(unittest.TestCase):
         self.assertEqual(self.cache.cli("cat", self.volume, "other").stdout, b"theirs")
 
     @needs_fuse
+    def test_a_held_mount_does_not_publish_a_loser(self):
+        place = pathlib.Path(self.cache.directory, "held")
+        self.cache.cli("mount", self.volume, str(place))
+        self.cache.cli("hold", str(place))
+        (place / "n").write_bytes(b"loser")
+        put(self.nodes[0], self.volume, "n", b"winner")
+        self.cache.cli("commit", str(place), "--if-unchanged", check=6)
+        for _ in range(2):
+            self.assertIn(b"stays held", self.cache.cli("hold", str(place), "--release", check=2).stderr)
+            self.assertIn(b"not committed", self.cache.cli("umount", str(place)).stderr)
+            self.cache.cli("mount", self.volume, str(place))
+            self.assertEqual((place / "n").read_bytes(), b"loser")
+        self.cache.cli("umount", str(place))
+        self.cache.cli("discard", self.volume, "-y")
+        self.assertEqual(self.cache.cli("cat", self.volume, "n").stdout, b"winner")
+
+    @needs_fuse
     def test_run_does_not_publish_a_loser(self):
         place = os.path.join(self.cache.directory, "run")
         script = 'echo loser >"$1/n"; echo winner | "$0" put -f "$2" - /n --socket "$3"; "$0" commit "$1" --if-unchanged --socket "$3"; echo $?'

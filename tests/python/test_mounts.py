@@ -165,3 +165,16 @@ def test_within_remora_run(volume, node, tmp_path):
     command = [nodes.REMORA, "run", "-v", f"{volume.name}:{place}", "--", sys.executable, "-c", PROGRAM, str(place), volume.name]
     subprocess.run(command, env={**os.environ, "PYTHONPATH": package}, input=b"theirs", check=True)
     assert node.cli("cat", volume.name, "mine").stdout == b"mine"
+
+
+def test_the_end_of_a_hold_does_not_publish_a_loser(volume, node, tmp_path):
+    node.cli("mount", volume.name, str(tmp_path))
+    try:
+        with pytest.raises(remora.Conflict), volume.hold():
+            (tmp_path / "n").write_bytes(b"loser")
+            put(node, volume, "/n", "winner")
+            volume.commit(if_unchanged=True)
+    finally:
+        node.cli("umount", str(tmp_path))
+    assert node.cli("cat", volume.name, "n").stdout == b"winner"
+    node.cli("discard", volume.name, "-y")

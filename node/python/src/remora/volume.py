@@ -17,7 +17,7 @@ from typing import IO, Any, Callable, Union, cast
 
 from . import buckets, changes, commits, entries, groups, imports, mounts, recovery, settings, streams, trees, writers
 from .connection import default_socket
-from .errors import Conflict, Invalid
+from .errors import Conflict, Error, Invalid
 from .purges import purge, purge_status
 from .show import CommitDetails, details, message_parameters
 from .tags import at, check_version, delete_tag, tag, tags, volume_of
@@ -54,6 +54,19 @@ def _read_timeout_ms(socket_path: str, timeout: float) -> int:
     if not call(socket_path, "mount.list").get("can_wait"):
         raise Conflict("the node is too old for mounts with a timeout; upgrade it")
     return max(1, round(timeout * 1000))
+
+
+@contextlib.contextmanager
+def _holding(socket: str, view: bytes) -> Iterator[None]:
+    """After a failed commit the node refuses the release, which must not hide the commit's own exception."""
+    try:
+        call(socket, "view.hold", view=view, hold=True)
+        yield
+    except BaseException:
+        with contextlib.suppress(Error):
+            call(socket, "view.hold", view=view, hold=False)
+        raise
+    call(socket, "view.hold", view=view, hold=False)
 
 
 class Volume:
@@ -224,8 +237,7 @@ class Volume:
             return
         with contextlib.ExitStack() as held:
             for view in self._mounted(writable=True):
-                held.callback(call, self._socket, "view.hold", view=view, hold=False)
-                call(self._socket, "view.hold", view=view, hold=True)
+                held.enter_context(_holding(self._socket, view))
             self._view.refresh()
             self._view.held = True
             held.callback(setattr, self._view, "held", False)

@@ -314,7 +314,7 @@ static bool fits(const struct node_mount *mount, const struct replica_view_info 
 {
     const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_IN_DOUBT | REPLICA_VIEW_FOLLOWS |
                                 REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT |
-                                REPLICA_VIEW_LOCKED;
+                                REPLICA_VIEW_LOCKED | REPLICA_VIEW_FRAGMENT;
     return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);

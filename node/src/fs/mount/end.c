@@ -85,6 +85,12 @@ static void on_last_commit(void *context, int code, const uint8_t *result, size_
     mounts_let_go(mount);
 }
 
+/* The changes of a failed group commit or conditional commit wait for an explicit commit. Their view cannot be released. */
+static bool is_withheld(const struct replica_view_info *info)
+{
+    return (info->options.flags & REPLICA_VIEW_HELD) && (info->options.flags & REPLICA_VIEW_FRAGMENT);
+}
+
 /* By now the kernel has sent all that was written. At the end of the node its last commits do this. */
 static void commit_last(struct node_mount *mount)
 {
@@ -92,7 +98,8 @@ static void commit_last(struct node_mount *mount)
         .kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view, .timeout_ms = mount->options.timeout_ms};
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     if (mount->is_lent || mount->options.read_only || mount->options.manual || mount->mounts->leaving ||
-        view == NULL || mounts_view_is_idle(replica_view_info(view))) {
+        view == NULL || mounts_view_is_idle(replica_view_info(view)) ||
+        is_withheld(replica_view_info(view))) {
         answer_unmounted(mount);
         return;
     }

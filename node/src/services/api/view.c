@@ -218,9 +218,15 @@ static int edit_hold(void *state, struct replica_view *view, struct replica_kv_b
     return 0;
 }
 
+/* The hold keeps background commits, an fsync of the root and a shutdown from publishing what a failed commit has left. */
 static int edit_release(void *state, struct replica_view *view, struct replica_kv_batch *log)
 {
+    const struct replica_view_info *info = replica_view_info(view);
+    const uint32_t withheld = REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT;
     (void)state;
+    if ((info->options.flags & withheld) == withheld &&
+        (info->dirty > 0 || info->commit != REPLICA_COMMIT_NONE))
+        return REPLICA_E_CONFLICT;
     replica_view_hold(view, false, log);
     return 0;
 }
@@ -248,7 +254,12 @@ void api_view_hold(struct api_call *call)
             return;
         }
         API_AWAIT(call, api_fs_run_edit(call, hold ? edit_hold : edit_release));
-        if (call->code != 0)
+        if (call->code == REPLICA_E_CONFLICT)
+            api_call_fail(call, REPLICA_E_REFUSED,
+                          "the view stays held, because a background commit would publish the changes of an "
+                          "unpublished group commit or conditional commit; drop them with `remora discard` "
+                          "(unmount first), or publish them with `remora commit`");
+        else if (call->code != 0)
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
         else
             api_call_reply_nil(call);

@@ -85,6 +85,9 @@ static enum csi_status settle_views(struct csi_call *call, const char *path, con
         }
         if (failure[0] != '\0')
             return fail_uncommitted(call, &leftover, failure);
+        if (csi_call_node(call, "view.group_state", view) == CSI_OK &&
+            cli_value_bool(call->answer, "fragment"))
+            return fail_uncommitted(call, &leftover, "their group commit or conditional commit has failed");
         if (csi_call_node(call, "view.commit", view) != CSI_OK && call->error != REMORA_E_NOTFOUND)
             return fail_uncommitted(call, &leftover, call->text);
     }

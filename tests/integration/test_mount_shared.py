@@ -127,11 +127,12 @@ class Identity(SharedMounts):
         self.assertNotIn(b"remora.inode", self.cluster[1].cli("stat", self.volume, "g", "--json").stdout)
 
     def test_chmod_succeeds_for_a_lock_file_that_another_node_has_removed(self):
-        for name, data, error in ("lock", b"", 0), ("data", b"x", errno.ESTALE):
+        for name, data in ("lock", b""), ("data", b"x"):
             write(f"{self.a}/{name}", data)
             held = self.open(f"{self.a}/{name}", os.O_RDWR)
             os.unlink(f"{self.b}/{name}")
-            self.assertEqual(errno_of(os.fchmod, held, 0o600), error)
+            os.fchmod(held, 0o600)
+            self.assertEqual(os.fstat(held).st_mode & 0o777, 0o600)
         self.assertEqual(os.listdir(self.c), [])
 
     def test_a_copy_is_another_file(self):
@@ -197,7 +198,7 @@ class Identity(SharedMounts):
         self.assertEqual(errno_of(os.write, held, b"x"), errno.ESTALE)
         self.assertEqual(read(f"{self.b}/f"), b"new")
 
-    def test_a_close_fails_if_another_node_has_moved_the_directory(self):
+    def test_the_close_of_a_new_file_fails_if_another_node_has_moved_the_directory(self):
         os.mkdir(f"{self.a}/d")
         write(f"{self.a}/d/old", b"old")
         held = {name: os.open(f"{self.b}/d/{name}", os.O_CREAT | os.O_WRONLY) for name in ("old", "new")}
@@ -205,9 +206,10 @@ class Identity(SharedMounts):
             os.write(fd, b"kept")
         os.rename(f"{self.a}/d", f"{self.a}/e")
         self.assertEqual(read(f"{self.b}/e/old"), b"old")
-        for name, fd in held.items():
-            self.assertEqual(errno_of(os.close, fd), errno.ESTALE)
-            self.assertEqual(read(f"{self.c}/d/{name}"), b"kept")
+        os.close(held["old"])
+        self.assertEqual(errno_of(os.close, held["new"]), errno.ESTALE)
+        self.assertEqual((read(f"{self.c}/e/old"), read(f"{self.c}/d/new")), (b"kept", b"kept"))
+        self.assertEqual(os.listdir(f"{self.c}/d"), ["new"])
 
     def test_a_reader_at_the_end_of_a_log_gets_new_lines(self):
         write(f"{self.a}/log", b"1\n")

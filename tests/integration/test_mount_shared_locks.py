@@ -238,7 +238,7 @@ class Endings(LockingMounts):
         os.mkdir(f"{self.a}/d")
         fd = self.open(f"{self.a}/d/f", os.O_RDWR | os.O_CREAT | os.O_EXCL)
         fcntl.lockf(fd, EX)
-        os.write(fd, b"stranded")
+        os.write(self.open(f"{self.a}/d/new", os.O_WRONLY | os.O_CREAT), b"stranded")
         os.rename(f"{self.b}/d", f"{self.b}/moved")
         self.assertNotEqual(errno_of(os.close, os.dup(fd)), 0)
 

@@ -189,7 +189,7 @@ class Races(SharedMounts):
                 os.rename(f"{self.b}/{i}", f"{self.b}/{i}.1")
                 write(f"{self.b}/{i}", b"fresh\n")
                 log.write(b"new\n")
-            self.assertEqual((read(f"{self.c}/{i}"), read(f"{self.c}/{i}.1")), (b"fresh\nnew\n", b"old\n"))
+            self.assertEqual((read(f"{self.c}/{i}"), read(f"{self.c}/{i}.1")), (b"fresh\n", b"old\nnew\n"))
 
     def test_a_large_append_merges_into_a_large_file(self):
         base, first, second = (os.urandom(n) for n in (2500000, 1000, 3000000))

@@ -17,7 +17,7 @@ enum replica_view_clash_kind {
     REPLICA_VIEW_OVERWRITES, /* The record replaces newer data. It keeps its base, so the map marks that data as lost. */
     REPLICA_VIEW_RECREATES, /* Another commit has removed the file. */
     REPLICA_VIEW_STRANDED, /* Another commit has removed or replaced the file's directory since the first write. */
-    REPLICA_VIEW_DIVERGED, /* The pick appends, and the data has changed. The write stays out of the commit. */
+    REPLICA_VIEW_DIVERGED, /* The pick appends, and the data has changed or the write is displaced. It stays out. */
 };
 
 /* A file whose writes the commit takes. */
@@ -57,5 +57,21 @@ bool replica_view_select_matches(const struct replica_view *view, const struct r
  * it is unknown. Errors: NOTFOUND (it is not so), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
 int replica_view_select_base(struct replica_view *view, struct replica_path path,
                              struct replica_entry *ret_base);
+
+/* A shared mount gives each file an *identity*, in the extended attribute "user.remora.inode". A write is *displaced* if its
+ * path no longer has the file with that identity, or if it creates a file where another commit has made something else. */
+struct replica_view_displaced {
+    uint64_t identity;
+    bool is_creation;
+    struct replica_entry base; /* as of replica_view_select_base */
+};
+
+/* Errors: NOTFOUND (the path has no displaced write), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
+int replica_view_select_displaced(struct replica_view *view, struct replica_path path,
+                                  struct replica_view_displaced *ret_displaced);
+/* Moves a displaced write to the path that its file has in the snapshot. If the data has changed too, the write's base is
+ * unknown there. Errors: MISMATCH (the file is not at `to`), BUSY (`to` has uncommitted changes), and those above. */
+int replica_view_select_follow(struct replica_view *view, struct replica_path from, struct replica_path to,
+                               struct replica_kv_batch *log);
 
 #endif

@@ -11,6 +11,8 @@
 /* Versions of one target that are searched. A base that is older counts as unknown, so both sides count as changed. */
 #define VERSIONS_MAX 1000
 
+#define IDENTITY_XATTR "user.remora.inode"
+
 static int report(const struct view_change *change, enum replica_view_clash_kind kind,
                   struct replica_stamp theirs)
 {
@@ -93,8 +95,8 @@ static bool has_equal_xattrs(const struct replica_entry *a, const struct replica
            (a->xattrs_size == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_size) == 0);
 }
 
-static void merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
-                             const struct replica_entry *theirs)
+void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
+                           const struct replica_entry *theirs)
 {
     if (ours->mode == ancestor->mode)
         ours->mode = theirs->mode;
@@ -136,7 +138,7 @@ static int merge_with(struct view_change *change, const struct replica_entry *an
     struct replica_entry merged = change->newest.entry;
     const bool is_draft = merged.blob.kind == REPLICA_BLOB_DRAFT;
     if (ancestor->kind != 0 && !(is_tentative(change) && replica_stamp_is_zero(&change->base)))
-        merge_attributes(&merged, ancestor, &theirs->entry);
+        view_merge_attributes(&merged, ancestor, &theirs->entry);
     if (!is_draft && may_add_nothing(change, ancestor, &theirs->entry))
         return keep_their_data(change, merged, theirs);
     if (map_apply_keeps_bytes(ancestor, &theirs->entry))
@@ -182,7 +184,7 @@ static int follow_link(struct view_change *change, const struct replica_id *id, 
     if (rv == 0)
         rv = view_record_forget_dirty(view, &change->name, change->log);
     if (rv == 0) {
-        merge_attributes(&record.entry, &ancestor.entry, &theirs.entry);
+        view_merge_attributes(&record.entry, &ancestor.entry, &theirs.entry);
         record.generation = high;
         record.base = theirs.stamp;
         record.base_generation = 0;
@@ -207,6 +209,59 @@ static int forget_name_if_linked(struct view_change *change)
     return view_record_forget_dirty(change->view, &change->name, change->log);
 }
 
+/* Identities */
+
+static int read_identity(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
+{
+    if (name_n == strlen(IDENTITY_XATTR) && memcmp(name, IDENTITY_XATTR, name_n) == 0 &&
+        n == sizeof(uint64_t))
+        *(uint64_t *)context = replica_u64_decode(value);
+    return 0;
+}
+
+uint64_t view_merge_identity(const struct replica_entry *entry)
+{
+    uint64_t identity = 0;
+    if (entry->kind == REPLICA_KIND_FILE && entry->xattrs != NULL)
+        (void)replica_entry_each_xattr(entry, read_identity, &identity);
+    return identity;
+}
+
+/* A file that has never been written in a shared mount has no identity yet, so it may still be ours. */
+static int check_other_file(const struct view_change *change, const struct replica_entry *theirs)
+{
+    struct replica_version ancestor = {0};
+    const uint64_t identity = view_merge_identity(theirs);
+    if (identity != 0)
+        return identity != view_merge_identity(&change->newest.entry) ? 0 : REPLICA_E_NOTFOUND;
+    int rv = view_merge_find_ancestor(change, &ancestor);
+    if (rv == 0 && view_merge_identity(&ancestor.entry) == 0)
+        rv = REPLICA_E_NOTFOUND;
+    replica_version_close(&ancestor);
+    return rv;
+}
+
+int view_merge_check_displaced(const struct view_change *change, const struct replica_version *theirs)
+{
+    const enum replica_kind kind = theirs->tombstone ? 0 : theirs->entry.kind;
+    const bool is_file = kind == REPLICA_KIND_FILE || kind == REPLICA_KIND_LINK;
+    if (!change->is_write || change->name.target != REPLICA_TARGET_PATH || change->newest.tombstone ||
+        view_merge_identity(&change->newest.entry) == 0)
+        return REPLICA_E_NOTFOUND;
+    if (replica_stamp_is_zero(&change->base))
+        return kind != 0 && !is_file ? 0 : REPLICA_E_NOTFOUND;
+    if (kind != REPLICA_KIND_LINK)
+        return is_file ? check_other_file(change, &theirs->entry) : 0;
+    const struct replica_map map = view_map(change->view);
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = theirs->entry.object};
+    struct replica_version object = {0};
+    int rv = replica_map_get(&map, &name, change->view->info.options.snapshot, &object);
+    if (rv == 0)
+        rv = check_other_file(change, &object.entry);
+    replica_version_close(&object);
+    return rv;
+}
+
 /* Any target */
 
 static int merge_with_removal(struct view_change *change)
@@ -222,7 +277,10 @@ static int merge_versions(struct view_change *change, const struct replica_versi
                           bool *ret_stays)
 {
     const enum replica_kind kind = change->newest.tombstone ? 0 : change->newest.entry.kind;
-    int rv = REPLICA_E_NOTFOUND;
+    int rv = change->appends ? view_merge_check_displaced(change, theirs) : REPLICA_E_NOTFOUND;
+    *ret_stays = rv == 0;
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv != 0 ? rv : report(change, REPLICA_VIEW_DIVERGED, theirs->stamp);
     if (change->is_write && kind == REPLICA_KIND_LINK)
         rv = forget_name_if_linked(change);
     else if (change->is_write && !theirs->tombstone && theirs->entry.kind == REPLICA_KIND_LINK)

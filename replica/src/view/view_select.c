@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <string.h>
@@ -239,13 +240,18 @@ static int find_outdated_base(struct view_change *change, struct replica_version
     return rv != 0 ? rv : view_merge_find_ancestor(change, version);
 }
 
+static struct replica_entry outline(const struct replica_entry *base)
+{
+    return (struct replica_entry){
+        .kind = base->kind, .size = base->size, .mode = base->mode, .uid = base->uid, .gid = base->gid};
+}
+
 int replica_view_select_base(struct replica_view *view, struct replica_path path,
                              struct replica_entry *ret_base)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct view_change change = {.view = view, .name = {.target = REPLICA_TARGET_OBJECT}};
     struct replica_version version = {0};
-    const struct replica_entry *base = &version.entry;
     int rv = view_shared_find_object(view, path, &change.name.object);
     if (rv == 0 && replica_id_is_zero(&change.name.object)) {
         change.name.target = REPLICA_TARGET_PATH;
@@ -254,9 +260,102 @@ int replica_view_select_base(struct replica_view *view, struct replica_path path
     if (rv == 0)
         rv = find_outdated_base(&change, &version);
     if (rv == 0 && ret_base != NULL)
-        *ret_base = (struct replica_entry){
-            .kind = base->kind, .size = base->size, .mode = base->mode, .uid = base->uid, .gid = base->gid};
+        *ret_base = outline(&version.entry);
     replica_version_close(&version);
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
+/* Displaced writes */
+
+/* `version` gets the ancestor. A missing target may be one that the view itself has committed since the snapshot. */
+static int read_displaced(struct view_change *change, struct replica_path path, char *text,
+                          struct replica_version *version)
+{
+    const struct replica_view *view = change->view;
+    const struct replica_map map = view_map(view);
+    uint64_t oldest = 0;
+    int rv = view_full_path(view, path, text, &change->name.path);
+    if (rv == 0)
+        rv = check_not_frozen(change);
+    if (rv == 0)
+        rv = read_change(change, &oldest);
+    if (rv != 0 || oldest == 0 || !change->has_base)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    rv = replica_map_get(&map, &change->name, view->info.options.snapshot, version);
+    if (rv == REPLICA_E_NOTFOUND && view->own_n == 0) {
+        version->tombstone = true;
+        rv = 0;
+    } else if (rv == 0 && replica_stamp_compare(&version->stamp, &change->base) <= 0) {
+        rv = REPLICA_E_NOTFOUND;
+    }
+    if (rv == 0)
+        rv = view_merge_check_displaced(change, version);
+    return rv != 0 ? rv : view_merge_find_ancestor(change, version);
+}
+
+int replica_view_select_displaced(struct replica_view *view, struct replica_path path,
+                                  struct replica_view_displaced *ret_displaced)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = view, .name = {.target = REPLICA_TARGET_PATH}};
+    struct replica_version ancestor = {0};
+    const int rv = read_displaced(&change, path, text, &ancestor);
+    if (rv == 0)
+        *ret_displaced =
+            (struct replica_view_displaced){.identity = view_merge_identity(&change.newest.entry),
+                                            .is_creation = replica_stamp_is_zero(&change.base),
+                                            .base = outline(&ancestor.entry)};
+    replica_version_close(&ancestor);
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
+/* The change has its new name. If their data differs, it keeps its old base, which must not denote another file there. */
+static int rebase_moved(struct view_change *change, const struct replica_entry *ancestor,
+                        struct replica_version *theirs)
+{
+    const struct replica_map map = view_map(change->view);
+    struct replica_version other = {0};
+    int rv = replica_map_get(&map, &change->name, change->view->info.options.snapshot, theirs);
+    if (rv == REPLICA_E_NOTFOUND ||
+        (rv == 0 && (theirs->tombstone ||
+                     view_merge_identity(&theirs->entry) != view_merge_identity(&change->newest.entry))))
+        return REPLICA_E_MISMATCH;
+    if (rv == 0 && ancestor->kind != 0 && map_apply_keeps_bytes(ancestor, &theirs->entry)) {
+        view_merge_attributes(&change->newest.entry, ancestor, &theirs->entry);
+        change->base = theirs->stamp;
+    } else if (rv == 0 && (rv = view_merge_find_ancestor(change, &other)) == 0 && other.entry.kind != 0) {
+        rv = REPLICA_E_MISMATCH;
+    }
+    replica_version_close(&other);
+    return rv;
+}
+
+int replica_view_select_follow(struct replica_view *view, struct replica_path from, struct replica_path to,
+                               struct replica_kv_batch *log)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = view, .log = log, .name = {.target = REPLICA_TARGET_PATH}};
+    struct replica_version ancestor = {0}, theirs = {0};
+    bool is_taken = false;
+    int rv = read_displaced(&change, from, text, &ancestor);
+    if (rv == 0)
+        rv = view_full_path(view, to, text, &change.name.path);
+    if (rv == 0)
+        rv = rebase_moved(&change, &ancestor.entry, &theirs);
+    if (rv == 0)
+        rv = replica_view_shared_is_uncommitted(view, to, &is_taken);
+    if (rv == 0)
+        rv = is_taken ? REPLICA_E_BUSY : replica_view_shared_revert(view, from, log);
+    change.write_since = view->info.options.snapshot + 1;
+    if (rv == 0)
+        rv = leave_out(&change);
+    view_lookup_forget_all(view);
+    replica_version_close(&ancestor);
+    replica_version_close(&theirs);
     view_record_close(&change.newest);
     view_record_close(&change.settled);
     return rv;

@@ -25,5 +25,12 @@ struct view_change {
 int view_merge(struct view_change *change, uint64_t high, bool *ret_stays);
 /* The version on which the change is based. Its entry has kind 0 if that is unknown. */
 int view_merge_find_ancestor(const struct view_change *change, struct replica_version *ancestor);
+/* 0: the entry has none. */
+uint64_t view_merge_identity(const struct replica_entry *entry);
+/* theirs: the newer version of the change's target. Errors: NOTFOUND (the change is no displaced write). */
+int view_merge_check_displaced(const struct view_change *change, const struct replica_version *theirs);
+/* Gives a write the attributes that only `theirs` has changed since the ancestor. */
+void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
+                           const struct replica_entry *theirs);
 
 #endif

@@ -57,6 +57,7 @@ int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struc
 /* Of setattr, beside FUSE_SET_ATTR_* */
 #define TAKE_PRIVILEGES (1 << 20)
 #define BY_PATH         (1 << 21) /* a truncation without a descriptor, so that no close follows */
+#define IS_REMOVED      (1 << 22) /* by another node, so only the inode keeps the attributes */
 
 static uint32_t without_privileges(uint32_t mode)
 {
@@ -100,25 +101,10 @@ static int set_attributes(struct mount_edit *edit, struct replica_entry *entry)
     return rv;
 }
 
-/* Programs open a lock file and then set its mode, while its last holder on another node may remove it. Other files still get
- * ESTALE, because they may only have been renamed. */
-static bool is_chmod_of_lock_file(struct mount_edit *edit)
-{
-    bool is_empty;
-    pthread_mutex_lock(&edit->mount->inodes.lock);
-    is_empty = edit->inode->found.kind == REPLICA_KIND_FILE && edit->inode->found.size == 0;
-    pthread_mutex_unlock(&edit->mount->inodes.lock);
-    return edit->mount->options.shared && is_empty && edit->flags & FUSE_SET_ATTR_MODE &&
-           !(edit->flags & (FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID | FUSE_SET_ATTR_MTIME)) &&
-           mount_file_is_open(edit->mount, edit->inode);
-}
-
 static int run_setattr(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log)
 {
-    if (edit->inode->standing != MOUNT_UNLINKED) {
-        const int rv = mount_change_entry(edit, view, log, set_attributes);
-        return (rv == REPLICA_E_STALE || rv == REPLICA_E_NOTFOUND) && is_chmod_of_lock_file(edit) ? 0 : rv;
-    }
+    if (edit->inode->standing != MOUNT_UNLINKED)
+        return mount_change_entry(edit, view, log, set_attributes);
     /* Only the inode keeps the attributes of an unlinked file, and its draft keeps the time. */
     return edit->flags & FUSE_SET_ATTR_MTIME && mount_file_is_open(edit->mount, edit->inode) ? NEEDS_DRAFT
                                                                                              : 0;
@@ -128,7 +114,7 @@ static int run_setattr(struct mount_edit *edit, struct replica_view *view, struc
 void mount_change_remember(struct node_mount *mount, struct mount_inode *inode, unsigned what,
                            const struct stat *status)
 {
-    const bool is_unlinked = inode->standing == MOUNT_UNLINKED;
+    const bool is_unlinked = inode->standing == MOUNT_UNLINKED || what & IS_REMOVED;
     pthread_mutex_lock(&mount->inodes.lock);
     mount_inodes_ctime_touch(&mount->inodes, inode);
     if (what & FUSE_SET_ATTR_ATIME)
@@ -170,13 +156,28 @@ static void finish_setattr(struct node_mount *mount, fuse_req_t req, struct moun
 static void begin_dating(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, unsigned what,
                          const struct stat *status);
 
+/* Whether another node has removed an open file of a shared mount. A file that is not known by its identity may only have
+ * been renamed, but lock files, which are empty, are often created by two nodes at once. */
+static bool is_removed(struct node_mount *mount, struct mount_inode *inode)
+{
+    if (!mount->options.shared || !mount_file_is_open(mount, inode) ||
+        mount_lookup_at(mount, inode, NULL) != REPLICA_E_STALE)
+        return false;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool is_known = inode->found.identity == inode->number || inode->found.size == 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_known;
+}
+
 static void attributes_set(struct mount_edit *edit, int code)
 {
     if (code == NEEDS_DRAFT) {
         begin_dating(edit->mount, edit->req, edit->inode, edit->flags, &edit->status);
         return;
     }
-    if (code != 0) {
+    if ((code == REPLICA_E_STALE || code == REPLICA_E_NOTFOUND) && is_removed(edit->mount, edit->inode)) {
+        edit->flags |= IS_REMOVED;
+    } else if (code != 0) {
         fuse_reply_err(edit->req, mount_edit_errno(code));
         return;
     }

@@ -1,5 +1,6 @@
 #include "fs/mount/shared.h"
 #include "fs/mount/cache.h"
+#include "fs/mount/shared_follow.h"
 #include "fs/mount/shown.h"
 
 #include "gossip/control.h"
@@ -163,6 +164,8 @@ static int read_op(void *context, const struct replica_op *op)
     if (op->tombstone || replica_stamp_is_zero(&op->base))
         mount_inodes_names_reloaded(&news->mount->inodes, &path,
                                     commit_ms < INT64_MAX / 1000000 ? (int64_t)commit_ms * 1000000 : 0);
+    if (!op->tombstone)
+        mount_shared_files_note_path(news->mount, mount_xattr_identity(&op->entry), path);
     if (!op->tombstone && is_open(news->mount, mount_xattr_identity(&op->entry))) {
         (void)replica_buffer_append(&news->paths, path.text, path.size);
         (void)replica_buffer_append(&news->paths, "", 1);

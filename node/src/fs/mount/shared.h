@@ -7,6 +7,7 @@
  *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
  *   shared_append.c  merging appends, and written ranges
  *   shared_ranges.c  the list of such ranges
+ *   shared_follow.c  writes to files that another node has renamed, replaced or removed
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
  *
@@ -101,8 +102,8 @@ void mount_shared_change_show(struct node_mount *mount);
 /* shared_append.c */
 /* Moves what was appended to the inode's file, or written at offsets, onto the version that another node has committed. Errors: AGAIN (the file has
  * changed meanwhile), MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. The
- * caller keeps the mount and the inode. base_size is where the appends begin if the view takes the file for a new one. */
-void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode, uint64_t base_size,
+ * caller keeps the mount and the inode. */
+void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
                                struct mount_shared_waiter *waiter);
 
 /* shared_files.c */

@@ -10,6 +10,7 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_follow.h"
 #include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/tracker.h"
@@ -31,7 +32,6 @@ struct merge {
     struct node_file *ours;    /* borrowed from the inode, which is kept open */
     struct node_file *merged;  /* NULL: the tail is empty. */
     struct replica_entry base; /* replica_view_select_base */
-    uint64_t base_size;        /* if that has been forgotten */
     struct replica_version theirs;
     uint64_t copied;                   /* bytes of the tail */
     struct mount_shared_ranges ranges; /* None: there is a tail instead. */
@@ -70,8 +70,8 @@ static int find_versions(struct merge *merge, struct replica_view *view, struct 
         rv = replica_view_select_base(view, merge->path, base);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE || rv == REPLICA_E_BUSY)
         return REPLICA_E_AGAIN;
-    if (rv == 0 && base->size == 0)
-        base->size = merge->base_size;
+    if (rv == 0 && base->kind == 0)
+        *base = mount_shared_files_moved_base(merge->waiter->mount, merge->waiter->inode);
     if (rv == 0)
         rv = replica_view_shared_lookup_committed(view, merge->path, theirs);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ||
@@ -339,7 +339,7 @@ static int begin_merge(struct merge *merge, struct node_mount *mount, struct mou
     return 0;
 }
 
-void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode, uint64_t base_size,
+void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
                                struct mount_shared_waiter *waiter)
 {
     struct merge *merge = calloc(1, sizeof *merge);
@@ -351,7 +351,6 @@ void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *ino
     waiter->mount = mount;
     waiter->inode = inode;
     merge->waiter = waiter;
-    merge->base_size = base_size;
     rv = begin_merge(merge, mount, inode);
     if (rv != 0)
         end_merge(merge, rv);

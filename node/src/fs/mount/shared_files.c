@@ -6,6 +6,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_follow.h"
 #include "fs/mount/shared_locks.h"
 #include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
@@ -13,10 +14,10 @@
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/view_select.h"
-#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
 
@@ -44,10 +45,10 @@ struct mount_unpublished {
     struct replica_list waiters, next_waiters;
     char *text;      /* of the path, during a commit */
     unsigned merges; /* for that commit */
-    bool knows_base;
-    uint64_t base_size; /* of the version that was appended to; note_base */
     struct replica_path path;
+    bool is_located; /* The picture shows the file at that path. */
     struct mount_shared_waiter merge;
+    struct mount_shared_follow follow;
 };
 
 /* Writes */
@@ -208,6 +209,13 @@ bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inod
 static void begin_commit(struct mount_unpublished *file);
 static void request_commit(struct mount_unpublished *file, bool may_merge);
 
+static void free_file(struct mount_unpublished *file)
+{
+    free(file->ranges.items);
+    free(file->follow.last_path);
+    free(file);
+}
+
 /* Returns true if the file has been freed. */
 static bool forget_if_clean(struct mount_unpublished *file)
 {
@@ -225,8 +233,7 @@ static bool forget_if_clean(struct mount_unpublished *file)
     pthread_mutex_unlock(&inodes->lock);
     if (is_clean) {
         mount_inodes_leave(inodes, file->inode);
-        free(file->ranges.items);
-        free(file);
+        free_file(file);
     }
     return is_clean;
 }
@@ -249,8 +256,10 @@ static void end_commit(struct mount_unpublished *file, int code)
     file->failed_ms = code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_INDETERMINATE ? node_now_ms() : 0;
     free(file->text);
     file->text = NULL;
-    if (code == 0)
+    if (code == 0) {
+        file->follow.base.kind = 0;
         (void)mount_lookup_at(mount, file->inode, NULL);
+    }
     if (code == 0 && forget_if_clean(file))
         wake_all(&next_waiters, 0);
     else if (next_waiters.n > 0)
@@ -281,13 +290,48 @@ static void refuse_commit(struct mount_unpublished *file)
 static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
-    file->knows_base = file->knows_base && code != 0;
+    if (code == 0)
+        file->follow.base.kind = 0;
     if (code == REPLICA_E_MISMATCH && file->must_merge)
         refuse_commit(file);
     else if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
         request_commit(file, code != REPLICA_E_MISMATCH);
     else
         fail_commit(file, code, NULL, 0);
+}
+
+static void on_followed(struct mount_shared_waiter *waiter, int code)
+{
+    struct mount_unpublished *file = waiter->context;
+    if (code == 0 || code == REPLICA_E_AGAIN) {
+        request_commit(file, true);
+        return;
+    }
+    if (file->follow.is_lost)
+        node_log(
+            NODE_LOG_WARNING, "write_stale",
+            "path=\"%s\" file=\"%.*s\" text=\"another node has removed or replaced the open file, so its "
+            "uncommitted writes were discarded; its close fails with ESTALE\"",
+            file->mount->path, (int)file->path.size, file->path.text);
+    else
+        mount_shared_report(file->mount, file->path, code, NULL, 0);
+    end_commit(file, code);
+}
+
+/* The path has changed since the writes began. */
+static void resolve_conflict(struct mount_unpublished *file)
+{
+    file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
+    if (mount_shared_follow_is_due(file->mount, file->inode, file->path)) {
+        file->merge.done = on_followed;
+        mount_shared_follow_begin(&file->follow, file->mount, file->inode, file->path, &file->merge);
+    } else if (file->is_located && mount_shared_files_can_merge(file->mount, file->inode)) {
+        mount_shared_append_merge(file->mount, file->inode, &file->merge);
+    } else if (file->must_merge) {
+        refuse_commit(file);
+    } else {
+        request_commit(file, false);
+    }
 }
 
 static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
@@ -297,62 +341,55 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
         return;
     if (code == 0) {
         end_commit(file, 0);
-    } else if (code == REPLICA_E_CONFLICT && file->must_merge &&
-               !mount_shared_files_can_merge(file->mount, file->inode)) {
-        refuse_commit(file);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
-        file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
-        mount_shared_append_merge(file->mount, file->inode, file->base_size, &file->merge);
+        resolve_conflict(file);
     } else {
         fail_commit(file, code, result, n);
     }
 }
 
-/* The view forgets the base of a write once it sees that another node has removed the file. */
-static void note_base(struct mount_unpublished *file)
+static bool has_version(struct mount_unpublished *file)
 {
-    struct replica_view *view =
-        replica_view_find(mounts_views(file->mount->mounts), &file->mount->origin.view);
-    struct replica_version version = {0};
-    int rv = view == NULL ? REPLICA_E_CANCELLED : replica_view_select_base(view, file->path, &version.entry);
-    if (rv == REPLICA_E_NOTFOUND)
-        rv = replica_view_shared_lookup_committed(view, file->path, &version);
-    file->knows_base = true;
-    file->base_size = rv == 0 && version.entry.kind == REPLICA_KIND_FILE ? version.entry.size : 0;
-    replica_version_close(&version);
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    const bool has = file->inode->may_merge;
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    return has;
 }
 
-/* If another node has removed the file or its directory, the view has the writes under the last name. If even that is
+/* With may_merge, the commit replaces nothing that it has not seen, and ends with CONFLICT instead.
+ *
+ * If another node has removed the file or its directory, the view has the writes under the last name. If even that is
  * unknown, all files are committed. */
 static void request_commit(struct mount_unpublished *file, bool may_merge)
 {
     struct node_mount *mount = file->mount;
     file->must_merge = file->must_merge || mount_shared_locks_has_part(mount, file->inode);
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_PUBLISH,
-        .view = mount->origin.view,
-        .timeout_ms = mounts_read_timeout_ms(mount),
-        .appends = may_merge && (file->must_merge || mount_shared_files_can_merge(mount, file->inode))};
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
+                                          .view = mount->origin.view,
+                                          .timeout_ms = mounts_read_timeout_ms(mount),
+                                          .appends = may_merge};
     int rv = mount->mounts->is_stopped
                  ? REPLICA_E_CANCELLED
                  : mount_lookup_locate(mount, file->inode, NULL, file->text, &request.path);
+    file->is_located = rv == 0;
+    if (rv == REPLICA_E_STALE && !has_version(file)) /* Its name may be another file's by now. */
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == REPLICA_E_STALE)
+        rv = mount_shared_follow_find(mount, file->inode, file->text, &request.path);
+    if (rv == REPLICA_E_STALE)
+        rv = mount_inodes_path(&mount->inodes, file->inode, NULL, file->text, &request.path);
     if (rv == REPLICA_E_STALE) {
         request.appends = false;
-        rv = mount_inodes_path(&mount->inodes, file->inode, NULL, file->text, &request.path);
-    }
-    if (rv == REPLICA_E_STALE) {
         request.path = (struct replica_path){"", 0};
         rv = 0;
     }
     file->path = request.path;
-    if (rv == 0 && request.appends && !file->knows_base && only_appends(mount, file->inode))
-        note_base(file);
     if (rv == 0 && is_torn(file))
         refuse_commit(file);
     else if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
-        end_commit(file, rv == REPLICA_E_NOTFOUND /* It was unlinked here. */ ? 0 : rv);
+        end_commit(file, rv == REPLICA_E_NOTFOUND /* There is nothing to commit. */ ? 0 : rv);
 }
 
 static void begin_commit(struct mount_unpublished *file)
@@ -361,19 +398,20 @@ static void begin_commit(struct mount_unpublished *file)
     assert(!file->is_committing);
     file->is_committing = true;
     file->merges = 0;
-    file->knows_base = false;
-    file->base_size = 0;
     file->waiters = file->next_waiters;
     file->next_waiters = (struct replica_list){0};
     pthread_mutex_lock(&mount->inodes.lock);
     file->writes_taken = file->writes_ended;
     mount_shared_ranges_begin_commit(&file->ranges);
     file->since_ms = node_now_ms();
+    const bool has_writers = file->inode->writers > 0;
     pthread_mutex_unlock(&mount->inodes.lock);
     mounts_keep(mount);
     file->text = malloc(REPLICA_PATH_MAX + 1);
     if (file->text == NULL)
         end_commit(file, REPLICA_E_NOMEM);
+    else if (file->follow.is_lost) /* Each writer learns of it. */
+        end_commit(file, has_writers ? REPLICA_E_STALE : 0);
     else
         request_commit(file, true);
 }
@@ -410,13 +448,40 @@ int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret
     struct mount_writable files = {.inodes =
                                        calloc(mount->shared.unpublished.n + 1, sizeof(struct mount_inode *))};
     REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
-        if (files.inodes != NULL) {
+        if (files.inodes != NULL && !file->follow.is_lost) {
             files.inodes[files.n++] = file->inode;
             file->inode->users++;
         }
     pthread_mutex_unlock(&mount->inodes.lock);
     *ret_files = files;
     return files.inodes == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+void mount_shared_files_note_path(struct node_mount *mount, uint64_t identity, struct replica_path path)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (identity != 0 && mount_shared_follow_identity(file->inode) == identity) {
+            free(file->follow.last_path);
+            file->follow.last_path = strndup(path.text, path.size);
+        }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+bool mount_shared_files_is_lost(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_unpublished *file = inode->unpublished;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file != NULL && file->follow.is_lost;
+}
+
+struct replica_entry mount_shared_files_moved_base(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_unpublished *file = inode->unpublished;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file != NULL ? file->follow.base : (struct replica_entry){0};
 }
 
 /* Without a close */
@@ -512,10 +577,8 @@ void mount_shared_files_tick(struct node_mount *mount)
 
 void mount_shared_files_close(struct node_mount *mount)
 {
-    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link) {
-        free(file->ranges.items);
-        free(file);
-    }
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        free_file(file);
 }
 
 /* What other nodes have written */

@@ -3,6 +3,8 @@
  * interrupted, and takes the edits that were made through the API. */
 #include "fs/mount/shared_locks.h"
 
+#include "fs/mount/shared_follow.h"
+
 #include <stdlib.h>
 
 struct publication {
@@ -50,9 +52,12 @@ static void end_part(struct publication *all, int code)
         waiter->done(waiter, code);
 }
 
+/* Writes that were discarded cannot outlast the lock, and the close of their file reports them. */
 static void on_published(struct mount_shared_waiter *part, int code)
 {
-    end_part(part->context, code);
+    const struct publication *all = part->context;
+    const bool is_lost = mount_shared_files_is_lost(all->waiter->mount, all->files.inodes[part - all->parts]);
+    end_part(part->context, is_lost ? 0 : code);
 }
 
 static void publish_files(void *context)

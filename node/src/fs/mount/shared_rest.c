@@ -126,7 +126,9 @@ static int visit_dirty(void *context, const struct replica_target_name *name)
     if (name->target == REPLICA_TARGET_OBJECT &&
         replica_view_links_find(view, &name->object, text, &path) != 0)
         return 0;
-    const int rv = replica_view_select_base(view, path, NULL);
+    int rv = replica_view_select_base(view, path, NULL);
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_view_select_displaced(view, path, &(struct replica_view_displaced){0});
     return (rv == 0 || rv == REPLICA_E_BUSY) && !has_inode(rest, view, path) ? begin_part(rest, NULL, path)
                                                                              : 0;
 }

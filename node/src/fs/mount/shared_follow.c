@@ -1,0 +1,162 @@
+#include "fs/mount/shared_follow.h"
+
+#include "fs/mount/opened.h"
+#include "fs/mount/shown.h"
+
+#include "replica/error.h"
+#include "replica/view_select.h"
+#include "replica/view_shared.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+static uint64_t identity_of(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const uint64_t identity = mount_shared_follow_identity(inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return identity;
+}
+
+static struct replica_view *view_of(struct node_mount *mount)
+{
+    return mount->mounts->is_stopped ? NULL
+                                     : replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+}
+
+bool mount_shared_follow_is_due(struct node_mount *mount, const struct mount_inode *inode,
+                                struct replica_path path)
+{
+    struct replica_view *view = view_of(mount);
+    struct replica_view_displaced displaced;
+    return view != NULL && path.size > 0 && replica_view_select_displaced(view, path, &displaced) == 0 &&
+           displaced.identity == identity_of(mount, inode);
+}
+
+struct search {
+    struct node_mount *mount;
+    const struct mount_inode *inode;
+    char *text;
+};
+
+static int visit_dirty(void *context, const struct replica_target_name *name)
+{
+    const struct search *search = context;
+    if (!mount_shared_follow_is_due(search->mount, search->inode, name->path))
+        return 0;
+    memcpy(search->text, name->path.text, name->path.size);
+    search->text[name->path.size] = '\0';
+    return REPLICA_E_EXISTS;
+}
+
+int mount_shared_follow_find(struct node_mount *mount, const struct mount_inode *inode, char *ret_text,
+                             struct replica_path *ret_path)
+{
+    struct replica_view *view = view_of(mount);
+    struct search search = {mount, inode, ret_text};
+    if (view == NULL ||
+        replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, visit_dirty, &search) != REPLICA_E_EXISTS)
+        return REPLICA_E_STALE;
+    *ret_path = (struct replica_path){ret_text, strlen(ret_text)};
+    return 0;
+}
+
+/* The edit */
+
+/* While may_merge is set, the inode would stand for any file at its name. */
+static void set_may_merge(const struct mount_shared_waiter *waiter, bool may_merge)
+{
+    pthread_mutex_lock(&waiter->mount->inodes.lock);
+    waiter->inode->may_merge = may_merge;
+    pthread_mutex_unlock(&waiter->mount->inodes.lock);
+}
+
+/* An empty file has no data to lose, unless its creation is the loss. Lock files are truncated and removed all the time. */
+static int discard(struct mount_shared_follow *follow, const struct replica_view_displaced *displaced,
+                   struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct node_mount *mount = follow->waiter->mount;
+    struct mount_inode *inode = follow->waiter->inode;
+    const bool is_open = mount_file_is_open(mount, inode) && mount_file_open(mount, inode, false) == 0;
+    struct stat status;
+    if (is_open)
+        node_file_pause(inode->file);
+    mount_attributes_stat(mount, inode, &status);
+    follow->has_data = status.st_size > 0 || displaced->is_creation;
+    const int rv = replica_view_shared_revert(view, follow->path, log);
+    if (rv == 0)
+        mount_inodes_names_make_stale(&mount->inodes, inode, false);
+    if (is_open)
+        mount_file_close(mount, inode, false);
+    return rv;
+}
+
+static int run_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct mount_shared_follow *follow = context;
+    struct replica_view_displaced displaced;
+    char *to = follow->last_path;
+    int rv = replica_view_select_displaced(view, follow->path, &displaced);
+    if (rv != 0) /* AGAIN would repeat the edit. */
+        return rv == REPLICA_E_BUSY ? REPLICA_E_NOTFOUND : rv;
+    rv = to == NULL
+             ? REPLICA_E_MISMATCH
+             : replica_view_select_follow(view, follow->path, (struct replica_path){to, strlen(to)}, log);
+    if (rv == 0) {
+        follow->new_path = to;
+        follow->last_path = NULL;
+        follow->base = displaced.base.kind != 0 ? displaced.base : follow->base;
+    } else if (rv == REPLICA_E_MISMATCH) {
+        rv = discard(follow, &displaced, view, log);
+    }
+    if (rv == 0)
+        set_may_merge(follow->waiter, false);
+    return rv;
+}
+
+/* A lookup may have given the new name to another inode meanwhile. */
+static void rename_inode(const struct mount_shared_waiter *waiter, const char *text)
+{
+    struct mount_inodes *inodes = &waiter->mount->inodes;
+    struct replica_path dir, last;
+    replica_path_split((struct replica_path){text, strlen(text)}, &dir, &last);
+    struct mount_inode *parent = mount_lookup_path(waiter->mount, dir);
+    if (parent == NULL)
+        return;
+    mount_inodes_names_drop(inodes, waiter->inode);
+    mount_inodes_names_link(inodes, waiter->inode, parent, last.text);
+    mount_inodes_leave(inodes, parent);
+}
+
+static void on_edited(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct mount_shared_follow *follow = context;
+    struct mount_shared_waiter *waiter = follow->waiter;
+    (void)result;
+    (void)n;
+    if (!final)
+        return;
+    if (code == 0 && follow->new_path != NULL) {
+        rename_inode(waiter, follow->new_path);
+        set_may_merge(waiter, true);
+    } else if (code == 0 && follow->has_data) {
+        follow->is_lost = true;
+        code = REPLICA_E_STALE;
+    }
+    free(follow->new_path);
+    follow->new_path = NULL;
+    waiter->done(waiter, code == REPLICA_E_NOTFOUND ? REPLICA_E_AGAIN : code);
+}
+
+void mount_shared_follow_begin(struct mount_shared_follow *follow, struct node_mount *mount,
+                               struct mount_inode *inode, struct replica_path path,
+                               struct mount_shared_waiter *waiter)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = mount->origin.view, .edit = run_edit, .context = follow};
+    waiter->mount = mount;
+    waiter->inode = inode;
+    follow->waiter = waiter;
+    follow->path = path;
+    node_request(mount->node, &request, on_edited, follow);
+}

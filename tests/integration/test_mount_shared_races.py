@@ -248,8 +248,7 @@ class Races(SharedMounts):
         os.write(fd, b"A")
         write(f"{self.b}/new", b"NEW")
         os.rename(f"{self.b}/new", f"{self.b}/f")
-        errno_of(os.close, fd)
-        self.assertIn(read(f"{self.c}/f"), (b"NEW", b"Ald"))
+        self.assertEqual((errno_of(os.close, fd), read(f"{self.c}/f")), (errno.ESTALE, b"NEW"))
 
     def test_the_last_close_wins_and_the_loss_is_reported(self):
         first, last = (self.open(f"{top}/config", os.O_CREAT | os.O_WRONLY | os.O_TRUNC) for top in (self.a, self.b))

@@ -40,10 +40,11 @@ bool plan_locks_end(struct run *run)
     const struct gossip_volume *volume =
         peer == NULL ? NULL : gossip_control_volume(gossip_peer_control(peer), &run->locked);
     int code = volume == NULL || volume->deleted ? 0 : WORLD_PENDING;
-    for (int i = 0; i < ATTEMPTS && code != 0 && world_failure(run->world) == NULL; i++)
+    const int expected = code != 0 && volume->bucket.is_fenced ? REPLICA_E_READONLY : 0;
+    for (int i = 0; i < ATTEMPTS && code != expected && world_failure(run->world) == NULL; i++)
         code = world_locks_wait(run->world,
                                 world_locks_start(run->world, run->nodes - 1, &run->locked, program));
-    if (code != 0)
+    if (code != expected)
         world_fail(run->world, "no lock can be taken any more (code %d)", code);
     return world_failure(run->world) == NULL;
 }

@@ -327,7 +327,7 @@ static void free_arbiter(struct lock_arbiter *arbiter)
 
 static bool may_arbitrate(const struct gossip_locks *locks, const struct gossip_volume *volume)
 {
-    return volume != NULL && !volume->deleted &&
+    return volume != NULL && !volume->deleted && !volume->bucket.is_fenced &&
            gossip_configuration_is_voter(&volume->configuration, &locks->self) &&
            attached_volume_replica(locks->table, &volume->id) != NULL;
 }

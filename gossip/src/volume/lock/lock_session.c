@@ -111,6 +111,16 @@ static bool is_session_idle(const struct lock_holder *holder)
            (view == NULL || replica_view_info(view)->commit == REPLICA_COMMIT_NONE);
 }
 
+/* A fenced volume cannot commit the records of sessions, so it has no arbiter. Held locks stay until they are released. */
+static void wind_down(struct lock_holder *holder)
+{
+    lock_holder_refuse(holder, REPLICA_E_READONLY);
+    if (holder->claims_n == 0 && is_session_idle(holder))
+        lock_session_end(holder);
+    if (!replica_id_is_zero(&holder->session.id))
+        gossip_update_wake(holder->locks->running->update, session_now(holder) + LOCK_RENEW_MS);
+}
+
 void lock_session_tick(struct lock_holder *holder)
 {
     const struct gossip_volume *volume = gossip_control_volume(holder->locks->rpc->control, &holder->volume);
@@ -120,6 +130,10 @@ void lock_session_tick(struct lock_holder *holder)
     holder->wants_session = false;
     if (volume == NULL || volume->deleted) {
         lock_holder_refuse(holder, REPLICA_E_DELETED);
+        return;
+    }
+    if (volume->bucket.is_fenced) {
+        wind_down(holder);
         return;
     }
     if (is_used && replica_id_is_zero(&session->id)) {

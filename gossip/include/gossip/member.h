@@ -37,9 +37,9 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_VERSIONS   (1u << 0) /* tags, group commits, commit messages, retention per volume */
 #define GOSSIP_FEATURE_BUCKETS    (1u << 1) /* data in an object store */
 #define GOSSIP_FEATURE_SAFEGUARDS (1u << 2) /* encryption, the audit log, erasure */
-/* Leases, and the messages and fields that go with them. No volume records this feature: a sender checks each receiver. */
+/* Leases and conditional commits. A sender checks each receiver. A volume records it when its sequencer is replaced. */
 #define GOSSIP_FEATURE_LIFETIMES (1u << 3)
-/* The features that a volume can record. */
+/* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
 /* All features that this version supports. */
 #define GOSSIP_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES)

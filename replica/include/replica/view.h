@@ -33,6 +33,7 @@ enum replica_view_flags {
     REPLICA_VIEW_RESCUE = 1u << 7,    /* it keeps a state that the cluster has lost: replica/rewind.h */
     REPLICA_VIEW_LAYERED = 1u << 8,   /* It reads a layer over its snapshot: replica/layer.h. */
     REPLICA_VIEW_SHARED = 1u << 10,   /* Its mount keeps it consistent with other shared views. */
+    REPLICA_VIEW_LOCKED = 1u << 11,   /* Its programs have file locks, or have lost them. */
     REPLICA_VIEW_FOLLOWS = 1u << 12,  /* Its mount reloads it after each commit … */
     REPLICA_VIEW_WARMS = 1u << 13,    /* … once the new files are local. */
     REPLICA_VIEW_VERIFIES = 1u << 14, /* Its mount checks every read against the file's hash. */

@@ -4,8 +4,7 @@
 
 #include "replica/view.h"
 
-/* One of replica_view_flags: the view's programs have file locks, or have lost them. */
-#define REPLICA_VIEW_LOCKED (1u << 11)
+/* Sets or clears REPLICA_VIEW_LOCKED. */
 void replica_view_aside_mark(struct replica_view *view, bool is_locked, struct replica_kv_batch *log);
 
 /* False while a commit is in flight, or a change is tentative. */

@@ -106,8 +106,11 @@ static int resign(struct gossip_quorum *quorum, struct attached_volume *attached
     if (quorum->failed ||
         (event->kind != GOSSIP_QUORUM_EVENT_TIMER && event->kind != GOSSIP_QUORUM_EVENT_START))
         return 0;
-    if (event->kind == GOSSIP_QUORUM_EVENT_START) /* an earlier life had one */
-        rv = replica_volume_proposal_each(attached->volume, visit_any, &any);
+    /* An earlier process may have had a seat. An image replaces deltas whose application would have removed their proposals. */
+    if (event->kind == GOSSIP_QUORUM_EVENT_START || attached->took_image)
+        rv = attached->voting != NULL ? quorum_proposals_load(attached)
+                                      : replica_volume_proposal_each(attached->volume, visit_any, &any);
+    attached->took_image = false;
     if (!any || rv < 0)
         return rv < 0 ? rv : 0;
     rv = open_voting(attached);

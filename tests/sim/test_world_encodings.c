@@ -303,7 +303,8 @@ static void replace_id(struct replica_buffer *bytes, int placeholder, struct rep
 {
     struct replica_id pattern;
     memset(&pattern, placeholder, sizeof pattern);
-    for (uint8_t *at; (at = memmem(bytes->data, bytes->size, &pattern, sizeof pattern)) != NULL;)
+    for (uint8_t *at;
+         bytes->size > 0 && (at = memmem(bytes->data, bytes->size, &pattern, sizeof pattern)) != NULL;)
         memcpy(at, &id, sizeof id);
 }
 

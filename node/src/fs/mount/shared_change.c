@@ -146,11 +146,14 @@ static void on_logs_committed(void *context, int code)
     request_change(context, code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code);
 }
 
+/* If the last node has proposed the rename, it had committed the logs. Their inodes may now have outdated names, under which a
+ * lookup would take them for other files. */
 static void start_change(struct mount_wait *wait)
 {
-    struct mount_edit *edit = ((struct change *)wait)->edit;
+    const struct change *change = (struct change *)wait;
+    struct mount_edit *edit = change->edit;
     struct replica_path source;
-    if (edit->intent == MOUNT_INTENT_RENAME && !wait->mount->mounts->is_stopped &&
+    if (edit->intent == MOUNT_INTENT_RENAME && change->earlier.id == 0 && !wait->mount->mounts->is_stopped &&
         mount_edit_path(edit, &source) == 0)
         mount_shared_rest_commit_logs(wait->mount, source, on_logs_committed, wait);
     else

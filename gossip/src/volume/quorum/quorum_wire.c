@@ -60,8 +60,8 @@ void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepa
         replica_codec_uint(c, &prepared->history_bytes, UINT64_MAX);
     if (replica_codec_has_more(c, true))
         gossip_space_code_holders(c, &prepared->holders);
-    if (replica_codec_is_decoding(c))
-        prepared->has_held = record_has_field_of(c, REPLICA_PACK_ARRAY, true);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, prepared->has_held))
+        replica_codec_bool(c, &prepared->has_held);
     if (prepared->has_held)
         replica_codec_vector(c, &prepared->held);
 }
@@ -130,7 +130,7 @@ void quorum_wire_ask(struct replica_codec *c, struct quorum_ask *ask)
     replica_codec_uint(c, &ask->round, UINT64_MAX);
     replica_codec_vector(c, &ask->target);
     replica_codec_id(c, &ask->holder);
-    if (replica_codec_has_more(c, ask->is_refresh))
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, ask->is_refresh))
         replica_codec_bool(c, &ask->is_refresh);
 }
 

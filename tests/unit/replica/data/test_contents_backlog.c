@@ -3,6 +3,7 @@
 #include "backlog_fixture.h"
 
 #include "replica/contents_derived.h"
+#include "trials.h"
 
 #include <pthread.h>
 
@@ -260,7 +261,7 @@ static void step_randomly(struct subject *subject)
 static void random_changes_give_the_id_of_the_bytes(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= trials(SEEDS); seed++) {
         struct subject subject;
         void *fixture;
         setup_files(&fixture);
@@ -317,7 +318,7 @@ static void concurrent_writers_and_hashers_give_the_id_of_the_bytes(void **state
     pthread_t threads[3];
     for (size_t i = 0; i < 2; i++)
         assert_int_equal(pthread_create(&hashers[i], NULL, run_hasher, subject.fixture->contents), 0);
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = 1; seed <= trials(SEEDS); seed++) {
         const uint64_t number = replica_draft_number(subject.draft);
         for (size_t i = 0; i < 3; i++) {
             writers[i] = (struct subject){

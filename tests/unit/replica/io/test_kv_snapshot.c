@@ -146,6 +146,7 @@ static void interleaved_cursors_keep_their_positions(void **state)
 }
 
 static atomic_int finished, inconsistent;
+static atomic_size_t rounds; /* that all readers together have begun */
 
 /* Each write gives all keys the same value, or deletes them all. */
 static void *read_snapshots(void *kv)
@@ -158,6 +159,7 @@ static void *read_snapshots(void *kv)
         struct replica_scan scan = REPLICA_SCAN(snapshot, "k", 1);
         size_t equal = 0;
         const bool is_empty = replica_kv_get(snapshot, key, sizeof key, &value) == REPLICA_E_NOTFOUND;
+        rounds++;
         if (round % 10 == 0)
             sched_yield();
         while (replica_scan_next(&scan)) {
@@ -172,6 +174,7 @@ static void *read_snapshots(void *kv)
     return NULL;
 }
 
+/* A scan steps over all overwritten versions. A writer that outran the readers would slow them without bound. */
 static void threads_read_frozen_states_during_writes(void **state)
 {
     static const char *const VALUES[] = {"1", "2", NULL};
@@ -180,8 +183,11 @@ static void threads_read_frozen_states_during_writes(void **state)
     write_keys(fixture, FEW, "0");
     for (size_t i = 0; i < READERS; i++)
         assert_int_equal(pthread_create(&readers[i], NULL, read_snapshots, fixture->kv), 0);
-    for (size_t i = 0; finished < READERS; i++)
-        write_keys(fixture, FEW, VALUES[i % 3]);
+    for (size_t i = 0; finished < READERS;)
+        if (i < rounds)
+            write_keys(fixture, FEW, VALUES[i++ % 3]);
+        else
+            sched_yield();
     for (size_t i = 0; i < READERS; i++)
         pthread_join(readers[i], NULL);
     assert_int_equal(inconsistent, 0);

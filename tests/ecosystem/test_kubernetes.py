@@ -51,6 +51,7 @@ def kubectl():
             servers = [subprocess.Popen(command, stdout=log, stderr=log) for command in commands]
             try:
                 nodes.wait_for(lambda: open(log.name).read()[-4000:], lambda: run("get", "--raw", "/readyz").stdout == "ok")
+                assert run("create", "namespace", "serving").returncode == 0  # for claim-serving.yaml
                 yield run
             finally:
                 for server in reversed(servers):

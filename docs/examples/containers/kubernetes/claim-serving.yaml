@@ -1,4 +1,5 @@
 # Model servers in the namespace "serving" that follow the tag weights@production. See docs/guides/claims.md.
+# Run `kubectl create namespace serving` first.
 apiVersion: v1
 kind: PersistentVolume
 metadata:

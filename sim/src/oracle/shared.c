@@ -5,10 +5,20 @@
 
 #include "gossip/answer.h"
 
+/* A refresh leaves a view alone if no delta is new. The view's vector may then name the same state in an earlier epoch. */
+static const struct replica_vector *vector_of(const struct world *world, size_t node,
+                                              const struct replica_view_options *options)
+{
+    const struct replica_volume *volume = world_volume(world, node, &options->volume);
+    const struct replica_volume_state *state = volume == NULL ? NULL : replica_volume_state(volume);
+    return state != NULL && state->applied_seq == options->snapshot ? &state->applied : &options->vector;
+}
+
 static void check_refresh(struct world *world, const struct world_call *call)
 {
     const struct replica_view *view = world_view_find(world, call->node, &call->view);
-    const struct replica_vector *shown = view == NULL ? NULL : &replica_view_info(view)->options.vector;
+    const struct replica_vector *shown =
+        view == NULL ? NULL : vector_of(world, call->node, &replica_view_info(view)->options);
     if (shown == NULL || !replica_vector_covers(shown, &call->oracle.floor))
         world_fail(world, "node %zu: a refresh misses what had returned before it began", call->node);
     else

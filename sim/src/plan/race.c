@@ -227,7 +227,9 @@ static bool take_answer(struct run *run, struct race *race, struct rank *rank, c
 {
     const size_t number = (size_t)(rank - race->ranks);
     const int code = world_call_code(rank->call);
-    struct replica_view *view = world_view_find(run->world, rank->node, &rank->view);
+    /* An answer may be taken after its node has restarted, perhaps from an older disk. The rank never sees that view. */
+    const bool is_alive = node_at(run->world, rank->node)->life == rank->life;
+    struct replica_view *view = is_alive ? world_view_find(run->world, rank->node, &rank->view) : NULL;
     const bool is_mkdir = action == &prologue[1];
     if (race->kind == PLAN_RACE_APPEND && ++rank->attempts < ATTEMPTS_MAX &&
         (code == REPLICA_E_CONFLICT || (action->verb == APPEND && code == REPLICA_E_STALE))) {

@@ -44,7 +44,9 @@ void draw_locks(struct drawing *drawing)
                     draw(drawing, 1, chance(drawing, 50) ? PAUSE_MS : 2 * GOSSIP_LOCK_LEASE_MS));
         for (int64_t programs = draw(drawing, 1, PROGRAMS_MAX); programs > 0; programs--) {
             at_ms += draw(drawing, 0, 2 * GAP_MS);
-            add_program(drawing, at_ms, draw(drawing, 0, last), draw(drawing, 1, HOLD_MS));
+            /* Compilers evaluate arguments in different orders, so a call may have only one draw. */
+            const int64_t hold_ms = draw(drawing, 1, HOLD_MS);
+            add_program(drawing, at_ms, draw(drawing, 0, last), hold_ms);
         }
         for (int64_t faults = draw(drawing, 0, 2); faults > 0; faults--)
             add_lock_fault(drawing, draw(drawing, began_ms, at_ms + PAUSE_MS), holder);

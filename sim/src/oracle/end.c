@@ -8,8 +8,8 @@
 
 /* A voter tells itself of what is damaged every 30 s, and looks for that every 10 s while it has no room. */
 #define HEALED_MS 42000
-#define DELTAS_BACK                                                                                          \
-    32 /* The puts are nearly in the ledger's order, so a search begins this far before the last result. */
+/* The puts are nearly in the ledger's order, so a search begins this far before the last result. */
+#define DELTAS_BACK 32
 
 /* Edits that an acknowledged commit had to publish */
 

@@ -47,7 +47,7 @@ struct locks_mount {
     uint64_t life; /* in which the holder was opened; 0: it is not open */
     struct replica_id view;
     struct world_call *opening;
-    uint64_t planned_life; /* in which an event was queued for now; 0: none is */
+    uint64_t planned_life; /* The life of the node that has an immediate event queued; 0: there is none. */
 };
 
 struct world_locks {

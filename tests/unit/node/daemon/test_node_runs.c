@@ -169,6 +169,7 @@ static int close_shells(void **state)
 {
     (void)state;
     is_held = false;
+    sem_post(&target.node.mover_slots); /* A failed test may have left the target's channel waiting. */
     close_shell(&source);
     close_shell(&target);
     node_loop_destroy(&loop);
@@ -262,14 +263,33 @@ static void a_slow_run_is_reported_in_parts(void **state)
     assert_true(target.events_n > 1);
 }
 
+/* Accepted connections inherit the limit. Without it, the kernel can grow a buffer until it holds all chunks. */
+static void limit_receive_buffers(void)
+{
+    const int size = 256 << 10;
+    for (int fd = 0; fd < FD_SETSIZE; fd++) {
+        int listens = 0;
+        socklen_t n = sizeof listens;
+        if (getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &listens, &n) == 0 && listens)
+            assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size), 0);
+    }
+}
+
+/* The target stops reading until it gets a mover slot. The queues and buffers hold fewer than CHUNKS chunks. */
+static void stall_the_data_channel(void)
+{
+    target.end.options.handler.on_piece = NULL;
+    sem_init(&target.node.mover_slots, 0, 0);
+    open_shells(NO_CHUNK);
+    limit_receive_buffers();
+}
+
 static void a_run_uses_the_data_channel_with_a_short_queue(void **state)
 {
     const uint64_t deadline = node_now_ms() + DEADLINE_MS;
     size_t total;
     (void)state;
-    target.end.options.handler.on_piece = NULL;
-    open_shells(NO_CHUNK);
-    sem_init(&target.node.mover_slots, 0, 0); /* The target stops reading. */
+    stall_the_data_channel();
     upload(&target, 0, CHUNKS);
     while (source.node.uploads.waiting.n == 0 && node_now_ms() < deadline)
         run_posts();
@@ -287,11 +307,9 @@ static void several_uploads_wait_for_the_data_channel(void **state)
 {
     const uint64_t deadline = node_now_ms() + DEADLINE_MS;
     (void)state;
-    target.end.options.handler.on_piece = NULL;
-    open_shells(NO_CHUNK);
-    sem_init(&target.node.mover_slots, 0, 0); /* The target stops reading. */
-    upload(&target, 0, CHUNKS / 2);
-    upload(&target, CHUNKS / 2, CHUNKS / 2);
+    stall_the_data_channel();
+    upload(&target, 0, CHUNKS);
+    upload(&target, 0, CHUNKS);
     for (unsigned ms = 0; ms < 20 /* several checks */ && node_now_ms() < deadline; usleep(1000)) {
         run_posts();
         ms = source.node.uploads.waiting.n == 2 ? ms + 1 : 0;

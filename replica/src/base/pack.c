@@ -7,9 +7,18 @@
 #include <msgpack.h>
 #include <string.h>
 
-static int append(void *context, const char *data, size_t n)
+/* The packer appends a few bytes at a time, which nearly always fit. */
+static inline int append(void *context, const char *data, size_t n)
 {
-    return replica_buffer_append(context, data, n);
+    struct replica_buffer *out = context;
+    if (out->failed || out->size + n >= out->capacity)
+        return replica_buffer_append(out, data, n);
+    if (n == 1)
+        out->data[out->size] = (uint8_t)data[0];
+    else
+        memcpy(out->data + out->size, data, n);
+    out->size += n;
+    return 0;
 }
 
 static msgpack_packer packer(struct replica_buffer *out)
@@ -109,7 +118,10 @@ void replica_pack_reader_init(struct replica_pack_reader *reader, const void *da
     *reader = (struct replica_pack_reader){.data = data, .size = n};
 }
 
-static enum replica_pack_type type_of(uint8_t tag)
+/* Where the expected type is a constant, inlining leaves only the tests for that type. */
+#define INLINE static inline __attribute__((always_inline))
+
+INLINE enum replica_pack_type type_of(uint8_t tag)
 {
     if (tag <= 0x7f || tag >= 0xe0 || (tag >= 0xcc && tag <= 0xd3))
         return REPLICA_PACK_INT;
@@ -144,28 +156,29 @@ static int fail(struct replica_pack_reader *reader)
 }
 
 /* n big-endian bytes after the tag; the offset moves behind them. */
-static int take_number(struct replica_pack_reader *reader, size_t n, uint64_t *ret_value)
+INLINE int take_number(struct replica_pack_reader *reader, size_t n, uint64_t *ret_value)
 {
     uint64_t value = 0;
     assert(n <= sizeof value);
     if (reader->size - reader->offset < n)
         return fail(reader);
     for (size_t i = 0; i < n; i++)
-        value = value << 8 | reader->data[reader->offset++];
+        value = value << 8 | reader->data[reader->offset + i];
+    reader->offset += n;
     *ret_value = value;
     return 0;
 }
 
-static int take_tag(struct replica_pack_reader *reader, enum replica_pack_type type, uint8_t *ret_tag)
+INLINE int take_tag(struct replica_pack_reader *reader, enum replica_pack_type type, uint8_t *ret_tag)
 {
-    if (replica_pack_peek(reader) != type)
+    if (reader->failed || reader->offset >= reader->size || type_of(reader->data[reader->offset]) != type)
         return fail(reader);
     *ret_tag = reader->data[reader->offset++];
     return 0;
 }
 
 /* Any integer: its bits, and whether it is negative. */
-static int take_integer(struct replica_pack_reader *reader, uint64_t *ret_bits, bool *ret_negative)
+INLINE int take_integer(struct replica_pack_reader *reader, uint64_t *ret_bits, bool *ret_negative)
 {
     uint8_t tag;
     uint64_t bits;
@@ -224,7 +237,7 @@ int replica_pack_read_bool(struct replica_pack_reader *reader, bool *ret_value)
 }
 
 /* The length that follows a tag of a sized type: fix: the bits in the tag, else 1, 2 or 4 bytes. */
-static int take_length(struct replica_pack_reader *reader, enum replica_pack_type type, size_t max,
+INLINE int take_length(struct replica_pack_reader *reader, enum replica_pack_type type, size_t max,
                        size_t *ret_n)
 {
     uint64_t n = 0;
@@ -262,7 +275,7 @@ int replica_pack_read_map(struct replica_pack_reader *reader, size_t max, size_t
     return take_length(reader, REPLICA_PACK_MAP, max, ret_n);
 }
 
-static int read_bytes(struct replica_pack_reader *reader, enum replica_pack_type type, size_t max,
+INLINE int read_bytes(struct replica_pack_reader *reader, enum replica_pack_type type, size_t max,
                       const uint8_t **ret_data, size_t *ret_n)
 {
     static const uint8_t nothing[1];

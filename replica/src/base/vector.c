@@ -99,9 +99,13 @@ bool replica_vector_covers(const struct replica_vector *a, const struct replica_
 {
     if (a->since < b->since)
         return false;
-    for (size_t i = 0; i < b->n; i++)
-        if (replica_vector_get(a, &b->entries[i].actor) < b->entries[i].seq)
+    for (size_t i = 0; i < b->n; i++) {
+        const struct replica_actor *actor = &b->entries[i].actor;
+        if (i < a->n && a->entries[i].seq >= b->entries[i].seq && is_same_actor(&a->entries[i].actor, actor))
+            continue; /* Most vectors have the same actors, which saves the search. */
+        if (replica_vector_get(a, actor) < b->entries[i].seq)
             return false;
+    }
     return true;
 }
 

@@ -18,7 +18,7 @@ static uint8_t *copy(const uint8_t *data, size_t n)
 }
 
 /* Keys are short, so comparing words in place is faster than a call of memcmp. */
-static int compare_key(const struct node *node, const uint8_t *key, size_t n)
+static inline int compare_key(const struct node *node, const uint8_t *key, size_t n)
 {
     const size_t common = node->key_n < n ? node->key_n : n;
     size_t at = 0;
@@ -38,9 +38,11 @@ static struct node *find_place(const struct memory *memory, const uint8_t *key, 
                                struct node **ret_before)
 {
     struct node *node = memory->head;
+    const struct node *bound = NULL; /* It ended the level above, so it needs no second comparison. */
     for (int level = memory->height - 1; level >= 0; level--) {
-        while (node->next[level] != NULL && compare_key(node->next[level], key, n) < 0)
+        while (node->next[level] != bound && compare_key(node->next[level], key, n) < 0)
             node = node->next[level];
+        bound = node->next[level];
         if (ret_before != NULL)
             ret_before[level] = node;
     }

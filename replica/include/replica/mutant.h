@@ -26,6 +26,7 @@
 #define REPLICA_MUTANT_TABLE_QUORUM(X)                                                                       \
     X(READY_WITHOUT_CLOSURE, "a voter is ready for a commit once it has all bytes")                          \
     X(ACK_WITHOUT_CLOSURE, "a voter acks a delta once it has all bytes, however the delta came")             \
+    X(STAY_PREPARED, "a voter forgets that a commit is prepared once it holds the delta")                    \
     X(ACK_BY_ID_ALONE, "that a proposal was complete says nothing of another delta under its id")            \
     X(ACK_WITHOUT_CAUSES, "a voter acks a delta once it holds what it depends on")                           \
     X(SAY_MORE_THAN_HELD, "a voter says no more than it would ack")                                          \

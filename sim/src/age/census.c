@@ -114,6 +114,7 @@ static void count_volume_tables(struct age_result *result, size_t voter,
     const struct attached_voting *voting = attached->voting;
     allow(result, "readers", 0, (uint64_t)AGE_VOLUMES * AGE_VOTERS)->found[voter] += attached->readers_n;
     allow(result, "proposals", 0, 0)->found[voter] += voting->kept_n + voting->releases.n;
+    allow(result, "prepared commit ids", 0, 0)->found[voter] += voting->prepared_n;
     allow(result, "closures", 0, 0)->found[voter] += voting->prepares_n + voting->aheads_n;
     allow(result, "waiting nodes", 0, 0)->found[voter] += voting->waiters_n + voting->followers_n;
 }

@@ -274,6 +274,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_locks/a_late_grant_of_a_former_arbiter_is_ignored",
     [REPLICA_MUTANT_LOCK_TAKE_OLD_CLAIMS] = "test_world_locks/a_late_list_of_claims_frees_no_lock",
     [REPLICA_MUTANT_LOCK_OVERTAKE] = "test_world_locks/overlapping_readers_do_not_starve_a_writer",
+    [REPLICA_MUTANT_STAY_PREPARED] = "test_world_age/a_fleet_leaves_nothing_behind",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =

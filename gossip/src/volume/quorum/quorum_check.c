@@ -57,7 +57,6 @@ static void check_voting(const struct attached_voting *voting)
 {
     assert(voting->prepares_n <= PREPARES_MAX);
     assert(voting->prepared_n <= PREPARED_MAX);
-    assert(voting->prepared_n == PREPARED_MAX || voting->prepared_next == voting->prepared_n);
     assert(voting->aheads_n <= AHEAD_MAX);
     assert(voting->waiters_n <= WAITERS_MAX);
     assert(voting->followers_n <= FOLLOWERS_MAX);

@@ -195,6 +195,14 @@ static bool is_obsolete_retry(const struct attached_volume *attached, struct ahe
     return false;
 }
 
+static void drop_held_ahead(struct attached_voting *voting, size_t index)
+{
+    if (!REPLICA_MUTANT(STAY_PREPARED))
+        quorum_prepare_forget(voting, &voting->aheads[index].commit);
+    replica_closure_close(&voting->aheads[index].closure);
+    voting->aheads[index] = voting->aheads[--voting->aheads_n];
+}
+
 /* Scans one closure on. If everything it needs is here and the delta is its actor's next, it is held: then
  * *ret_held, and the ahead is gone. */
 static int advance_ahead(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -238,8 +246,7 @@ static int advance_ahead(struct gossip_quorum *quorum, struct attached_volume *a
     rv = replica_volume_hold(attached->volume, &ahead->dot);
     if (rv != 0)
         return rv;
-    replica_closure_close(&ahead->closure);
-    voting->aheads[index] = voting->aheads[--voting->aheads_n];
+    drop_held_ahead(voting, index);
     *ret_held = true;
     return 0;
 }
@@ -249,10 +256,8 @@ static void drop_held_aheads(struct attached_volume *attached)
     struct attached_voting *voting = attached->voting;
     const struct replica_vector *held = &replica_volume_state(attached->volume)->held;
     for (size_t i = voting->aheads_n; i > 0; i--)
-        if (replica_vector_covers_dot(held, &voting->aheads[i - 1].dot)) {
-            replica_closure_close(&voting->aheads[i - 1].closure);
-            voting->aheads[i - 1] = voting->aheads[--voting->aheads_n];
-        }
+        if (replica_vector_covers_dot(held, &voting->aheads[i - 1].dot))
+            drop_held_ahead(voting, i - 1);
 }
 
 void quorum_hold_tell_followers(struct attached_volume *attached,

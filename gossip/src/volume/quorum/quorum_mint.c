@@ -195,6 +195,8 @@ int quorum_mint_proposal(struct gossip_quorum *quorum, struct attached_volume *a
         rv = replica_volume_hold(attached->volume, &waiter.dot);
     if (rv == 0) {
         quorum_proposals_minted(attached->voting, &waiter.commit);
+        if (!REPLICA_MUTANT(MINT_KNOWN_AGAIN))
+            quorum_prepare_forget(attached->voting, &waiter.commit);
         attached_volume_mark(attached, quorum->batch, update);
         add_waiter(attached->voting, &waiter);
         replicate(quorum, attached, configuration, delta.data, delta.size, update);

@@ -144,32 +144,50 @@ int quorum_prepare_scan(struct gossip_quorum *quorum, struct attached_volume *at
     return rv;
 }
 
+/* Returns prepared_n if the id is not there. */
+static size_t find_prepared(const struct attached_voting *voting, const struct replica_id *commit)
+{
+    for (size_t i = voting->prepared_n; i > 0; i--) /* Most questions are about the newest. */
+        if (replica_id_equal(&voting->prepared[i - 1], commit))
+            return i - 1;
+    return voting->prepared_n;
+}
+
+static void remove_prepared(struct attached_voting *voting, size_t at)
+{
+    voting->prepared_n--;
+    memmove(&voting->prepared[at], &voting->prepared[at + 1],
+            (voting->prepared_n - at) * sizeof *voting->prepared);
+}
+
 bool quorum_prepare_is_done(const struct attached_voting *voting, uint64_t epoch,
                             const struct replica_id *commit)
 {
-    if (voting->prepared_epoch != epoch && !REPLICA_MUTANT(MINT_AS_PREPARED_BEFORE))
-        return false;
-    for (size_t i = 0; i < voting->prepared_n; i++) { /* newest first: that is what is asked for */
-        size_t at = (voting->prepared_next + PREPARED_MAX - 1 - i) % PREPARED_MAX;
-        if (replica_id_equal(&voting->prepared[at], commit))
-            return true;
-    }
-    return false;
+    return (voting->prepared_epoch == epoch || REPLICA_MUTANT(MINT_AS_PREPARED_BEFORE)) &&
+           find_prepared(voting, commit) < voting->prepared_n;
 }
 
+static bool awaits_holding(const struct attached_voting *voting, const struct replica_id *commit)
+{
+    for (size_t i = 0; i < voting->aheads_n; i++)
+        if (replica_id_equal(&voting->aheads[i].commit, commit))
+            return true;
+    return quorum_proposals_is_kept(voting, commit);
+}
+
+/* The id stays until its proposal is released or its delta is held. A commit whose id is missing is prepared again. */
 static void remember_prepared(struct attached_voting *voting, uint64_t epoch, const struct replica_id *commit)
 {
     if (voting->prepared_epoch != epoch)
-        voting->prepared_n = voting->prepared_next = 0;
+        voting->prepared_n = 0;
     voting->prepared_epoch = epoch;
-    if (replica_grow(&voting->prepared, voting->prepared_next, &voting->prepared_capacity,
-                     sizeof *voting->prepared) != 0)
-        return; /* a forgotten one is prepared again */
-    assert(voting->prepared_next < PREPARED_MAX);
-    voting->prepared[voting->prepared_next] = *commit;
-    voting->prepared_next = (voting->prepared_next + 1) % PREPARED_MAX;
-    if (voting->prepared_n < PREPARED_MAX)
-        voting->prepared_n++;
+    if (!awaits_holding(voting, commit) || quorum_prepare_is_done(voting, epoch, commit))
+        return;
+    if (voting->prepared_n == PREPARED_MAX)
+        remove_prepared(voting, 0);
+    if (replica_grow(&voting->prepared, voting->prepared_n, &voting->prepared_capacity,
+                     sizeof *voting->prepared) == 0)
+        voting->prepared[voting->prepared_n++] = *commit;
 }
 
 void quorum_prepare_close(struct prepare *prepare)
@@ -202,9 +220,9 @@ bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct rep
 
 void quorum_prepare_forget(struct attached_voting *voting, const struct replica_id *commit)
 {
-    for (size_t i = 0; i < voting->prepared_n; i++)
-        if (replica_id_equal(&voting->prepared[i], commit))
-            memset(&voting->prepared[i], 0, sizeof voting->prepared[i]);
+    const size_t at = find_prepared(voting, commit);
+    if (at < voting->prepared_n)
+        remove_prepared(voting, at);
 }
 
 struct lose_context {

@@ -185,6 +185,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, bo
     if (rv != 0)
         free(release);
     if (rv == REPLICA_E_NOTFOUND) { /* applied since */
+        quorum_prepare_forget(voting, &kept->commit);
         drop_kept(voting, &kept->commit);
         return 0;
     }

@@ -100,11 +100,11 @@ struct attached_voting {
     struct replica_list releases;
     struct voting_leases leases;
 
-    /* Closures that are being fetched; a ring of commit ids whose closure was complete here in that epoch */
+    /* Closures that are being fetched; the commits that are not held yet, and whose closure was complete here in that epoch */
     struct prepare *prepares;
     size_t prepares_n, prepares_capacity;
     struct replica_id *prepared;
-    size_t prepared_n, prepared_next, prepared_capacity;
+    size_t prepared_n, prepared_capacity;
     uint64_t prepared_epoch;
 
     struct ahead *aheads; /* at most AHEAD_MAX */

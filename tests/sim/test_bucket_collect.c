@@ -459,6 +459,41 @@ static void a_missing_object_does_not_replace_its_duplicate(void **state)
     }
 }
 
+static int hold_upload(void *n, size_t node, const struct gossip_bucket_order *order)
+{
+    const size_t before = *(size_t *)n;
+    (void)count_upload(n, node, order);
+    return *(size_t *)n > before ? WORLD_BUCKET_HOLD : 0;
+}
+
+/* A small file is written again after its object has been retired. A collection runs while the backlog uploads the file. */
+static void a_repack_leaves_out_what_the_backlog_uploads(void **state)
+{
+    struct test_bucket test;
+    size_t uploads_n = 0;
+    (void)state;
+    begin_cluster(&test, 13);
+    const struct replica_content_id content = test_bucket_publish(&test, WRITER, "file", SMALL, 1);
+    world_run_for(test.three.world, 3 * TEST_BUCKET_ARCHIVE_MS);
+    remove_file(&test, "file");
+    commit_writer(&test);
+    reload_all(&test);
+    for (int ms = 0; test_bucket_covers(&test, 0, &content, replica_catalog_is_usable); ms += 500) {
+        assert_true(ms < CLEAN_MS);
+        world_run_for(test.three.world, 500);
+    }
+    assert_true(test_bucket_covers(&test, 0, &content, counts_any));
+    world_bucket_set_filter(test.three.world, hold_upload, &uploads_n);
+    test_bucket_publish(&test, WRITER, "file", SMALL, 1);
+    world_run_for(test.three.world, TEST_BUCKET_COLLECT_MS + 2000);
+    assert_int_equal(uploads_n, 1);
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    world_bucket_release(test.three.world);
+    world_run_for(test.three.world, CLEAN_MS);
+    assert_in_range(data_bytes(&test), SMALL, SMALL + 1000);
+    end_cluster(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -475,6 +510,7 @@ int main(void)
         cmocka_unit_test(nothing_is_deleted_without_a_new_recovery_point),
         cmocka_unit_test(unreadable_objects_do_not_keep_others_from_being_repacked),
         cmocka_unit_test(a_missing_object_does_not_replace_its_duplicate),
+        cmocka_unit_test(a_repack_leaves_out_what_the_backlog_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

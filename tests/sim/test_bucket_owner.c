@@ -1,6 +1,7 @@
 /* The ownership of a prefix: claims, fencing, signs of life, and the graceful stop of voters. */
 #include "point_support.h"
 
+#include "sim/locks.h"
 #include <stdio.h>
 
 #define SETTLE_MS 5000
@@ -233,6 +234,23 @@ static void a_stop_reports_what_the_bucket_lacks(void **state)
     test_bucket_end(&test);
 }
 
+static void a_fenced_volume_refuses_locks(void **state)
+{
+    const struct gossip_control_request fence = {
+        .kind = GOSSIP_CONTROL_SET, .name = "models", .settings.bucket.is_fenced = true};
+    const struct world_lock_program reader = {.mode = GOSSIP_LOCK_WAIT};
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 1, 4);
+    struct world *world = test.three.world;
+    assert_int_equal(world_locks_wait(world, world_locks_start(world, 3, &test.three.volume, reader)), 0);
+    assert_int_equal(world_call_wait(world, world_cluster_control(world, 0, &fence)), 0);
+    world_run_for(world, 3000);
+    assert_int_equal(world_locks_wait(world, world_locks_start(world, 3, &test.three.volume, reader)),
+                     REPLICA_E_READONLY);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +262,7 @@ int main(void)
         cmocka_unit_test(voters_stop_one_after_the_other),
         cmocka_unit_test(voters_stop_together),
         cmocka_unit_test(a_stop_reports_what_the_bucket_lacks),
+        cmocka_unit_test(a_fenced_volume_refuses_locks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,8 @@
 /* Changes of a volume's voters, while it is written and read: gossip/configuration.h draws the phases. */
 #include "change_support.h"
 
+#include "volume/quorum/quorum.h"
+
 #define SIZE 100000 /* does not travel in the delta */
 
 /* Other stores take the volume over, bytes and all; the former ones can go. */
@@ -447,6 +449,61 @@ static void one_comes_back_and_another_goes(void **state)
     }
 }
 
+/* The node stores deltas, but does not learn that they are committed. */
+static int withhold_commits(void *node, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)from;
+    return to == *(size_t *)node &&
+           (module == GOSSIP_MODULE_REPLICATION ||
+            (module == GOSSIP_MODULE_QUORUM && type != QUORUM_PREPARE && type != QUORUM_REPLICATE));
+}
+
+static int count_proposal(void *n, const uint8_t *record, size_t size)
+{
+    (void)record, (void)size;
+    ++*(size_t *)n;
+    return 0;
+}
+
+static size_t count_proposals(const struct test_three *three, size_t node)
+{
+    size_t n = 0;
+    assert_int_equal(
+        replica_volume_proposal_each(world_volume(three->world, node, &three->volume), count_proposal, &n),
+        0);
+    return n;
+}
+
+/* Applying a delta removes its proposal. This voter misses the delta's cause, loses its seat, and gets both in an image. */
+static void a_former_voter_releases_the_proposals_that_an_image_replaces(void **state)
+{
+    struct world_options options;
+    struct test_three three;
+    (void)state;
+    world_options_default(&options);
+    options.nodes = options.candidates = 4;
+    options.configure = test_forget_soon;
+    test_three_begin(&three, &options);
+    struct test_roles roles = test_roles_of(&three, 4);
+    size_t former = roles.voters[2];
+    world_link_isolate(three.world, former);
+    test_publish(&three, roles.voters[0], "cause", "text");
+    world_network_set_filter(three.world, withhold_commits, &former);
+    test_see(&three, roles.voters[1], "cause", "text");
+    world_link_rejoin(three.world, former);
+    test_publish(&three, roles.voters[1], "effect", "text");
+    roles.voters[2] = roles.others[0];
+    test_change_ask(&three, roles.voters[0], roles.voters, 3);
+    test_change_await(&three, former, 2, GOSSIP_PHASE_FINAL);
+    world_run_for(three.world, 10 * TEST_SHORT_MS);
+    assert_int_equal(count_proposals(&three, former), 1);
+    world_network_set_filter(three.world, NULL, NULL);
+    test_see(&three, former, "effect", "text");
+    world_run_for(three.world, 5000);
+    assert_int_equal(count_proposals(&three, former), 0);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -461,6 +518,7 @@ int main(void)
         cmocka_unit_test(what_nobody_remembers_is_waited_for),
         cmocka_unit_test(one_is_dead_and_another_starts),
         cmocka_unit_test(twins_part),
+        cmocka_unit_test(a_former_voter_releases_the_proposals_that_an_image_replaces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -695,6 +695,37 @@ static void an_older_writer_loses_its_tag_for_good(void **state)
     }
 }
 
+/* The first commit has its majority when the sequencer has minted a second one, which a loss of power could still take. */
+static void an_outcome_waits_until_the_dots_that_it_names_are_durable(void **state)
+{
+    const struct world_disk slow = {.sync = {100, 100}}, slowest = {.sync = {400, 400}};
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, 1, NODES, 3);
+    const size_t sequencer = voter(&cluster, 0);
+    const uint64_t stored_n = count_stored(&cluster, sequencer);
+    cluster.rules[0] = (struct rule){RIVAL, sequencer, QUORUM_SEQUENCE, HOLD};
+    struct world_call *second = start_claim(&cluster, RIVAL, "second", WORLD_CLAIM_WRITE);
+    (void)await_minting(&cluster, RIVAL);
+    struct world_call *first = start_claim(&cluster, WRITER, "first", WORLD_CLAIM_WRITE);
+    await_stored(&cluster, sequencer, stored_n + 1);
+    world_disk_set(cluster.world, voter(&cluster, 1), &slow);
+    world_disk_set(cluster.world, voter(&cluster, 2), &slow);
+    await_stored(&cluster, voter(&cluster, 1), stored_n + 1);
+    world_disk_set(cluster.world, sequencer, &slowest);
+    clear_rules(&cluster);
+    world_network_release(cluster.world);
+    await_stored(&cluster, sequencer, stored_n + 2);
+    world_run_for(cluster.world, 300);
+    const struct replica_volume *volume = world_volume(cluster.world, sequencer, &cluster.three.volume);
+    assert_int_equal(replica_vector_count(&replica_volume_state(volume)->committed), stored_n + 1);
+    assert_int_equal(world_peer(cluster.world, WRITER)->quorum.commits_n, 1);
+    assert_int_equal(world_peer(cluster.world, WRITER)->quorum.commits[0]->phase, COMMIT_MINTING);
+    assert_int_equal(await(&cluster, first), 0);
+    assert_int_equal(await(&cluster, second), 0);
+    end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -718,6 +749,7 @@ int main(void)
         cmocka_unit_test(one_rival_wins_while_all_voters_change),
         cmocka_unit_test(an_older_voter_is_named_and_tags_still_work),
         cmocka_unit_test(an_older_writer_loses_its_tag_for_good),
+        cmocka_unit_test(an_outcome_waits_until_the_dots_that_it_names_are_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

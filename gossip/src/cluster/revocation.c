@@ -1,6 +1,7 @@
 #include "gossip/revocation.h"
 
 #include "replica/array.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -120,7 +121,8 @@ bool gossip_revocation_has_fetched(const struct gossip_revocation *revocation,
             (target != NULL && target->state == GOSSIP_RPC_ANSWERED))
             fetched |= (gossip_seat_set)1 << i;
     }
-    return seats.n > 0 && gossip_configuration_decides(log, fetched);
+    return fetched != 0 &&
+           (gossip_configuration_decides(log, fetched) || REPLICA_MUTANT(REVOCATIONS_FROM_MINORITY));
 }
 
 /* Comparing */

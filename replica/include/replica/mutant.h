@@ -26,6 +26,7 @@
 #define REPLICA_MUTANT_TABLE_QUORUM(X)                                                                       \
     X(READY_WITHOUT_CLOSURE, "a voter is ready for a commit once it has all bytes")                          \
     X(ACK_WITHOUT_CLOSURE, "a voter acks a delta once it has all bytes, however the delta came")             \
+    X(OUTCOME_BEFORE_SYNC, "an OUTCOME names only dots that are durable")                                    \
     X(STAY_PREPARED, "a voter forgets that a commit is prepared once it holds the delta")                    \
     X(ACK_BY_ID_ALONE, "that a proposal was complete says nothing of another delta under its id")            \
     X(ACK_WITHOUT_CAUSES, "a voter acks a delta once it holds what it depends on")                           \
@@ -101,6 +102,7 @@
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \
     X(KEEP_BEYOND_CUT, "what ended actors have beyond the cut goes")                                         \
     X(KNOW_WHAT_NEVER_WAS, "an id whose only dot lay beyond the cut is unknown again")                       \
+    X(RESIGN_WITHOUT_IMAGE, "a former voter releases the proposals of deltas that an image replaced")        \
     X(VOTE_WITHOUT_MEMORY, "a voter that has lost what it had synced votes no more")                         \
     X(SEAT_WITHOUT_MEMORY, "who hears of a seat that counts asks whether it had it before")                  \
     X(RETURN_WITHOUT_OTHERS, "a voter that starts waits for what others hold: nobody may remember its word") \
@@ -214,6 +216,7 @@
 #define REPLICA_MUTANT_TABLE_BUCKET(X)                                                                       \
     X(RECOVER_FROM_LIVE_OWNER, "a recovery without force leaves a live owner alone")                         \
     X(RECOVER_OLDER_POINT, "a recovery looks for a newer point after its claim")                             \
+    X(REPACK_BESIDE_BACKLOG, "a repack leaves out data that the backlog uploads")                            \
     X(RECOVER_ANNOUNCED_OBJECTS, "a recovery retires the objects whose deletion is announced")               \
     X(RECOVER_BEFORE_SYNC, "a recovered volume is registered only when its replica is durable")              \
     X(IMPORT_IGNORE_SNAPSHOT, "an imported commit is merged with the versions of the snapshot")              \
@@ -243,6 +246,7 @@
 #define REPLICA_MUTANT_TABLE_POINTS(X)                                                                       \
     X(POINT_WITHOUT_RELOAD, "a recovery point has all commits that had returned before its cut")             \
     X(POINT_BEFORE_DATA, "a recovery point is written after its data")                                       \
+    X(POINT_WITHOUT_BACKOFF, "rounds that fail after their mark become rarer")                               \
     X(POINT_WITH_LATE_COMMIT, "a commit that joins a cut late has its data uploaded too")                    \
     X(POINT_WITHOUT_HISTORY, "an archiver that has skipped history has the other voters upload it")          \
     X(POINT_ON_STALE_BASE, "no increment extends a base that a later one has superseded")                    \
@@ -253,6 +257,13 @@
 #define REPLICA_MUTANT_TABLE_LOCK(X)                                                                         \
     X(LOCK_GRANT_OVER_CONFLICT, "a request is granted only if no lock is in its way")                        \
     X(LOCK_WITHOUT_REFRESH, "a holder reloads before its program gets the lock")                             \
+    X(LOCK_RELEASE_BEFORE_CHANGE, "a publication of the whole view waits for earlier changes")               \
+    X(LOCK_DROP_LINKED_WRITE, "a write that has followed a hard link is set aside too")                      \
+    X(LOCK_IN_PLAIN_VIEW, "a locked view stays shared")                                                      \
+    X(LOCK_UNBOUNDED_WORK, "an arbiter examines a crowded file in parts")                                    \
+    X(LOCK_WITHOUT_PERMISSION, "an exclusive lock needs write permission")                                   \
+    X(LOCK_WITHOUT_SHARE, "one node gets only a share of the queue")                                         \
+    X(LOCK_WAIT_WHILE_FENCED, "a fenced volume refuses requests for locks")                                  \
     X(LOCK_RELEASE_BEFORE_COMMIT, "a lock is released once the holder's changes are committed")              \
     X(LOCK_RELEASE_AFTER_FAILURE, "a release whose commit fails ends the session")                           \
     X(LOCK_WITHOUT_FENCE, "a holder's commits carry its fencing token")                                      \
@@ -278,6 +289,7 @@
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(ADMIT_WITHOUT_PROOF, "a scoped writer references only data that it has or may read")                   \
+    X(REVOCATIONS_FROM_MINORITY, "a fetch of revocations needs the lists of a majority")                     \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \

@@ -3,6 +3,7 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "replica/view_aside.h"
 #include "replica/view_shown.h"
 
@@ -332,7 +333,7 @@ void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv
 void replica_view_follow(struct replica_view *view, uint32_t flags, struct replica_kv_batch *log)
 {
     /* Only the commits of a shared view carry its fence. */
-    if (view->info.options.flags & REPLICA_VIEW_LOCKED)
+    if ((view->info.options.flags & REPLICA_VIEW_LOCKED) && !REPLICA_MUTANT(LOCK_IN_PLAIN_VIEW))
         flags |= REPLICA_VIEW_SHARED;
     replace_flags(view,
                   REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_SHARED |

@@ -4,6 +4,8 @@
 #include "replica/view_shared.h"
 #include "view/view.h"
 
+#include "replica/mutant.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -153,7 +155,7 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
     if (!replica_view_aside_is_possible(view))
         return REPLICA_E_BUSY;
     int rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, collect_path, &files);
-    if (rv == 0)
+    if (rv == 0 && !REPLICA_MUTANT(LOCK_DROP_LINKED_WRITE))
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, collect_object, &files);
     if (rv == 0)
         rv = undo_all(view, log);

@@ -275,6 +275,24 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_TAKE_OLD_CLAIMS] = "test_world_locks/a_late_list_of_claims_frees_no_lock",
     [REPLICA_MUTANT_LOCK_OVERTAKE] = "test_world_locks/overlapping_readers_do_not_starve_a_writer",
     [REPLICA_MUTANT_STAY_PREPARED] = "test_world_age/a_fleet_leaves_nothing_behind",
+    [REPLICA_MUTANT_LOCK_WITHOUT_SHARE] = "test_world_locks/one_node_cannot_fill_the_queue",
+    [REPLICA_MUTANT_LOCK_WITHOUT_PERMISSION] = "test_world_locks/an_exclusive_lock_needs_write_permission",
+    [REPLICA_MUTANT_LOCK_UNBOUNDED_WORK] = "test_world_locks/a_crowded_file_is_examined_in_parts",
+    [REPLICA_MUTANT_LOCK_IN_PLAIN_VIEW] = "test_world_shared/a_locked_view_stays_shared_and_fenced",
+    [REPLICA_MUTANT_LOCK_DROP_LINKED_WRITE] =
+        "test_world_shared/a_write_that_has_followed_a_hard_link_is_set_aside",
+    [REPLICA_MUTANT_LOCK_RELEASE_BEFORE_CHANGE] =
+        "test_world_shared/a_publication_of_all_waits_for_earlier_changes",
+    [REPLICA_MUTANT_REVOCATIONS_FROM_MINORITY] =
+        "test_world_revocation/a_fetch_needs_the_lists_of_a_majority_even_if_they_are_equal",
+    [REPLICA_MUTANT_POINT_WITHOUT_BACKOFF] = "test_bucket_points/a_full_bucket_causes_few_marks",
+    [REPLICA_MUTANT_OUTCOME_BEFORE_SYNC] =
+        "test_world_condition/an_outcome_waits_until_the_dots_that_it_names_are_durable",
+    [REPLICA_MUTANT_LOCK_WAIT_WHILE_FENCED] = "test_bucket_owner/a_fenced_volume_refuses_locks",
+    [REPLICA_MUTANT_REPACK_BESIDE_BACKLOG] =
+        "test_bucket_collect/a_repack_leaves_out_what_the_backlog_uploads",
+    [REPLICA_MUTANT_RESIGN_WITHOUT_IMAGE] =
+        "test_world_change/a_former_voter_releases_the_proposals_that_an_image_replaces",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =

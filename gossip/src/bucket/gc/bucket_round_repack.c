@@ -4,6 +4,7 @@
 
 #include "replica/backlog.h"
 #include "replica/merkle.h"
+#include "replica/mutant.h"
 
 #include <stdlib.h>
 
@@ -120,7 +121,7 @@ static int select_group(void *context, struct bucket_group *group)
     uint32_t next_page = 0;
     bool is_affected, is_in_backlog = false;
     int rv = mark_leaving(round, group, &is_affected);
-    if (rv == 0 && is_affected)
+    if (rv == 0 && is_affected && !REPLICA_MUTANT(REPACK_BESIDE_BACKLOG))
         rv = is_left_to_backlog(round, group, &is_in_backlog);
     for (size_t i = 0; rv == 0 && is_affected && i < group->n; i++) {
         struct replica_location *location = &group->locations[i];

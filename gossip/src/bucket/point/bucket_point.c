@@ -5,6 +5,8 @@
 
 #include "bucket/owner/bucket_owner.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,7 +139,8 @@ int bucket_point_flush(struct gossip_bucket *bucket, struct bucket_volume *volum
 /* A bucket that is full or refuses writes fails a round only after its mark, which every replica has to store and apply. */
 static uint64_t pause_after_failure_ms(const struct gossip_bucket *bucket, const struct bucket_points *points)
 {
-    const uint64_t doublings = points->marks_n == 0 ? 0 : points->marks_n - 1;
+    const uint64_t doublings =
+        points->marks_n == 0 || REPLICA_MUTANT(POINT_WITHOUT_BACKOFF) ? 0 : points->marks_n - 1;
     return (uint64_t)bucket->options.archive_ms
            << (doublings < PAUSE_DOUBLINGS_MAX ? doublings : PAUSE_DOUBLINGS_MAX);
 }

@@ -413,7 +413,7 @@ static bool exceeds_share(const struct lock_arbiter *arbiter, const struct arbit
     REPLICA_TABLE_EACH (struct arbiter_session, other, &arbiter->sessions, slot)
         if (other != session && replica_id_equal(&other->record.store, &session->record.store))
             n += other->party.entries.n;
-    return n > LOCK_QUEUE_STORE_MAX;
+    return n > LOCK_QUEUE_STORE_MAX && !REPLICA_MUTANT(LOCK_WITHOUT_SHARE);
 }
 
 /* Claims count once the holder has promised to ignore earlier arbiters, and knows the token that its commits will carry. */

@@ -214,7 +214,8 @@ static bool must_yield(const struct lock_entry *request, uint64_t now_ms, size_t
 static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_ms, size_t *work)
 {
     const enum gossip_lock_mode mode = request->claim.mode;
-    if (request->party->is_read_only && request->claim.lock.is_exclusive && mode != GOSSIP_LOCK_TEST)
+    if (request->party->is_read_only && request->claim.lock.is_exclusive && mode != GOSSIP_LOCK_TEST &&
+        !REPLICA_MUTANT(LOCK_WITHOUT_PERMISSION))
         return LOCK_FORBIDDEN;
     const struct lock_entry *blocker =
         REPLICA_MUTANT(LOCK_GRANT_OVER_CONFLICT) ? NULL : find_blocker(request, work);
@@ -240,7 +241,8 @@ static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_
 
 static void decide_file(struct lock_file *file, uint64_t now_ms, size_t *work)
 {
-    for (; file->unexamined_n > 0 && *work < WORK_MAX; file->unexamined_n--) {
+    for (; file->unexamined_n > 0 && (*work < WORK_MAX || REPLICA_MUTANT(LOCK_UNBOUNDED_WORK));
+         file->unexamined_n--) {
         assert(file->unexamined_n <= file->undecided.n);
         struct lock_entry *request =
             REPLICA_ITEM(file->next != NULL ? file->next : file->undecided.first, struct lock_entry, in_file);

@@ -132,7 +132,7 @@ void lock_session_tick(struct lock_holder *holder)
         lock_holder_refuse(holder, REPLICA_E_DELETED);
         return;
     }
-    if (volume->bucket.is_fenced) {
+    if (volume->bucket.is_fenced && !REPLICA_MUTANT(LOCK_WAIT_WHILE_FENCED)) {
         wind_down(holder);
         return;
     }

@@ -23,7 +23,8 @@
 static bool success_needs_sync(const struct attached_volume *attached, const struct waiter *waiter)
 {
     return !waiter->tells_stamp ||
-           !replica_vector_covers(&attached->durable, &replica_volume_state(attached->volume)->held);
+           (!replica_vector_covers(&attached->durable, &replica_volume_state(attached->volume)->held) &&
+            !REPLICA_MUTANT(OUTCOME_BEFORE_SYNC));
 }
 
 static void send_success(const struct attached_volume *attached, const struct waiter *waiter,

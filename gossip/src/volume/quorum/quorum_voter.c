@@ -107,7 +107,8 @@ static int resign(struct gossip_quorum *quorum, struct attached_volume *attached
         (event->kind != GOSSIP_QUORUM_EVENT_TIMER && event->kind != GOSSIP_QUORUM_EVENT_START))
         return 0;
     /* An earlier process may have had a seat. An image replaces deltas whose application would have removed their proposals. */
-    if (event->kind == GOSSIP_QUORUM_EVENT_START || attached->took_image)
+    if (event->kind == GOSSIP_QUORUM_EVENT_START ||
+        (attached->took_image && !REPLICA_MUTANT(RESIGN_WITHOUT_IMAGE)))
         rv = attached->voting != NULL ? quorum_proposals_load(attached)
                                       : replica_volume_proposal_each(attached->volume, visit_any, &any);
     attached->took_image = false;

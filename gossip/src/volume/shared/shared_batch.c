@@ -72,7 +72,8 @@ static void succeed(struct shared_view *state, struct replica_list *list, struct
 /* A publication of the whole view ends after all earlier changes, so that none outlasts the release of a lock. */
 static bool follows_change(const struct shared_view *state, const struct shared_call *call)
 {
-    if (call->kind != GOSSIP_PEER_PUBLISH || call->path_size > 0)
+    if (call->kind != GOSSIP_PEER_PUBLISH || call->path_size > 0 ||
+        REPLICA_MUTANT(LOCK_RELEASE_BEFORE_CHANGE))
         return false;
     REPLICA_LIST_EACH (struct shared_call, earlier, &state->queue, link)
         if (earlier == call || earlier->kind == GOSSIP_PEER_CHANGE)

@@ -55,6 +55,21 @@ class SpeedAndCost(Speed):
         return f"{speed}, {cost:.2f}×", fast and cost <= self.cost
 
 
+class Cost:
+    """At most this multiple of the yardstick's CPU time. All runs are summed, so that occasional work such as a compaction counts."""
+
+    def __init__(self, factor: float) -> None:
+        self.factor = factor
+
+    def __str__(self) -> str:
+        return f"CPU time ≤ {self.factor:g}×"
+
+    def judge(self, work: "Work") -> tuple[str, bool]:
+        cost = sum(work.cpu_times) / sum(work.yardstick_cpu_times)
+        pairs = [ours / theirs for ours, theirs in zip(work.cpu_times, work.yardstick_cpu_times)]
+        return f"{cost:.2f}×, quartiles {quantile(pairs, 0.25):.2f} and {quantile(pairs, 0.75):.2f}", cost <= self.factor
+
+
 class Latency:
     """At most so many times the yardstick's median: half of the runs, and 99 % of them."""
 

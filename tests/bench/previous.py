@@ -1,0 +1,93 @@
+"""CPU time beside that of an earlier release, whose `remora` REMORA_PREVIOUS names. Both must be built with the same flags.
+
+Each release has its own cluster and its own command line. The time is that of all nodes and commands."""
+import contextlib
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import remora
+from measure import Cost, process_s
+from yardsticks import make_file, make_files
+
+GOAL = Cost(1.05)
+AFTERMATH_S = 0.2  # for the work that follows an answer, such as that of the slowest voter
+
+
+def command(node: remora.Node, *arguments: str) -> None:
+    subprocess.run([node.program, *arguments], env={**os.environ, "REMORA_SOCKET": node.socket}, check=True, stdout=subprocess.DEVNULL)
+
+
+def mount_point(node: remora.Node) -> str:
+    return os.path.join(node.directory, "mounted")
+
+
+@contextlib.contextmanager
+def cluster_of(program: str, voters: int, mounts: bool) -> Iterator[list[remora.Node]]:
+    cluster = remora.Cluster(voters)
+    for node in cluster.nodes:
+        node.program = program
+    with cluster:
+        command(cluster[1], "volume", "create", "v")
+        if mounts:
+            command(cluster[1], "mount", "v", mount_point(cluster[1]), "--commit", "manual")
+        yield cluster.nodes
+
+
+def compare(bench: Any, name: str, act: Callable[[remora.Node, int], None], prepare: Callable[[], object] = lambda: None,
+            mounts: bool = False, **units: int) -> None:
+    previous = os.environ.get("REMORA_PREVIOUS")
+    if not previous:
+        print(f"{name}: skipped, because REMORA_PREVIOUS is not set", file=sys.stderr)
+        return
+    for voters, label in (1, "one voter"), (3, "three voters"):
+        with (cluster_of(remora.REMORA, voters, mounts) as ours, cluster_of(previous, voters, mounts) as theirs,
+              bench.work(f"{name}, {label}", GOAL, **units) as work):
+            for i in work.pairs():
+                prepare()
+                turns = [(ours, work.ours(*ours)),
+                         (theirs, work.yardstick("previous release", *theirs, servers_s=lambda: sum(map(process_s, theirs))))]
+                for nodes, measured in reversed(turns) if i % 2 else turns:
+                    with measured:
+                        act(nodes[0], i)
+                        time.sleep(AFTERMATH_S)
+
+
+def commits(bench: Any) -> None:
+    """CPU time of 500 commits of 4 KiB each, beside REMORA_PREVIOUS"""
+    count = bench.scaled(500)
+
+    def act(node: remora.Node, run: int) -> None:
+        with node.api() as api:
+            view = api.view("v")
+            for i in range(count):
+                api.write(view, f"f{run}-{i}", os.urandom(4096))
+                api.commit(view)
+
+    compare(bench, "small commits", act, count=count)
+
+
+def large_put(bench: Any) -> None:
+    """CPU time of a put of 128 MiB, beside REMORA_PREVIOUS"""
+    size = bench.scaled(128 << 20)
+    with remora.scratch() as directory:
+        source = os.path.join(directory, "source")
+        compare(bench, "put of a large file", lambda node, run: command(node, "put", "v", source, f"/f{run}"),
+                prepare=lambda: make_file(source, size), size=size)
+
+
+def small_files(bench: Any) -> None:
+    """CPU time of 2,000 files of 4 KiB that are written in a mount and committed, beside REMORA_PREVIOUS"""
+    count = bench.scaled(2000)
+
+    def act(node: remora.Node, run: int) -> None:
+        make_files(os.path.join(mount_point(node), f"run{run}"), count, 4096)
+        command(node, "commit", mount_point(node))
+
+    compare(bench, "small files in a mount", act, mounts=True, count=count)
+
+
+ROWS = {"cpu-commits": commits, "cpu-put": large_put, "cpu-mount": small_files}

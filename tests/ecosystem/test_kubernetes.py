@@ -76,6 +76,14 @@ def test_a_misspelt_field_is_found(kubectl):
     assert "servceName" in done.stdout
 
 
+@pytest.mark.parametrize("part", ["voters", "csi", "sidecar"])
+def test_a_misspelt_setting_is_found(part, capfd):
+    chart.render(f"{part}.settings.free-space=2G")
+    with pytest.raises(subprocess.CalledProcessError):
+        chart.render(f"{part}.settings.free-spcae=2G")
+    assert "free-spcae" in capfd.readouterr().err
+
+
 @pytest.mark.parametrize("values", [EVERYTHING, "voters.replicas=1,voters.topologyKey=,mountd.enabled=false", "voters.enabled=false"],
                          ids=["everything", "trial", "helper"])
 def test_the_chart(kubectl, values):

@@ -309,7 +309,7 @@ class Verbs(Errors):
                 (2, "is not a directory; use `remora get`", "checkout", "v:d/file", self.path("out")), (1, "none: No such file", "put", "v", self.path("none")),
                 (2, "specify a file name in the volume", "put", "v", "-"), (2, "exists; --force", "get", "v", "d/file", file),
                 (1, "none: No such file", "get", "v", "d/file", self.path("none/x")), (1, "not a Remora mount", "commit", "/mnt"),
-                (1, "volume v has no mount or shared view on this node", "commit", "v"), (1, "d/?[31mred?: No such file", "rm", "v", "d/\x1b[31mred\n"),
+                (1, "volume v has no mount, and no view that other programs can use", "commit", "v"), (1, "d/?[31mred?: No such file", "rm", "v", "d/\x1b[31mred\n"),
                 (1, "none: No such file or directory, and the history has no version", "log", "v", "none"), (1, "the history has no earlier version", "restore", "v", "d/file"),
                 (1, "is a directory, or was one at that commit", "restore", "v", "d", "--at", wrote), (2, "specify its files or directories", "restore", "v", "/"),
                 (1, "the history has no version from commit", "restore", "v", "d/file", "--at", "0" * 32)):

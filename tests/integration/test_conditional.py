@@ -70,7 +70,7 @@ class Conditional(unittest.TestCase):
             self.assertEqual(self.cache.cli("cat", self.volume, "file", "--local").stdout, b"theirs")
             self.assertEqual(api.read(view, "file"), b"mine")
             api.reload(view)
-            self.cache.cli("commit", self.volume, "--if-unchanged", check=6)
+            self.assertIn("/file", json.loads(self.cache.cli("commit", self.volume, "--if-unchanged", "--json", check=6).stdout)["conflict"])
             self.cache.cli("commit", self.volume)
             api.write(view, "file", b"again")  # It builds on the view's own commit.
             self.cache.cli("commit", self.volume, "--if-unchanged", "-m", "why")
@@ -147,14 +147,24 @@ class Conditional(unittest.TestCase):
         self.assertIn(f"is at by-{winner}, not at first".encode(),
                       self.cache.cli("tag", volume, "live", "--force", "--if-at", "first", check=6).stderr)
         for spelling in f"@by-{winner}", f"{volume}@by-{winner}":
-            self.cache.cli("tag", f"{volume}@by-{winner}", "live", "--force", "--if-at", spelling)
+            self.cache.cli("tag", f"{volume}@first", "live", "--force", "--if-at", spelling)
+            self.cache.cli("tag", f"{volume}@by-{winner}", "live", "--force")
         for impossible in "a b", "@", f"other@by-{winner}":
             self.cache.cli("tag", volume, "live", "--force", "--if-at", impossible, check=2)
         for key in "log_entry", "source":  # The second move finds a commit id as the source.
             self.cache.cli("tag", volume, "live", "--force", "--if-at", sources(self.cache, volume)["live"][key][:8])
-        self.cache.cli("tag", volume, "missing", "--force", "--if-at", "first", check=6)
+        lost = self.cache.cli("tag", volume, "missing", "--force", "--if-at", "first", "--json", check=6)
+        self.assertIn("does not exist", json.loads(lost.stdout)["conflict"])
         self.cache.cli("tag", volume, "live", "--if-at", "first", check=2)
         self.cache.cli("tag", volume, "live", "--force", "--if-at", "", check=2)
+
+    def test_a_condition_that_would_admit_every_rival_is_refused(self):
+        promote = "tag", f"{self.volume}@staging", "live", "--force"
+        self.cache.cli("tag", self.volume, "staging")
+        self.cache.cli(*promote)
+        position = sources(self.cache, self.volume)["live"]["log_entry"]
+        self.assertIn(position.encode(), self.cache.cli(*promote, "--if-at", "staging", check=2).stderr)
+        self.assertEqual([self.cache.cli(*promote, "--if-at", position, check=None).returncode for _ in range(2)], [0, 6])
 
 
 class Faults(unittest.TestCase):

@@ -411,6 +411,12 @@ static void check_position(struct api_call *call)
             fail_tagging(call, REPLICA_E_CONFLICT, "the tag %s@%s is at %s, not at %s; it was not moved",
                          call->volume_name, tagging->name, note.source[0] != '\0' ? note.source : commit,
                          tagging->if_at);
+        else if (call->version.kind == REPLICA_VIEW_TAG && strcmp(tagging->if_at, tagging->source_name) == 0)
+            fail_tagging(
+                call, REPLICA_E_INVALID,
+                "the tag %s@%s would still be at %s after the move, so that condition excludes no rival; "
+                "use the tag's log_entry instead, which is now %s",
+                call->volume_name, tagging->name, tagging->if_at, commit);
     }
     replica_version_close(&version);
 }

@@ -30,6 +30,8 @@ int cli_call_fail(struct cli *cli, int error, const char *about)
     const char *unknown = strstr(text, ": no such method");
     const char *meant = error == REPLICA_E_NOTFOUND ? find_second_volume(cli) : NULL;
     cli_progress_hide(&cli->progress);
+    if (error == REPLICA_E_CONFLICT)
+        cli_print_json(cli, FIELDS(field_text("conflict", text)));
     if (error == REPLICA_E_INVALID && unknown != NULL)
         return cli_fail(cli_exit_of(error),
                         "the running node is older than this program and does not support %.*s; restart the "

@@ -68,11 +68,13 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
             "interrupted during the commit, which the node continues; see `remora log` for the outcome");
     if (error == REPLICA_E_INDETERMINATE)
         return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for the outcome", remora_error(cli->remora));
-    if (error == REPLICA_E_CONFLICT)
+    if (error == REPLICA_E_CONFLICT) {
+        cli_print_json(cli, FIELDS(field_text("conflict", remora_error(cli->remora))));
         return cli_fail(CLI_BUSY,
                         "%s: drop them with `remora discard` (unmount first), or overwrite that commit with "
                         "a plain `remora commit`",
                         remora_error(cli->remora));
+    }
     return error == 0 ? 0 : cli_call_fail(cli, error, NULL);
 }
 

@@ -155,7 +155,8 @@ static int take(struct cli *cli, const struct choice *choice, const char *volume
     const struct group *group = choice->used.n > 0 ? &choice->used : &choice->unused;
     if (group->n == 0)
         return cli_fail(CLI_FAILED,
-                        "volume %s has no mount or shared view%s%s on this node; put, mkdir, mv, rm and cp "
+                        "volume %s has no mount, and no view%s%s that other programs can use, on this node; "
+                        "put, mkdir, mv, rm and cp "
                         "commit automatically",
                         volume, choice->label != NULL ? " with the label " : "",
                         choice->label != NULL ? choice->label : "");

@@ -51,6 +51,18 @@ class WithoutQuorum(SharedMounts):
         wait_for("the kept data", lambda: os.path.exists(f"{self.b}/new"))
         self.assertEqual((read(f"{self.b}/new"), sorted(os.listdir(self.b))), (b"kept", ["new", "old"]))
 
+    def test_the_list_of_mounts_shows_the_outage(self):
+        with Cluster(3) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            with mounted(cluster[1], "v", "--shared", "--read-only"):
+                cluster[2].stop()
+                self.assertNotIn(b"no quorum", cluster[1].cli("mounts").stdout)
+                cluster[3].stop()
+                wait_for("the outage", lambda: b"no quorum: this node reaches 1 of 3 voters" in cluster[1].cli("mounts").stdout)
+                self.assertNotIn(b"latest", cluster[1].cli("mounts").stdout)
+                cluster[2].start()
+                wait_for("its end", lambda: b"latest" in cluster[1].cli("mounts").stdout)
+
     @full("waits for a timeout")
     def test_closes_of_an_inherited_descriptor_share_one_timeout(self):
         top = self.mount(self.cluster[1], "inherited", "--timeout", "10")

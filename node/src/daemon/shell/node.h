@@ -98,11 +98,15 @@ uint64_t node_settle_bytes(const struct node *node, const struct replica_id *vie
 bool node_publishes(const struct node *node, const struct replica_view_info *info);
 const struct node_config *node_get_config(struct node *node);
 bool node_votes(const struct node *node); /* a candidate, by configuration */
+struct gossip_configuration;
+size_t node_alarm_alive_voters(const struct node *node, const struct gossip_configuration *configuration);
 /* Volumes of which some voters are not alive; majority: those that have lost a majority, else the others.
  * ret_names: as many as fit n bytes. Returns how many there are. */
 size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *ret_names, size_t n);
 /* Whether a majority of the control log's members is gone, as the log line control_stopped says. */
 bool node_alarm_log_is_stopped(const struct node *node);
+/* Reports that a commit of the shared view has replaced bytes that another node had written at the same time. */
+void node_lost_note_overlap(struct node *node, const struct replica_id *view, struct replica_path path);
 /* Appends to out, as an array, the paths at which commits of the view lost a version and that no explicit commit
  * has reported, and forgets them. False: there are none, and out is unchanged. */
 bool node_lost_report(struct node *node, const struct replica_id *view, struct replica_buffer *out);

@@ -21,7 +21,7 @@ static void add_name(char *names, size_t size, const char *name)
         strcpy(names + n, " …");
 }
 
-static size_t alive_voters(const struct node *node, const struct gossip_configuration *configuration)
+size_t node_alarm_alive_voters(const struct node *node, const struct gossip_configuration *configuration)
 {
     size_t alive = 0;
     for (size_t i = 0; i < configuration->voters_n; i++)
@@ -38,7 +38,7 @@ size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         const struct gossip_configuration *configuration = &volume->configuration;
-        size_t alive = alive_voters(node, configuration);
+        size_t alive = node_alarm_alive_voters(node, configuration);
         if (volume->deleted || gossip_scope_is_masked(volume) || alive == configuration->voters_n ||
             majority != (2 * alive <= configuration->voters_n))
             continue;
@@ -51,7 +51,7 @@ size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *
 bool node_alarm_log_is_stopped(const struct node *node)
 {
     const struct gossip_configuration *members = gossip_control_members(gossip_peer_control(node->peer));
-    return members->voters_n > 0 && 2 * alive_voters(node, members) <= members->voters_n;
+    return members->voters_n > 0 && 2 * node_alarm_alive_voters(node, members) <= members->voters_n;
 }
 
 static void look_at_log(struct node *node)

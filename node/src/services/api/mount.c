@@ -311,10 +311,11 @@ static bool has_tag_moved(const struct replica_view_options *options, const stru
     return rv == REPLICA_E_NOTFOUND || (rv == 0 && !replica_id_equal(&shown, &named));
 }
 
-static void pack_mount(struct api_pack *out, const struct node_mount_info *mount,
+static void pack_mount(struct api_call *call, const struct node_mount_info *mount,
                        const struct gossip_volume *volume, const struct replica_view *mounted,
                        const struct replica_volume *replica)
 {
+    struct api_pack *out = &call->page;
     const struct replica_view_info *view = replica_view_info(mounted);
     const struct replica_path sub = replica_view_sub_shown(&view->options);
     api_pack_map(out, NULL);
@@ -336,6 +337,9 @@ static void pack_mount(struct api_pack *out, const struct node_mount_info *mount
     api_pack_cstr(out, "follow", mount_words_follow_name(mount->follow));
     api_pack_cstr(out, "follow_state", mount->follow_state);
     api_pack_cstr(out, "follow_problem", mount->follow_problem);
+    api_pack_uint(out, "voters", volume == NULL ? 0 : volume->configuration.voters_n);
+    api_pack_uint(out, "voters_alive",
+                  volume == NULL ? 0 : node_alarm_alive_voters(api_node(call->api), &volume->configuration));
     api_pack_bool(out, "tag_moved", has_tag_moved(&view->options, replica));
     api_pack_end(out);
 }
@@ -350,7 +354,7 @@ void api_mount_list(struct api_call *call)
         const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &info.volume);
         if (view == NULL || !api_may(call, volume == NULL ? "" : volume->name, NODE_RIGHT_READ))
             continue;
-        pack_mount(&call->page, &info, volume, view, replica);
+        pack_mount(call, &info, volume, view, replica);
     }
     api_pack_bool(&call->result, "can_follow", true);
     api_pack_bool(&call->result, "can_wait", true);

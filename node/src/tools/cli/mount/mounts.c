@@ -29,6 +29,13 @@ static void read_follow(const struct cli_value *mount, char cell[CELL_TEXT])
     append(cell, ", ", cli_value_label(mount, "follow_state"));
 }
 
+/* An older node does not count the voters. */
+static bool lacks_quorum(const struct cli_value *mount)
+{
+    const uint64_t voters = cli_value_number(mount, "voters");
+    return voters > 0 && 2 * cli_value_number(mount, "voters_alive") <= voters;
+}
+
 static void read_row(const struct cli_value *mount, struct row *row)
 {
     const uint64_t behind = cli_value_number(mount, "behind");
@@ -42,7 +49,7 @@ static void read_row(const struct cli_value *mount, struct row *row)
     else if (behind > 0 && !cli_value_bool(mount, "shared")) /* Its next call catches up. */
         snprintf(row->cells[VERSION], CELL_TEXT, "%llu behind", (unsigned long long)behind);
     else
-        strcpy(row->cells[VERSION], "latest");
+        strcpy(row->cells[VERSION], lacks_quorum(mount) ? "unknown" : "latest");
     strcpy(row->cells[MODE], cli_value_bool(mount, "read_only") ? "ro" : "rw");
     if (cli_value_bool(mount, "shared"))
         append(row->cells[MODE], ", ", "shared");
@@ -83,6 +90,10 @@ static void print_table(const struct cli_value *list)
         const char *problem = cli_value_label(mount, "follow_problem");
         read_row(mount, &row);
         print_row(&row, widths);
+        if (lacks_quorum(mount))
+            printf("  no quorum: this node reaches %llu of %llu voters, so %s; see `remora doctor`\n",
+                   cli_value_number(mount, "voters_alive"), cli_value_number(mount, "voters"),
+                   cli_value_bool(mount, "shared") ? "calls wait and then fail" : "commits and reloads fail");
         if (problem[0] != '\0')
             printf("  not following: %s\n", problem);
     }

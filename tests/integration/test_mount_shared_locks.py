@@ -141,10 +141,6 @@ class Semantics(LockingMounts):
         self.assertEqual(list(read(f"{self.a}/f")[::page]), [rounds] * 3)
 
     def test_a_change_that_cannot_be_merged_fails_the_release_of_a_range_and_is_kept(self):
-        def store(fd):
-            mapping = self.enterContext(mmap.mmap(fd, 8))
-            mapping[:4] = b"AAAA"
-
         def shorten(fd):
             os.pwrite(fd, b"AAAA", 0)
             os.ftruncate(fd, 7)
@@ -152,7 +148,7 @@ class Semantics(LockingMounts):
         def unlock(fd):
             lock_range(fd, fcntl.F_UNLCK, 0, 4)
 
-        for name, change, release, kept in ("mapped", store, unlock, b"AAAA...."), ("cut", shorten, os.close, b"AAAA..."):
+        for name, change, release, kept in ("unlocked", shorten, unlock, b"AAAA..."), ("closed", shorten, os.close, b"AAAA..."):
             write(f"{self.a}/{name}", b"........")
             ours, theirs = os.open(f"{self.a}/{name}", os.O_RDWR), self.open(f"{self.b}/{name}", os.O_RDWR)
             if release is unlock:

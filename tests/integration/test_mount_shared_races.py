@@ -216,7 +216,7 @@ class Races(SharedMounts):
                 at_once(os.close, fds)
                 for top in self.tops:
                     self.assertTrue(read(f"{top}/{name}") == b"".join(slices) + bytes(tail))
-        self.assertNotRegex(self.logs(), rf"version_lost volume={self.volume} ")
+        self.assertNotRegex(self.logs(), rf"(version_lost|write_overlap) volume={self.volume} ")
 
     def test_an_extension_is_merged_with_a_write(self):
         write(f"{self.a}/f", b"....")

@@ -52,18 +52,24 @@ void replica_view_select_end(struct replica_view *view);
 bool replica_view_select_matches(const struct replica_view *view, const struct replica_view_pick *pick,
                                  const struct replica_target_name *name);
 
+/* The version on which writes are based, as a plain value. */
+struct replica_view_base {
+    struct replica_entry entry;        /* its kind, size, mode, owner and blob, without pointers */
+    uint8_t bytes[REPLICA_INLINE_MAX]; /* of an inline blob */
+};
+
 /* Returns 0 if the file has dirty writes, and the snapshot has a newer version than the one on which they are based. ret_base
- * (may be NULL) gets the kind, size, mode and owner of that base: of an empty file if the writes have created it, and kind 0 if
+ * (may be NULL) gets that base: an empty file if the writes have created it, and kind 0 if
  * it is unknown. Errors: NOTFOUND (it is not so), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
 int replica_view_select_base(struct replica_view *view, struct replica_path path,
-                             struct replica_entry *ret_base);
+                             struct replica_view_base *ret_base);
 
 /* A shared mount gives each file an *identity*, in the extended attribute "user.remora.inode". A write is *displaced* if its
  * path no longer has the file with that identity, or if it creates a file where another commit has made something else. */
 struct replica_view_displaced {
     uint64_t identity;
     bool is_creation;
-    struct replica_entry base; /* as of replica_view_select_base */
+    struct replica_view_base base; /* as of replica_view_select_base */
 };
 
 /* Errors: NOTFOUND (the path has no displaced write), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */

@@ -240,14 +240,22 @@ static int find_outdated_base(struct view_change *change, struct replica_version
     return rv != 0 ? rv : view_merge_find_ancestor(change, version);
 }
 
-static struct replica_entry outline(const struct replica_entry *base)
+static struct replica_view_base outline(const struct replica_entry *entry)
 {
-    return (struct replica_entry){
-        .kind = base->kind, .size = base->size, .mode = base->mode, .uid = base->uid, .gid = base->gid};
+    struct replica_view_base base = {.entry = {.kind = entry->kind,
+                                               .size = entry->size,
+                                               .mode = entry->mode,
+                                               .uid = entry->uid,
+                                               .gid = entry->gid,
+                                               .blob = entry->blob}};
+    if (entry->blob.kind == REPLICA_BLOB_INLINE && entry->blob.size > 0)
+        memcpy(base.bytes, entry->blob.data, entry->blob.size);
+    base.entry.blob.data = NULL;
+    return base;
 }
 
 int replica_view_select_base(struct replica_view *view, struct replica_path path,
-                             struct replica_entry *ret_base)
+                             struct replica_view_base *ret_base)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct view_change change = {.view = view, .name = {.target = REPLICA_TARGET_OBJECT}};

@@ -67,15 +67,20 @@ static void remember_path(struct node_lost *lost, struct replica_path path)
     lost->paths_n = lost->paths.failed ? 0 : lost->paths_n + 1;
 }
 
-static void log_path(const struct node *node, const struct replica_id *view_id, struct replica_path path,
-                     size_t n)
+static const char *volume_name(const struct node *node, const struct replica_id *view_id)
 {
     const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), view_id);
     const struct gossip_volume *volume =
         view == NULL ? NULL
                      : gossip_control_volume(gossip_peer_control(node->peer),
                                              &replica_view_info(view)->options.volume);
-    const char *name = volume == NULL ? "VOLUME" : volume->name;
+    return volume == NULL ? "VOLUME" : volume->name;
+}
+
+static void log_path(const struct node *node, const struct replica_id *view, struct replica_path path,
+                     size_t n)
+{
+    const char *name = volume_name(node, view);
     node_log(
         NODE_LOG_WARNING, "version_lost",
         "volume=%s paths=%zu path=\"%.*s\" text=\"another writer changed this path at the same time, and one "
@@ -102,6 +107,20 @@ void node_lost_note(struct node *node, const struct replica_id *view, const uint
             log_path(node, view, path, committed.lost_n);
         remember_path(lost, path);
     }
+}
+
+void node_lost_note_overlap(struct node *node, const struct replica_id *view, struct replica_path path)
+{
+    const char *name = volume_name(node, view);
+    struct node_lost *lost = add_lost(node, view);
+    node_log(NODE_LOG_WARNING, "write_overlap",
+             "volume=%s path=\"%.*s\" text=\"another node wrote some of the same bytes at the same time, "
+             "and this node's have replaced them; `remora log %s PATH` lists the earlier version; use a "
+             "lock, or write to different parts of the file\"",
+             name, (int)path.size, path.text, name);
+    node->lost_total++;
+    if (lost != NULL)
+        remember_path(lost, path);
 }
 
 bool node_lost_report(struct node *node, const struct replica_id *view, struct replica_buffer *out)

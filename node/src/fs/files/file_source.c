@@ -1,6 +1,8 @@
 #include "fs/files/file_source.h"
 #include "fs/files/files_internal.h"
 
+#include "replica/merkle.h"
+
 #include <string.h>
 
 void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLINE_MAX],
@@ -25,4 +27,29 @@ void node_file_source_disown(struct node_file *file)
     struct file_version *version = files_version(file);
     atomic_store(&version->unnamed, false);
     files_version_release(version);
+}
+
+static bool find_chunk_id(struct node_file *file, uint64_t offset, uint8_t ret_id[REPLICA_HASH_SIZE])
+{
+    const uint32_t chunk = (uint32_t)(offset / REPLICA_CHUNK_SIZE);
+    const size_t at = (size_t)(chunk % REPLICA_PAGE_CHUNKS) * REPLICA_HASH_SIZE;
+    uint8_t unused[REPLICA_INLINE_MAX];
+    struct replica_buffer ids = {0};
+    struct replica_blob blob;
+    node_file_source_get(file, unused, &blob);
+    const bool is_found = blob.kind == REPLICA_BLOB_CONTENT && offset < blob.content.length &&
+                          replica_contents_read_ids(file->files->contents, &blob.content,
+                                                    chunk / REPLICA_PAGE_CHUNKS, &ids) == 0 &&
+                          at < ids.size;
+    if (is_found)
+        memcpy(ret_id, ids.data + at, REPLICA_HASH_SIZE);
+    replica_buffer_close(&ids);
+    return is_found;
+}
+
+bool node_file_source_shares_chunk(struct node_file *a, struct node_file *b, uint64_t offset)
+{
+    uint8_t ids[2][REPLICA_HASH_SIZE];
+    return find_chunk_id(a, offset, ids[0]) && find_chunk_id(b, offset, ids[1]) &&
+           memcmp(ids[0], ids[1], REPLICA_HASH_SIZE) == 0;
 }

@@ -9,5 +9,7 @@ void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLI
                           struct replica_blob *ret_blob);
 /* Closing the file will not delete its draft, even if no view names the draft. */
 void node_file_source_disown(struct node_file *file);
+/* Whether the ids on this node show that two files have the same chunk at `offset`. */
+bool node_file_source_shares_chunk(struct node_file *a, struct node_file *b, uint64_t offset);
 
 #endif

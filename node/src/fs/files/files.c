@@ -132,6 +132,18 @@ int node_files_open(struct node_files *files, const struct node_file_origin *ori
     return 0;
 }
 
+int node_files_clone(struct node_file *file, struct node_file **ret_file)
+{
+    struct file_version *version = files_version(file);
+    struct node_file *clone = new_file(file->files, &file->origin, version);
+    if (clone == NULL) {
+        files_version_release(version);
+        return REPLICA_E_NOMEM;
+    }
+    *ret_file = clone;
+    return 0;
+}
+
 int node_files_create(struct node_files *files, const struct node_file_origin *origin,
                       struct replica_entry *entry, struct node_file **ret_file)
 {

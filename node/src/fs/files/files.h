@@ -46,6 +46,8 @@ struct node_file_origin {
  * look the entry up again), NOMEM, IO. */
 int node_files_open(struct node_files *files, const struct node_file_origin *origin,
                     const struct replica_entry *entry, struct node_file **ret_file);
+/* Opens the version that `file` has now, and keeps it when `file` gets another. Errors: NOMEM. */
+int node_files_clone(struct node_file *file, struct node_file **ret_file);
 void node_files_keep(struct node_file *file);     /* one reference more */
 void node_files_release(struct node_file **file); /* one less; the last one closes it */
 

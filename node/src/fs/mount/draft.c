@@ -13,7 +13,7 @@
 #include "fs/mount/life.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
-#include "fs/mount/shared_locks.h"
+#include "fs/mount/shared_pages.h"
 #include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 
@@ -27,42 +27,34 @@
 
 #define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
 
-/* The kernel writes a mapping back in whole pages, which may have old bytes of another node's range. */
 static bool is_range(const struct mount_change *change)
 {
-    return change->only_extends ||
-           (change->is_write && !change->appends && (!change->is_writeback || change->is_covered));
+    return change->only_extends || (change->is_write && !change->appends);
 }
 
 static struct mount_shared_range range_of(const struct mount_change *change)
 {
     const uint64_t end = change->offset + change->n;
-    return (struct mount_shared_range){.offset = change->only_extends ? end : change->offset, .end = end};
-}
-
-/* Whether such a page has been written over a version that is newer than the page. */
-static bool has_torn(const struct mount_change *change)
-{
-    return change->is_writeback && !change->is_covered &&
-           (change->has_caught_up || change->inode->drops > 0) &&
-           mount_shared_locks_parts_exist(change->mount, change->inode);
+    return (struct mount_shared_range){
+        .offset = change->only_extends ? end : change->offset, .end = end, .is_mapped = change->is_writeback};
 }
 
 static int begin_shared_write(struct mount_change *change)
 {
-    change->is_covered = change->is_writeback && mount_shared_locks_parts_cover(change->mount, change->inode,
-                                                                                change->offset, change->n);
-    if (is_range(change))
-        return mount_shared_files_begin_range(change->mount, change->inode, range_of(change));
-    return mount_shared_files_begin_write(change->mount, change->inode,
-                                          change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
+    if (!is_range(change))
+        return mount_shared_files_begin_write(change->mount, change->inode,
+                                              change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
+    const int rv = mount_shared_files_begin_range(change->mount, change->inode, range_of(change));
+    if (rv == 0 && change->is_writeback)
+        mount_shared_pages_begin_writeback(change);
+    return rv;
 }
 
 /* Before the kernel gets its reply. */
 static void reply_to(struct mount_change *change, int code)
 {
-    if (change->mount->options.shared && code == 0 && has_torn(change))
-        mount_shared_files_tear(change->mount, change->inode);
+    if (change->mount->options.shared && change->is_writeback)
+        mount_shared_pages_end_writeback(change);
     if (change->mount->options.shared && is_range(change))
         mount_shared_files_end_range(change->mount, change->inode, range_of(change));
     else if (change->mount->options.shared)
@@ -83,6 +75,7 @@ static void reply_to(struct mount_change *change, int code)
 static void end(struct mount_change *change, int code)
 {
     node_files_release(&change->file);
+    node_files_release(&change->missing.file);
     reply_to(change, code);
     mounts_let_go(change->mount);
     if (change->copied)
@@ -132,11 +125,28 @@ static bool wait_for_space(struct mount_change *change)
     return node_make_space(change->mount->node, waiter);
 }
 
+static void on_fetched(struct node_file_fetching *fetching, int code)
+{
+    struct mount_change *change = fetching->context;
+    node_files_release(&fetching->file);
+    resume(change, code == 0 && ++change->attempts > ATTEMPTS_MAX ? REPLICA_E_BUSY : code);
+}
+
+static void fetch_missing(struct mount_change *change)
+{
+    change->missing.timeout_ms = mounts_read_timeout_ms(change->mount);
+    change->missing.done = on_fetched;
+    change->missing.context = change;
+    node_file_fetch(&change->missing);
+}
+
 static void acted(struct node_job *job)
 {
     struct mount_change *change = change_of_job(job);
     if (is_carried(change))
         end(change, REPLICA_E_CANCELLED);
+    else if (change->missing.file != NULL)
+        fetch_missing(change);
     else if (change->code == REPLICA_E_AGAIN)
         ask(change);
     else if (change->code != REPLICA_E_NOSPACE || !wait_for_space(change))
@@ -173,10 +183,8 @@ static void on_begun(struct node_file_beginning *beginning, int code)
 {
     struct mount_change *change = beginning->context;
     if (code == REPLICA_E_STALE && change->mount->options.shared && !is_carried(change) &&
-        mount_shared_files_catch_up(change->mount, change->inode) == 0) {
-        change->has_caught_up = true;
+        mount_shared_files_catch_up(change->mount, change->inode) == 0)
         code = 0; /* The change finds no draft, and asks again. */
-    }
     resume(change, code);
 }
 
@@ -247,6 +255,7 @@ void mount_draft_change(const struct mount_change *change)
         code = REPLICA_E_STALE;
     else if (!now.takes_privileges)
         code = now.act(&now);
+    node_files_release(&now.missing.file); /* Only the loop can fetch. */
     if (code != REPLICA_E_AGAIN && code != REPLICA_E_NOSPACE) {
         reply_to(&now, code);
         return;

@@ -43,8 +43,8 @@ struct mount_change {
     struct mount_tracker tracker;
     int attempts, code;
     bool copied;
-    bool is_covered;    /* A writeback lies within exclusive fcntl locks. */
-    bool has_caught_up; /* The file was switched to another node's version on the way. */
+    uint64_t began;                    /* of a writeback in a shared mount (shared_pages.h) … */
+    struct node_file_fetching missing; /* … and the bytes that it needs of another version */
 };
 
 /* change is copied. The inode stays held and open until done has returned. */

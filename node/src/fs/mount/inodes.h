@@ -123,6 +123,7 @@ struct mount_inode {
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
+    unsigned writebacks;     /* that are under way (shared_pages.h) */
     int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
     uint64_t opens, writers;            /* writers: those that may write to it */
     _Atomic uint64_t written_ms;        /* when one of them last did */

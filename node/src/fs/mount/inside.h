@@ -79,11 +79,14 @@ struct mount_follow {
     char problem[512]; /* why the last round failed, or "" */
 };
 
-/* The state of a shared mount (shared.h). All but the first three fields are for the loop only. */
+/* The state of a shared mount (shared.h). All but the first six fields are for the loop only. */
 struct mount_shared {
     struct replica_list unpublished; /* under the lock of inodes */
     _Atomic uint64_t refreshed_ms;   /* when the last refresh was requested */
     struct mount_recent *recent;
+    pthread_mutex_t pages_lock; /* the next two (shared_pages.h) */
+    struct replica_list switches;
+    uint64_t pages_clock;
     struct replica_list tentative; /* changes that the view has, but the picture lacks */
     uint64_t kept;                 /* replica_view_shared_kept, as of the last step */
     uint64_t swept_ms;             /* when changes that belong to no open file were last published */

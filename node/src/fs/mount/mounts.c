@@ -9,6 +9,7 @@
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared_locks.h"
+#include "fs/mount/shared_pages.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 #include "fs/mount/versions.h"
@@ -61,6 +62,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_requests_free_all(mount);
     mount_grow_close(mount);
     mount_shared_files_close(mount);
+    mount_shared_pages_close(mount);
     free(mount->shared.recent);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
@@ -96,6 +98,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->node = mounts->node;
     atomic_init(&mount->users, 1);
     pthread_mutex_init(&mount->lock, NULL);
+    pthread_mutex_init(&mount->shared.pages_lock, NULL);
     mount_locks_init(&mount->locks);
     mount->options = *options;
     mounts_show_as_own(&mount->options);

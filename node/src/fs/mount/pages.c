@@ -6,6 +6,7 @@
 #include "fs/mount/notifier.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared_pages.h"
 
 #include <stdlib.h>
 
@@ -49,8 +50,10 @@ static void run_drop(struct node_job *job)
     replica_buffer_init(&notices);
     do {
         due = atomic_load(&drop->inode->drops);
+        const uint64_t began = mount_shared_pages_begin_drop(drop->mount);
         mount_notifier_add_inode(&notices, drop->inode->number, true);
         mount_session_notify(drop->mount, &notices);
+        mount_shared_pages_end_drop(drop->mount, drop->inode, began);
     } while (atomic_fetch_sub(&drop->inode->drops, due) != due);
     replica_buffer_close(&notices);
 }
@@ -81,8 +84,10 @@ void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode)
     struct page_drop *drop;
     mount_file_outdate(mount, inode);
     if (atomic_load(&mount->is_closed) || !mount_file_is_open(mount, inode) ||
-        (drop = malloc(sizeof *drop)) == NULL)
+        (drop = malloc(sizeof *drop)) == NULL) {
+        mount_shared_pages_end_drop(mount, inode, UINT64_MAX);
         return;
+    }
     if (atomic_fetch_add(&inode->drops, 1) > 0) {
         free(drop);
         return;

@@ -7,6 +7,8 @@
  *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
  *   shared_append.c  merging appends, and written ranges
  *   shared_ranges.c  the list of such ranges
+ *   shared_diff.c    the bytes that other nodes have changed
+ *   shared_pages.c   mapped pages that are older than their file
  *   shared_follow.c  writes to files that another node has renamed, replaced or removed
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
@@ -124,15 +126,17 @@ int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode 
                                    struct mount_shared_range range);
 void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode,
                                   struct mount_shared_range range);
-/* Any thread, during a write. It may have undone what another node wrote under a lock, so the file's commits fail. */
-void mount_shared_files_tear(struct node_mount *mount, struct mount_inode *inode);
+/* Any thread, during a write or a merge. It has replaced bytes of another node unseen, which the file's commit reports. */
+void mount_shared_files_note_overlap(struct node_mount *mount, struct mount_inode *inode);
 /* Replaces `copy` by the file's ranges. Errors: NOTFOUND (it has other uncommitted writes, or none), NOMEM. */
 int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
                                    struct mount_shared_ranges *copy);
 /* The view may have an uncommitted version of the file, because it was just created, or was open when the last node ended. */
 void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind);
-/* Whether the file has uncommitted changes, which are all appends or all in locked ranges. */
+/* Whether the file has uncommitted changes, which are all appends or all in ranges. */
 bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_inode *inode);
+/* Whether they were made under a lock on a part of the file, so that they may not replace another version. */
+bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_inode *inode);
 /* Whether the file's uncommitted appends hide a version that another node has committed. */
 bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode);
 /* Any thread. Whether the file has uncommitted changes. Unless is_urgent, those that a close will commit do not count. */

@@ -16,7 +16,11 @@
 #include "replica/volume.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
+
+/* Times that a change starts again to merge the files that it moves. After that their last writer wins, unless a part is locked. */
+#define RESTARTS_MAX 16
 
 struct change {
     struct mount_wait wait;
@@ -25,6 +29,7 @@ struct change {
     struct record_commit earlier; /* of the last node */
     struct replica_id commit;     /* that was last saved */
     int edit_code;                /* of the last run */
+    unsigned restarts;
     bool is_committed;
 };
 
@@ -39,6 +44,30 @@ static bool has_happened(const struct change *change)
                                                  &replica_volume_state(volume)->applied, &dot) == 0;
 }
 
+/* If the last node has proposed the change, it had committed these files. Their inodes may now have outdated names, under which a
+ * lookup would take them for other files. */
+static struct mount_shared_moved find_moved(const struct change *change)
+{
+    struct mount_edit *edit = change->edit;
+    struct mount_shared_moved moved = {.only_locked = change->restarts == RESTARTS_MAX};
+    if (change->earlier.id != 0 || edit->mount->mounts->is_stopped)
+        return moved;
+    if ((edit->intent == MOUNT_INTENT_LINK && mount_edit_locate(edit, NULL, &moved.paths[0]) == 0) ||
+        (edit->intent == MOUNT_INTENT_RENAME && mount_edit_path(edit, &moved.paths[0]) == 0))
+        moved.n++;
+    if (edit->intent == MOUNT_INTENT_RENAME && edit->flags & RENAME_EXCHANGE &&
+        mount_edit_target_path(edit, &moved.paths[moved.n]) == 0)
+        moved.n++;
+    return moved;
+}
+
+/* Programs may have written again since start_change committed their files. */
+static int check_moved(const struct change *change, struct replica_view *view)
+{
+    const struct mount_shared_moved moved = find_moved(change);
+    return moved.n == 0 ? 0 : mount_shared_rest_check_moved(change->edit->mount, view, &moved);
+}
+
 /* An edit that has returned AGAIN is half done, so an interrupt does not end it. It does not use its request any more. */
 static int run_change(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
@@ -50,7 +79,7 @@ static int run_change(void *context, struct replica_view *view, struct replica_k
         change->edit_code = 0;
     } else if (change->edit_code != REPLICA_E_AGAIN && change->wait.req == NULL) {
         change->edit_code = EINTR;
-    } else {
+    } else if (change->edit_code == REPLICA_E_AGAIN || (change->edit_code = check_moved(change, view)) == 0) {
         change->edit_code = edit->run(edit, view, log);
     }
     if (change->edit_code == 0)
@@ -108,6 +137,8 @@ static struct replica_path path_of(struct mount_edit *edit)
     return rv == 0 ? path : (struct replica_path){"", 0};
 }
 
+static void start_change(struct mount_wait *wait);
+
 /* After an unknown outcome, the inodes learn of the change as of another node's. */
 static void on_changed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
@@ -116,10 +147,14 @@ static void on_changed(void *context, int code, const uint8_t *result, size_t n,
     if (!final)
         return;
     replica_list_remove(&edit->mount->shared.tentative, &change->link);
-    if (code != change->edit_code)
+    if (code == REPLICA_E_CONFLICT && change->restarts++ < RESTARTS_MAX) {
+        start_change(&change->wait);
+        return;
+    }
+    if (code != change->edit_code || code == REPLICA_E_CONFLICT)
         mount_shared_report(edit->mount, path_of(edit), code, result, n);
     if (mount_wait_take(&change->wait) != NULL)
-        edit->done(edit, code);
+        edit->done(edit, code == REPLICA_E_CONFLICT ? REPLICA_E_IO : code);
     mount_edit_free(edit);
     mount_wait_end(&change->wait, 0);
     free(change);
@@ -140,22 +175,17 @@ static void request_change(void *context, int code)
         node_request(mount->node, &request, on_changed, wait);
 }
 
-/* If the commit of a log has an unknown outcome, the rename has still not happened. */
-static void on_logs_committed(void *context, int code)
+/* If the commit of a file has an unknown outcome, the rename has still not happened. */
+static void on_files_committed(void *context, int code)
 {
     request_change(context, code == REPLICA_E_INDETERMINATE ? REPLICA_E_UNAVAILABLE : code);
 }
 
-/* If the last node has proposed the rename, it had committed the logs. Their inodes may now have outdated names, under which a
- * lookup would take them for other files. */
 static void start_change(struct mount_wait *wait)
 {
-    const struct change *change = (struct change *)wait;
-    struct mount_edit *edit = change->edit;
-    struct replica_path source;
-    if (edit->intent == MOUNT_INTENT_RENAME && change->earlier.id == 0 && !wait->mount->mounts->is_stopped &&
-        mount_edit_path(edit, &source) == 0)
-        mount_shared_rest_commit_logs(wait->mount, source, on_logs_committed, wait);
+    const struct mount_shared_moved moved = find_moved((struct change *)wait);
+    if (moved.n > 0)
+        mount_shared_rest_commit_moved(wait->mount, &moved, on_files_committed, wait);
     else
         request_change(wait, 0);
 }

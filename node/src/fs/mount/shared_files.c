@@ -8,6 +8,7 @@
 #include "fs/mount/shared.h"
 #include "fs/mount/shared_follow.h"
 #include "fs/mount/shared_locks.h"
+#include "fs/mount/shared_pages.h"
 #include "fs/mount/shared_ranges.h"
 #include "fs/mount/shown.h"
 
@@ -35,7 +36,7 @@ struct mount_unpublished {
     uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
     struct mount_shared_ranges ranges;
     bool has_other_writes; /* than those in `ranges` */
-    bool is_torn;          /* mount_shared_files_tear */
+    bool has_overlap;      /* mount_shared_files_note_overlap */
     /* Loop only */
     bool is_committing;
     bool
@@ -121,19 +122,11 @@ void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *
     mount_shared_files_end_write(mount, inode);
 }
 
-void mount_shared_files_tear(struct node_mount *mount, struct mount_inode *inode)
+void mount_shared_files_note_overlap(struct node_mount *mount, struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
-    inode->unpublished->is_torn = true;
+    inode->unpublished->has_overlap = true;
     pthread_mutex_unlock(&mount->inodes.lock);
-}
-
-static bool is_torn(const struct mount_unpublished *file)
-{
-    pthread_mutex_lock(&file->mount->inodes.lock);
-    const bool torn = file->is_torn;
-    pthread_mutex_unlock(&file->mount->inodes.lock);
-    return torn;
 }
 
 /* Lock held. */
@@ -180,6 +173,14 @@ bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_i
         inode->unpublished != NULL && (!inode->is_overwritten || has_only_ranges(inode->unpublished));
     pthread_mutex_unlock(&mount->inodes.lock);
     return can;
+}
+
+bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_unpublished *file = inode->unpublished;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file != NULL && (file->must_merge || mount_shared_locks_has_part(mount, inode));
 }
 
 /* Other writes hide nothing that will last, because they win when the file is closed. */
@@ -257,7 +258,7 @@ static void end_commit(struct mount_unpublished *file, int code)
     free(file->text);
     file->text = NULL;
     if (code == 0) {
-        file->follow.base.kind = 0;
+        file->follow.base.entry.kind = 0;
         (void)mount_lookup_at(mount, file->inode, NULL);
     }
     if (code == 0 && forget_if_clean(file))
@@ -277,12 +278,12 @@ static void fail_commit(struct mount_unpublished *file, int code, const uint8_t 
 /* The release of the lock fails too, and its recovery keeps the file. */
 static void refuse_commit(struct mount_unpublished *file)
 {
-    node_log(NODE_LOG_WARNING, "shared_commit_failed",
-             "path=\"%s\" file=\"%.*s\" error=CONFLICT text=\"another node has changed the file while a part "
-             "of it was "
-             "locked here, and the changes cannot be merged; lock the whole file to truncate it, append to "
-             "it or map it\"",
-             file->mount->path, (int)file->path.size, file->path.text);
+    node_log(
+        NODE_LOG_WARNING, "shared_commit_failed",
+        "path=\"%s\" file=\"%.*s\" error=CONFLICT text=\"another node has changed the file while a part "
+        "of it was "
+        "locked here, and the changes cannot be merged; lock the whole file to truncate it or append to it\"",
+        file->mount->path, (int)file->path.size, file->path.text);
     end_commit(file, REPLICA_E_IO);
 }
 
@@ -291,7 +292,7 @@ static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
     if (code == 0)
-        file->follow.base.kind = 0;
+        file->follow.base.entry.kind = 0;
     if (code == REPLICA_E_MISMATCH && file->must_merge)
         refuse_commit(file);
     else if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
@@ -334,12 +335,26 @@ static void resolve_conflict(struct mount_unpublished *file)
     }
 }
 
+static void report_overlap(struct mount_unpublished *file)
+{
+    struct node_mount *mount = file->mount;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool has_overlap = file->has_overlap;
+    file->has_overlap = false;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (has_overlap && replica_path_join(mount->options.sub, file->path, text, &path) == 0)
+        node_lost_note_overlap(mount->node, &mount->origin.view, path);
+}
+
 static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct mount_unpublished *file = context;
     if (!final)
         return;
     if (code == 0) {
+        report_overlap(file);
         end_commit(file, 0);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
         resolve_conflict(file);
@@ -363,7 +378,7 @@ static bool has_version(struct mount_unpublished *file)
 static void request_commit(struct mount_unpublished *file, bool may_merge)
 {
     struct node_mount *mount = file->mount;
-    file->must_merge = file->must_merge || mount_shared_locks_has_part(mount, file->inode);
+    file->must_merge = mount_shared_files_must_merge(mount, file->inode);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
                                           .view = mount->origin.view,
                                           .timeout_ms = mounts_read_timeout_ms(mount),
@@ -384,9 +399,7 @@ static void request_commit(struct mount_unpublished *file, bool may_merge)
         rv = 0;
     }
     file->path = request.path;
-    if (rv == 0 && is_torn(file))
-        refuse_commit(file);
-    else if (rv == 0)
+    if (rv == 0)
         node_request(mount->node, &request, on_committed, file);
     else
         end_commit(file, rv == REPLICA_E_NOTFOUND /* There is nothing to commit. */ ? 0 : rv);
@@ -476,12 +489,13 @@ bool mount_shared_files_is_lost(struct node_mount *mount, const struct mount_ino
     return file != NULL && file->follow.is_lost;
 }
 
-struct replica_entry mount_shared_files_moved_base(struct node_mount *mount, const struct mount_inode *inode)
+struct replica_view_base mount_shared_files_moved_base(struct node_mount *mount,
+                                                       const struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     const struct mount_unpublished *file = inode->unpublished;
     pthread_mutex_unlock(&mount->inodes.lock);
-    return file != NULL ? file->follow.base : (struct replica_entry){0};
+    return file != NULL ? file->follow.base : (struct replica_view_base){0};
 }
 
 /* Without a close */
@@ -604,7 +618,7 @@ int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *in
     rv = mount_lookup_at(mount, inode, &version);
     file = rv == 0 && inode->is_behind ? keep_open_file(mount, inode) : NULL;
     if (file != NULL) {
-        rv = node_file_switch(file, &version.entry);
+        rv = mount_shared_pages_switch(mount, inode, file, &version.entry);
         inode->is_behind = rv != 0 && rv != REPLICA_E_EXISTS;
         if (rv == 0) {
             mount_handles_update_source(mount, inode);

@@ -105,7 +105,7 @@ static int run_edit(void *context, struct replica_view *view, struct replica_kv_
     if (rv == 0) {
         follow->new_path = to;
         follow->last_path = NULL;
-        follow->base = displaced.base.kind != 0 ? displaced.base : follow->base;
+        follow->base = displaced.base.entry.kind != 0 ? displaced.base : follow->base;
     } else if (rv == REPLICA_E_MISMATCH) {
         rv = discard(follow, &displaced, view, log);
     }

@@ -6,10 +6,12 @@
 
 #include "fs/mount/shared.h"
 
+#include "replica/view_select.h"
+
 /* One for each file with uncommitted writes. It begins zeroed. */
 struct mount_shared_follow {
     char *last_path;           /* at which a commit has had the file; owned, may be NULL */
-    struct replica_entry base; /* of writes that have moved; the view cannot find it at their new path */
+    struct replica_view_base base; /* of writes that have moved; the view cannot find it at their new path */
     bool is_lost;              /* Written data has been discarded. */
     /* private */
     struct mount_shared_waiter *waiter;
@@ -42,6 +44,7 @@ void mount_shared_files_note_path(struct node_mount *mount, uint64_t identity, s
 /* Whether the file's writes have been discarded. */
 bool mount_shared_files_is_lost(struct node_mount *mount, const struct mount_inode *inode);
 /* The base of the file's writes if they have moved; otherwise its kind is 0. */
-struct replica_entry mount_shared_files_moved_base(struct node_mount *mount, const struct mount_inode *inode);
+struct replica_view_base mount_shared_files_moved_base(struct node_mount *mount,
+                                                       const struct mount_inode *inode);
 
 #endif

@@ -27,7 +27,6 @@ struct lock_request {
     struct mount_lock wanted;
     bool is_converting, is_resent;
     bool had_part;    /* mount_shared_locks_parts_exist, before the request changed the table */
-    bool is_flushing; /* The kernel writes mappings back. The core has no call yet. */
     bool is_serving;  /* An order is being carried out. */
     struct mount_shared_waiter waiter;
     struct mount_interrupt interrupt;
@@ -316,7 +315,7 @@ static void poll_signals(void *context)
         return;
     if (is_waiting && fuse_req_interrupted(request->req) && gossip_lock_cancel(&request->call)) {
         end_request(request, EINTR);
-    } else if (request->is_flushing || !mount_interrupt_poll(&request->interrupt, request->req)) {
+    } else if (!mount_interrupt_poll(&request->interrupt, request->req)) {
         node_loop_timer_set(request->timer, node_now_ms() + POLL_MS);
     } else {
         fuse_reply_err(request->req, EINTR);
@@ -324,26 +323,6 @@ static void poll_signals(void *context)
         if (gossip_lock_cancel(&request->call))
             free_request(request);
     }
-}
-
-static void on_flushed(void *context)
-{
-    struct lock_request *request = context;
-    request->is_serving = request->is_flushing = false;
-    if (replica_list_is_linked(&request->link))
-        set_lock(request, RECORD_LOCK, &request->wanted);
-    else
-        free_request(request);
-}
-
-/* Stores into a mapping can be merged only if they arrive while the table has their lock. */
-static void begin_release(struct lock_request *request)
-{
-    struct node_mount *mount = request->mount;
-    request->is_serving = request->is_flushing = true;
-    if (request->wanted.is_flock || !mount_shared_locks_parts_exist(mount, request->inode) ||
-        !node_mounts_flush(mount->mounts, &mount->origin.view, on_flushed, request))
-        on_flushed(request);
 }
 
 static void begin_change(struct lock_request *request)
@@ -355,7 +334,7 @@ static void begin_change(struct lock_request *request)
     if (request->is_converting)
         set_lock(request, RECORD_LOCK, &unlock);
     else if (type == F_UNLCK || (own == F_WRLCK && type == F_RDLCK))
-        begin_release(request);
+        set_lock(request, RECORD_LOCK, &request->wanted);
     else
         acquire_lock(request);
 }

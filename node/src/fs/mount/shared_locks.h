@@ -64,11 +64,9 @@ void mount_shared_locks_abandon(struct node_mount *mount);
 /* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */
 void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter);
 
-/* shared_locks_parts.c; any thread. These look at the exclusive fcntl locks in the table. */
-/* Whether one of them leaves a part of the file to others. */
+/* shared_locks_parts.c; any thread */
+/* Whether an exclusive fcntl lock in the table leaves a part of the file to others. */
 bool mount_shared_locks_parts_exist(struct node_mount *mount, const struct mount_inode *inode);
-bool mount_shared_locks_parts_cover(struct node_mount *mount, const struct mount_inode *inode,
-                                    uint64_t offset, uint64_t n);
 
 /* shared_locks_holder.c */
 /* Before a mount serves its first request; does nothing unless it is shared. Without memory, its locks fail with ENOLCK. */

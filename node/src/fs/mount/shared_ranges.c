@@ -20,7 +20,8 @@ static void join_previous(struct mount_shared_ranges *ranges, size_t i)
 {
     struct mount_shared_range *range = &ranges->items[i], *previous = range - 1;
     if (previous->state != RANGE_WRITTEN || previous->changed <= ranges->copied ||
-        range->offset < previous->offset || range->offset > previous->end)
+        range->is_mapped != previous->is_mapped || range->offset < previous->offset ||
+        range->offset > previous->end)
         return;
     previous->end = range->end > previous->end ? range->end : previous->end;
     replica_array_remove(ranges->items, &ranges->n, sizeof *range, i);
@@ -30,7 +31,8 @@ void mount_shared_ranges_end_write(struct mount_shared_ranges *ranges, struct mo
 {
     for (size_t i = ranges->n; i-- > 0;) {
         struct mount_shared_range *range = &ranges->items[i];
-        if (range->state != RANGE_WRITING || range->offset != written.offset || range->end != written.end)
+        if (range->state != RANGE_WRITING || range->offset != written.offset || range->end != written.end ||
+            range->is_mapped != written.is_mapped)
             continue;
         range->state = RANGE_WRITTEN;
         range->changed = ++ranges->changes;

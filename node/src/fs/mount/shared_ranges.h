@@ -14,6 +14,7 @@ struct mount_shared_range {
     uint64_t offset, end;
     uint64_t changed; /* mount_shared_ranges.changes at its last write */
     enum { RANGE_WRITING, RANGE_WRITTEN, RANGE_COMMITTING } state;
+    bool is_mapped; /* whole pages of a mapping, of which only some bytes may have been stored */
 };
 
 /* It starts zeroed. `items` is for free(3). */

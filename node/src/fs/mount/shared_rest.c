@@ -91,11 +91,11 @@ static int begin_part(struct rest *rest, struct mount_inode *inode, struct repli
     return 0;
 }
 
-static bool locate(const struct rest *rest, struct mount_inode *inode, char *ret_text,
+static bool locate(struct node_mount *mount, struct mount_inode *inode, char *ret_text,
                    struct replica_path *ret_path)
 {
-    return !mount_shared_files_commits_all(rest->mount, inode) &&
-           mount_lookup_locate(rest->mount, inode, NULL, ret_text, ret_path) == 0;
+    return !mount_shared_files_commits_all(mount, inode) &&
+           mount_lookup_locate(mount, inode, NULL, ret_text, ret_path) == 0;
 }
 
 static bool has_inode(const struct rest *rest, struct replica_view *view, struct replica_path path)
@@ -107,7 +107,7 @@ static bool has_inode(const struct rest *rest, struct replica_view *view, struct
         replica_view_lookup(view, path, &version) == 0 && !replica_id_is_zero(&version.object);
     bool has = false;
     for (size_t i = 0; !has && i < rest->files.n; i++)
-        if (locate(rest, rest->files.inodes[i], text, &own))
+        if (locate(rest->mount, rest->files.inodes[i], text, &own))
             has = (own.size == path.size && memcmp(own.text, path.text, path.size) == 0) ||
                   (is_linked && replica_view_lookup(view, own, &other) == 0 &&
                    replica_id_equal(&other.object, &version.object));
@@ -143,7 +143,7 @@ static int begin_parts(struct rest *rest, struct replica_view *view)
     if (rv == 0 && replica_view_info(view)->dirty > 0)
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, visit_dirty, rest);
     for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
-        if (locate(rest, rest->files.inodes[i], text, &path))
+        if (locate(rest->mount, rest->files.inodes[i], text, &path))
             rv = begin_part(rest, rest->files.inodes[i], path);
     return rv;
 }
@@ -175,8 +175,38 @@ void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_i
                                           : begin_part(rest, NULL, (struct replica_path){"", 0}));
 }
 
-void mount_shared_rest_commit_logs(struct node_mount *mount, struct replica_path path,
-                                   void (*done)(void *context, int code), void *context)
+static bool is_moved(struct node_mount *mount, struct mount_inode *inode,
+                     const struct mount_shared_moved *moved, char *ret_text, struct replica_path *ret_path)
+{
+    if (!(mount_shared_files_must_merge(mount, inode) ||
+          (!moved->only_locked && mount_shared_files_can_merge(mount, inode))) ||
+        !locate(mount, inode, ret_text, ret_path))
+        return false;
+    for (const struct replica_path *path = moved->paths; path < moved->paths + moved->n; path++)
+        if (replica_path_is_below(*ret_path, *path) ||
+            replica_bytes_compare(ret_path->text, ret_path->size, path->text, path->size) == 0)
+            return true;
+    return false;
+}
+
+int mount_shared_rest_check_moved(struct node_mount *mount, struct replica_view *view,
+                                  const struct mount_shared_moved *moved)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    struct mount_writable files;
+    int rv = mount_shared_files_hold(mount, &files);
+    for (size_t i = 0; rv == 0 && i < files.n; i++)
+        if (is_moved(mount, files.inodes[i], moved, text, &path)) {
+            rv = replica_view_select_base(view, path, NULL);
+            rv = rv == 0 ? REPLICA_E_CONFLICT : rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        }
+    mount_inodes_leave_writable(&mount->inodes, &files);
+    return rv;
+}
+
+void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount_shared_moved *moved,
+                                    void (*done)(void *context, int code), void *context)
 {
     struct rest *rest = malloc(sizeof *rest);
     char text[REPLICA_PATH_MAX + 1];
@@ -193,12 +223,8 @@ void mount_shared_rest_commit_logs(struct node_mount *mount, struct replica_path
                           .context = context};
     mounts_keep(mount);
     int rv = mount_shared_files_hold(mount, &rest->files);
-    for (size_t i = 0; rv == 0 && i < rest->files.n; i++) {
-        struct mount_inode *inode = rest->files.inodes[i];
-        if (mount_shared_files_can_merge(mount, inode) && locate(rest, inode, text, &own) &&
-            (replica_path_is_below(own, path) ||
-             (own.size == path.size && memcmp(own.text, path.text, path.size) == 0)))
-            rv = begin_part(rest, inode, own);
-    }
+    for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
+        if (is_moved(mount, rest->files.inodes[i], moved, text, &own))
+            rv = begin_part(rest, rest->files.inodes[i], own);
     count_down(rest, rv);
 }

@@ -11,9 +11,18 @@ struct node_mount *mount_shared_rest_find(const struct node_mounts *mounts, cons
 /* `done` gets the first failure, and may be called before this returns. */
 void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_id *view,
                               void (*done)(void *context, int code), void *context);
-/* A rename commits the files that it moves, and cannot merge them either. This commits the mergeable files at or below the
- * path beforehand. `done` is as above. */
-void mount_shared_rest_commit_logs(struct node_mount *mount, struct replica_path path,
-                                   void (*done)(void *context, int code), void *context);
+
+/* A rename, an exchange or a link commits the files at or below its paths, and cannot merge them either. */
+struct mount_shared_moved {
+    struct replica_path paths[2];
+    size_t n;
+    bool only_locked; /* Only the files that must be merged count, and not all that can be. */
+};
+/* Commits these files beforehand. `moved` is borrowed for the call, and `done` is as above. */
+void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount_shared_moved *moved,
+                                    void (*done)(void *context, int code), void *context);
+/* In the edit. Errors: CONFLICT (one of these files would replace another node's version), CORRUPT, IO, NOMEM. */
+int mount_shared_rest_check_moved(struct node_mount *mount, struct replica_view *view,
+                                  const struct mount_shared_moved *moved);
 
 #endif

@@ -415,7 +415,8 @@ static void look_at_conflicts(struct api_call *call, struct doctor_report *repor
         size_t n = node_lost_unreported(node, &options->id, &first);
         if (n > 0)
             doctor_say(report, "conflicts", DOCTOR_WARNING,
-                       "`remora log VOLUME --lost` lists the lost versions, and `remora restore` brings one "
+                       "`remora log VOLUME --lost` or `remora log VOLUME PATH` lists the lost versions, and "
+                       "`remora restore` brings one "
                        "back; the next `remora commit` there reports the paths and clears this warning",
                        "background commits of %s conflicted with another writer and lost a version at %zu "
                        "%s, first at %.*s",

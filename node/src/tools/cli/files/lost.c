@@ -54,7 +54,7 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
             !find_meeting(cli, state.volume, path, commit->commit, &meeting)) {
             cli_warn("%s was written elsewhere at the same time; the version that lost is in the volume's "
                      "history: "
-                     "`remora log VOL --lost`",
+                     "`remora log VOL PATH`",
                      path);
             continue;
         }

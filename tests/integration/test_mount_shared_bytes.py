@@ -1,0 +1,143 @@
+"""Bytes that several shared mounts write into one file are merged, or their loss is reported."""
+import errno
+import fcntl
+import glob
+import itertools
+import mmap
+import os
+import sys
+import threading
+import unittest
+from collections.abc import Callable
+
+from remora import Threads, full, scale, wait_for
+from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, read, rename2, write
+from test_mount import FUSE
+from test_mount_shared_locks import lock_range
+
+
+class Bytes(SharedMounts):
+    VOTERS = 1  # The caches must fetch the versions that they compare.
+
+    def open_all(self, name: str, data: bytes) -> list[int]:
+        write(f"{self.a}/{name}", data)
+        return [self.open(f"{top}/{name}", os.O_RDWR) for top in self.tops]
+
+    def commit(self) -> list[str]:
+        """Commits self.b, and returns the paths with a loss. A child process would close, and thus commit, the open files."""
+        with self.cluster[2].api() as api:
+            [view] = [mount["view"] for mount in api.call("mount.list")["mounts"] if mount["path"] == self.b]
+            return api.call("view.commit", view=view)["lost"]
+
+    def assert_no_loss(self) -> None:
+        self.assertNotRegex(self.logs(), rf"(version_lost|write_overlap) volume={self.volume} ")
+
+    def test_overlapping_writes_are_reported_unless_they_agree(self) -> None:
+        for offset, (written, is_lost) in itertools.product((0, (3 << 20) - 2), ((b"BB", True), (b"..", True), (b"AB", False))):
+            name, start = f"{offset}-{written.hex()}", os.urandom(offset)
+            theirs, ours, _ = self.open_all(name, start + b"....")
+            os.pwrite(ours, written, offset + 1)
+            os.pwrite(theirs, b"AA", offset)
+            os.fsync(theirs)
+            self.assertEqual(self.commit(), [name] * is_lost)
+            self.assertTrue(read(f"{self.c}/{name}") == start + b"A" + written + b".")
+            self.assertEqual(f'write_overlap volume={self.volume} path="{name}"' in self.logs(), is_lost)
+
+    def test_mapped_slices_that_share_pages_are_merged(self) -> None:
+        """A listing lets the mount see the other version before the kernel writes its pages back."""
+        for size, lists in itertools.product((5, 1200001), (False, True)):
+            name, slices = f"{size}-{lists}", [os.urandom(size) for _ in self.tops]
+            mappings = [self.enterContext(mmap.mmap(fd, 0)) for fd in self.open_all(name, os.urandom(3 * size))]
+            for rank, mapping in enumerate(mappings):
+                mapping[rank * size:(rank + 1) * size] = slices[rank]
+            for top, mapping in zip(self.tops, mappings):
+                if lists:
+                    os.listdir(top)
+                mapping.flush()
+            self.assertTrue(read(f"{self.a}/{name}") == b"".join(slices), name)
+        self.assert_no_loss()
+
+    def test_stores_into_one_byte_are_reported(self) -> None:
+        for name in "unseen", "seen":
+            theirs, ours, _ = (self.enterContext(mmap.mmap(fd, 0)) for fd in self.open_all(name, b"..."))
+            theirs[:2], ours[1:] = b"AA", b"BB"
+            theirs.flush()
+            if name == "seen":
+                os.listdir(self.b)
+            ours.flush()
+            self.assertEqual((self.commit(), read(f"{self.c}/{name}")), ([name], b"ABB"))
+
+    def test_mapped_counters_in_one_page_lose_no_increment(self) -> None:
+        """Each node has a counter without a lock, and all take turns at three locked bytes, whose values recur."""
+        rounds, fds = scale(15, 255), self.open_all("f", bytes(6))
+
+        def count(rank: int) -> None:
+            with mmap.mmap(fds[rank], 0) as mapping:
+                for i in range(rounds):
+                    mapping[3 + rank] += 1
+                    lock_range(fds[rank], fcntl.F_WRLCK, (rank + i) % 3, 1, fcntl.F_OFD_SETLKW)
+                    mapping[(rank + i) % 3] ^= 1
+                    lock_range(fds[rank], fcntl.F_UNLCK, 0, 3)
+
+        at_once(count, range(3))
+        self.assertEqual(list(read(f"{self.a}/f")), [1] * 3 + [rounds] * 3)
+
+    def write_beside(self, name: str, change: Callable[[int], object]) -> int:
+        """self.b makes the change under a lock on one half of a file, and self.a then commits the other half."""
+        theirs, ours, _ = self.open_all(name, b"........")
+        lock_range(ours, fcntl.F_WRLCK, 0, 4)
+        lock_range(theirs, fcntl.F_WRLCK, 4, 4)
+        change(ours)
+        os.pwrite(theirs, b"AAAA", 4)
+        lock_range(theirs, fcntl.F_UNLCK, 4, 4)
+        return ours
+
+    def test_a_commit_of_a_stale_page_keeps_the_locked_range_of_another_node(self) -> None:
+        ours = self.write_beside("f", lambda fd: self.enterContext(mmap.mmap(fd, 0)).write(b"BBBB"))
+        os.listdir(self.b)
+        self.commit()
+        self.assertEqual(read(f"{self.c}/f"), b"BBBBAAAA")
+        lock_range(ours, fcntl.F_UNLCK, 0, 4)
+        self.assert_no_loss()
+
+    def test_no_change_of_a_name_publishes_a_locked_range_that_cannot_be_merged(self) -> None:
+        os.mkdir(f"{self.b}/d")
+        write(f"{self.b}/other", b"")
+        ours = self.write_beside("d/f", lambda fd: os.ftruncate(fd, 3))
+        for call, source, target, *flags in ((os.rename, "d/f", "g"), (os.rename, "d", "g"), (os.link, "d/f", "g"),
+                                             (rename2, "other", "d/f", RENAME_EXCHANGE)):
+            self.assertEqual(errno_of(call, f"{self.b}/{source}", f"{self.b}/{target}", *flags), errno.EIO)
+            self.assertEqual(read(f"{self.c}/d/f"), b"....AAAA")
+        self.assertEqual(errno_of(lock_range, ours, fcntl.F_UNLCK, 0, 4), errno.EIO)
+        wait_for("the kept file", lambda: [read(path) for path in glob.glob(f"{self.c}/lost+found-*/d/f")] == [b"..."])
+
+    @full("it needs many rounds to meet the race")
+    def test_renames_during_writes_lose_no_locked_byte(self) -> None:
+        """self.b keeps writing, so its file has changed again when the commit before a rename ends."""
+        half, counts, rounds = 1 << 17, [0, 0], 100
+        fds = self.open_all("0", b"")
+        for rank in 0, 1:
+            lock_range(fds[rank], fcntl.F_WRLCK, rank * half, half)
+
+        def keep_writing(stop: threading.Event) -> None:
+            while not stop.wait(0.001) and counts[1] < half:
+                counts[1] += os.pwrite(fds[1], b"x", half + counts[1])
+
+        def commit_thrice() -> None:
+            for _ in range(3):
+                counts[0] += os.pwrite(fds[0], b"x", counts[0])
+                os.fsync(fds[0])
+
+        with Threads(keep_writing):
+            for i in range(rounds):
+                at_once(lambda call: call(), [commit_thrice, lambda: os.rename(f"{self.b}/{i}", f"{self.b}/{i + 1}")])
+        os.fsync(fds[1])
+        found = read(f"{self.c}/{rounds}")
+        self.assertEqual([found[:half].count(b"x"), found[half:].count(b"x")], counts)
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

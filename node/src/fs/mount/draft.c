@@ -125,7 +125,7 @@ static bool wait_for_space(struct mount_change *change)
     return node_make_space(change->mount->node, waiter);
 }
 
-static void on_fetched(struct node_file_fetching *fetching, int code)
+static void on_missing_fetched(struct node_file_fetching *fetching, int code)
 {
     struct mount_change *change = fetching->context;
     node_files_release(&fetching->file);
@@ -135,7 +135,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 static void fetch_missing(struct mount_change *change)
 {
     change->missing.timeout_ms = mounts_read_timeout_ms(change->mount);
-    change->missing.done = on_fetched;
+    change->missing.done = on_missing_fetched;
     change->missing.context = change;
     node_file_fetch(&change->missing);
 }

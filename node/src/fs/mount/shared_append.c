@@ -297,7 +297,7 @@ static void begin_range(struct merge *merge)
 
 static void begin_copy(struct merge *merge, int code);
 
-static void on_fetched(struct node_file_fetching *fetching, int code)
+static void on_missing_fetched(struct node_file_fetching *fetching, int code)
 {
     fetching->file = NULL;
     begin_copy(fetching->context, code == REPLICA_E_ABSENT ? REPLICA_E_MISMATCH : code);
@@ -306,7 +306,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 static void fetch_missing(struct merge *merge)
 {
     merge->missing.timeout_ms = mounts_read_timeout_ms(merge->waiter->mount);
-    merge->missing.done = on_fetched;
+    merge->missing.done = on_missing_fetched;
     merge->missing.context = merge;
     if (merge->fetches++ < FETCHES_MAX)
         node_file_fetch(&merge->missing);

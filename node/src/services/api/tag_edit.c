@@ -28,7 +28,7 @@
 
 #define NAMES_PER_STEP 4096 /* between checks whether the client has gone */
 #define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
-#define DELAY_MS       10   /* the longest first delay; it doubles with each attempt */
+#define DELAY_MS       10u  /* the longest first delay; it doubles with each attempt */
 #define ID_DIGITS_MIN  4    /* of an abbreviated commit id */
 #define FAILURE_MAX    1024
 #define RECENT_COMMITS 32 /* The newest stamp is among the commits that were applied last. */

@@ -9,6 +9,7 @@
 #   names       names.py: does the name of a function lead to its file?
 #   messages    messages.py: does each message between nodes have a reference encoding?
 #   pages       references.py: is what names a page, a heading or a source right?
+#   manual      manual.py: is each guide short and listed, and does each guarantee name its tests?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
 #
 # usage: lint.sh [FILE.c …]   without files: all C sources
@@ -23,6 +24,7 @@ python3 tests/layers.py
 python3 tests/names.py
 python3 tests/messages.py
 python3 tests/references.py
+python3 tests/manual.py
 python3 tests/terms.py
 sh tests/browser/lint.sh
 find . -path ./build -prune -o -name py.typed -printf '%h\n' | xargs mypy --strict --no-error-summary --cache-dir build/mypy

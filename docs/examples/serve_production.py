@@ -1,4 +1,4 @@
-"""Serves the latest checkpoint in a mount that follows a tag, and switches when the tag moves (docs/guides/training.md).
+"""Serves the latest checkpoint in a mount that follows a tag, and switches when the tag moves (docs/guides/deploying.md).
 
     curl -d '[1, 2, 3, 4]' http://127.0.0.1:8080
 """

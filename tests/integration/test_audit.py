@@ -37,7 +37,7 @@ def segments(node):
 
 
 def recompute(lines):
-    """The chain as docs/guides/audit.md defines it."""
+    """The chain as docs/reference/audit-records.md defines it."""
     previous = b"0" * 64
     for line in lines:
         body = line[:line.rindex(b',"hash":')]

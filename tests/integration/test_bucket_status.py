@@ -72,8 +72,8 @@ class Status(unittest.TestCase):
         self.assertEqual(ask(self.sidecar, "show", "old", now)["message"], "the only commit")
 
     def test_the_guide(self):
-        def follow(heading, replace=None):
-            return guides.run(self.voter, *guides.commands("guides/buckets.md", heading, replace))
+        def follow(heading, replace=None, page="guides/buckets.md"):
+            return guides.run(self.voter, *guides.commands(page, heading, replace))
 
         def labels(table):
             return [line.split("  ")[0] for line in table.splitlines()]
@@ -91,12 +91,13 @@ class Status(unittest.TestCase):
 
         for key in self.cluster.objects("models/data/"):
             self.cluster.server.s3.delete_object(Bucket="bucket", Key=key)
-        self.assertIn("1 file repaired, 0 not repaired", follow("Checking and repairing"))
+        self.assertIn("1 file repaired, 0 not repaired", follow("Checking and repairing", page="guides/damage.md"))
         self.assertRegex(follow("Garbage collection"), r"(?s)freed .* on n1.*deleted 0 objects")  # The grace period applies.
 
         self.voter.cli("volume", "bucket", "models", "--wait")
+        follow("A restore drill", {"s3://models/weights": "s3://bucket/models"}, "guides/backup.md")
         self.voter.cli("volume", "delete", "models", "--yes")
-        follow("Recovering a volume", {"s3://models/weights": "s3://bucket/models"})
+        follow("Recovering a volume", {"s3://models/weights": "s3://bucket/models"}, "guides/backup.md")
         self.assertEqual(self.sidecar.cli("cat", "weights", "/llama/shard-3").stdout, data)
 
     def test_an_outage_is_reported(self):

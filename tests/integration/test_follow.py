@@ -370,7 +370,7 @@ class Growing(Following):
         with mounted(node, "v", "--follow", "--ro") as top, open(f"{top}/log", "rb", buffering=0) as file:
             node.cli("put", "v", "-", "/log", "--force", input=b"01")
             self.await_size(file, 2)
-            # fstat can report a size that the kernel has not stored yet (docs/guides/versions.md, "Files that grow").
+            # fstat can report a size that the kernel has not stored yet (docs/guides/deploying.md, "Files that grow").
             wait_for("the new data can be read", lambda: os.pread(file.fileno(), 9, 0) == b"01")
             for turn, source in enumerate((cache_key, voter_key), 1):
                 os.replace(shutil.copy(source, f"{key}.new"), key)

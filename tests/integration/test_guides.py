@@ -141,6 +141,10 @@ class Versions(OneNode):
         self.shell(mirror)
         self.assertEqual(tree(self.node, "release"), {"model/weights": "early"})
 
+
+class Following(OneNode):
+    page = "guides/deploying.md"
+
     @mounts
     def test_mounts_follow_commits_and_tags(self):
         create(self.node, "runs", {"events": "first\n"})
@@ -211,7 +215,7 @@ class Training(OneNode):
         self.stand_in("torchrun", 'shift $(($# - 1)); echo first >"$1/checkpoint"')
         self.stand_in("python3", 'while sleep 0.1; do cat "$2/checkpoint"; done')
         self.shell(*guides.commands(self.page, "torch.distributed.checkpoint", {"/runs": f"{self.home}/runs", "trainer-0": "127.0.0.1"}))
-        *release, serve, tag, deploy, roll_back = self.commands("Serving and rolling back", "/model")
+        *release, serve, tag, deploy, roll_back = guides.commands("guides/deploying.md", "Deploying to running servers", {"/model": f"{self.home}/model"})
         self.shell(*release)
         served = self.background(serve)
         self.wait_text(served, "first\n")
@@ -238,7 +242,7 @@ class Settings(OneNode):
     def test_history_is_configured(self):
         create(self.node, "v")
         self.node.cli("volume", "set", "v", "--free-history", "off")
-        for page, heading in ("guides/upgrades.md", "From 0.1 to 0.2"), ("guides/operations.md", "History"):
+        for page, heading in ("guides/upgrades.md", "From 0.1 to 0.2"), ("guides/space.md", "History"):
             self.shell(guides.inline(page, heading, "remora volume set", {"NAME": "v"}))
         info = ask(self.node, "volume", "info", "v")
         self.assertEqual((info["free_history"], info["history_ms"]), (True, 30 * 86400 * 1000))
@@ -321,9 +325,9 @@ class Clusters(unittest.TestCase):
 
     def test_a_credential_is_issued_and_revoked(self):
         [founder] = self.machines("founder")
-        guides.run(founder, *guides.commands("guides/operations.md", "Keys"))
+        guides.run(founder, *guides.commands("guides/access.md", "Keys"))
         self.bootstrap(founder)
-        list_all, list_file, revoke = guides.commands("guides/operations.md", "Revoking a credential")
+        list_all, list_file, revoke = guides.commands("guides/access.md", "Revoking a credential")
         key_id = guides.run(founder, list_file).split()[0]
         guides.run(founder, guides.substitute(revoke, {"3f9a61c2": key_id}))
         self.assertRegex(guides.run(founder, list_all), f"{key_id} .*revoked")

@@ -14,7 +14,7 @@ from test_mount import FUSE, mounted
 from test_mount_waits import MIB, paused, read
 
 SIZE = 24 * MIB + 1000
-TROUBLESHOOTING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/guides/troubleshooting.md")
+GUIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/guides/damage.md")
 
 
 class RemoteFile(unittest.TestCase):
@@ -82,7 +82,7 @@ class RemoteFile(unittest.TestCase):
 
     def assert_recoverable(self):
         """The script in the docs restores the changes from the quarantine."""
-        script = re.search(r"## Recovering a lost draft.*?```python\n(.*?)```", read(TROUBLESHOOTING).decode(), re.DOTALL)[1]
+        script = re.search(r"## Recovering a lost draft.*?```python\n(.*?)```", read(GUIDE).decode(), re.DOTALL)[1]
         copy = os.path.join(self.cache.directory, "copy")
         with open(copy, "wb") as file:
             file.write(self.original)

@@ -133,7 +133,7 @@ class Restored(unittest.TestCase):
         self.restore()
         self.assertNotIn("runs/7/model", self.files(self.cache))
         copy = self.rescued()
-        doctor, *copy_back, discard = guides.commands("guides/backup.md", "After voters were restored", {"weights.rescued-1a2b3c4d": copy, "weights": "v"})
+        doctor, *copy_back, discard = guides.commands("guides/recovery.md", "After voters were restored", {"weights.rescued-1a2b3c4d": copy, "weights": "v"})
         self.assertIn(copy, guides.run(self.cache, doctor, check=1))
         guides.run(self.cache, *copy_back)
         with Terminal(["sh", "-c", discard], environment=guides.environment(self.cache), columns=400) as terminal:

@@ -1,6 +1,6 @@
 /* Key rotation and revocation, as the core sees them. The shell verifies credentials, so a *key* is only a number here.
  *
- * A rotation has the three stages of docs/guides/operations.md: the new key is added, then comes first, and then the old key is
+ * A rotation has the three stages of docs/guides/access.md: the new key is added, then comes first, and then the old key is
  * removed. At each stage every running node reloads its key file, which closes its connections. Scoped credentials are derived
  * from the first key, and those of some killed sidecars are revoked. A node drops a key's revocations with the key. */
 #include "age/inside.h"

@@ -41,7 +41,7 @@ bool control_told_describe(const struct gossip_control *control, char ret_text[C
     gossip_member_name(control->member, &control->told_by, name);
     snprintf(ret_text, CONTROL_WAITING_MAX,
              "%s belongs to a cluster whose members do not answer: start them, or see "
-             "docs/guides/troubleshooting.md, "
+             "docs/guides/recovery.md, "
              "\"When all founders have lost their disks\"",
              name);
     return true;

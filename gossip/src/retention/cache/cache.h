@@ -1,5 +1,5 @@
 /* cache: the eviction policy. It orders cached data by use and names the next victim; retention/evict.c evicts it. The
- * module works in memory only, on the peer's thread. docs/guides/cache.md describes the behavior for users.
+ * module works in memory only, on the peer's thread. docs/reference/caching.md describes the behavior for users.
  *
  * The unit is a *segment*: an aligned range of chunks of one content. Time is a *clock* that counts the bytes read.
  * Reads of a segment that follow each other closely are one *use*. Each tracked segment is in one list:

@@ -26,7 +26,7 @@ class Drill:
 def recover_drill(
     bucket: str, *, at: datetime | str | None = None, allow_unencrypted: bool = False, socket: str | None = None
 ) -> Drill:
-    """Runs a [restore drill](../guides/buckets.md#a-restore-drill), which only reads the bucket. Returns what `recover` would
+    """Runs a [restore drill](../guides/backup.md#a-restore-drill), which only reads the bucket. Returns what `recover` would
     get: `complete`, `recovery_point`, `files`, `size`, `missing_objects`, `lost_files`, `unreadable_files`, and the first
     paths of those in `unreadable`.
 

@@ -25,7 +25,7 @@
 #define NODE_STORE_VERSION      6 /* docs/internals/storage-format.md, "Versions" */
 #define NODE_STORE_VERSION_MIN  2 /* the first one that was released */
 #define NODE_STORE_CURVE_SIZE   32
-#define NODE_STORE_MESSAGE_HINT "see docs/guides/troubleshooting.md, \"A damaged store\""
+#define NODE_STORE_MESSAGE_HINT "see docs/guides/damage.md, \"A damaged store\""
 
 struct node_store_options {
     const char *path;

@@ -1,4 +1,4 @@
-/* One line of the audit log: {"seq":N,"time":"…",FIELDS,"hash":"…"} (docs/guides/audit.md).
+/* One line of the audit log: {"seq":N,"time":"…",FIELDS,"hash":"…"} (docs/reference/audit-records.md).
  *
  * The hash is the SHA-256 of the previous line's hash in hex, followed by this line up to the comma before "hash". The fixed
  * beginning and end let a reader check the chain without a JSON parser. No I/O; any thread. */

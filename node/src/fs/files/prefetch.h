@@ -1,4 +1,4 @@
-/* prefetch: fetches the other files of a directory that a program reads through. docs/guides/cache.md describes the rules.
+/* prefetch: fetches the other files of a directory that a program reads through. docs/reference/caching.md describes the rules.
  *
  * Only reads that miss drive it, so listings, stat and reads of cached data cost nothing here. It works on the newest
  * state of a volume, and ignores a miss whose content has no name there.

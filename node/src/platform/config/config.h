@@ -70,7 +70,7 @@ struct node_config {
     int log_level;
 };
 
-/* Defaults for this user: paths, port and sizes as in docs/guides/operations.md. Errors: NOMEM. */
+/* Defaults for this user: paths, port and sizes as in docs/reference/settings.md. Errors: NOMEM. */
 int node_config_init(struct node_config *config);
 void node_config_close(struct node_config *config);
 

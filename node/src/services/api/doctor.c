@@ -71,8 +71,7 @@ static void look_at_node(struct api_call *call, struct doctor_report *report)
     struct node *node = api_node(call->api);
     char text[512];
     if (node_space_refuses(node, true, text, sizeof text) != 0)
-        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/guides/troubleshooting.md, \"A full disk\"",
-                   "%s", text);
+        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/guides/space.md, \"A full disk\"", "%s", text);
     else
         doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
 }
@@ -85,11 +84,10 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
     struct gossip_member_record self;
     char usage[NODE_FULL_TEXT];
     if (refused != NULL)
-        doctor_say(
-            report, "reads", DOCTOR_WRONG,
-            "see docs/guides/troubleshooting.md, \"A full disk\"; meanwhile programs that read through a "
-            "mount get ENOSPC",
-            "in the last ten minutes there was %s", refused);
+        doctor_say(report, "reads", DOCTOR_WRONG,
+                   "see docs/guides/space.md, \"A full disk\"; meanwhile programs that read through a "
+                   "mount get ENOSPC",
+                   "in the last ten minutes there was %s", refused);
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
         (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
@@ -171,13 +169,12 @@ static void look_at_former(struct api_call *call, struct doctor_report *report,
     char name[GOSSIP_NAME_MAX + 1];
     name_former(call, refusal->endpoint, name);
     if (name[0] != '\0' && strstr(refusal->reason, "another cluster") != NULL)
-        doctor_say(
-            report, "clusters", DOCTOR_WRONG,
-            "see docs/guides/troubleshooting.md, \"When all founders have lost their disks\"; until then "
-            "keep this node's data, which `--local` can read",
-            "%s at %s was a member of this node's cluster, has lost its store, and is in another "
-            "cluster now",
-            name, refusal->endpoint);
+        doctor_say(report, "clusters", DOCTOR_WRONG,
+                   "see docs/guides/recovery.md, \"When all founders have lost their disks\"; until then "
+                   "keep this node's data, which `--local` can read",
+                   "%s at %s was a member of this node's cluster, has lost its store, and is in another "
+                   "cluster now",
+                   name, refusal->endpoint);
 }
 
 static void look_at_foreigners(struct api_call *call, struct doctor_report *report)
@@ -188,13 +185,12 @@ static void look_at_foreigners(struct api_call *call, struct doctor_report *repo
     for (size_t i = 0; i < n; i++) {
         replica_id_format(&foreigners[i].store, store);
         replica_id_format(&foreigners[i].cluster, cluster);
-        doctor_say(
-            report, "clusters", DOCTOR_WARNING,
-            "if this cluster is new and that one had the data, all founders have lost their disks: "
-            "see docs/guides/troubleshooting.md, \"When all founders have lost their disks\"; otherwise "
-            "restart that node with an empty --data directory",
-            "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused", store,
-            foreigners[i].endpoint, cluster);
+        doctor_say(report, "clusters", DOCTOR_WARNING,
+                   "if this cluster is new and that one had the data, all founders have lost their disks: "
+                   "see docs/guides/recovery.md, \"When all founders have lost their disks\"; otherwise "
+                   "restart that node with an empty --data directory",
+                   "store %s at %s has this cluster's key, belongs to another cluster (%s), and is refused",
+                   store, foreigners[i].endpoint, cluster);
     }
 }
 
@@ -210,7 +206,7 @@ static void look_at_join(struct api_call *call, struct doctor_report *report)
         else if (refusals[i].reason[0] != '\0')
             doctor_say(report, "join", DOCTOR_WRONG,
                        "if this node belongs to another cluster, copy its files out and restart it with an "
-                       "empty --data directory; otherwise see docs/guides/operations.md, \"Keys\"",
+                       "empty --data directory; otherwise see docs/guides/access.md, \"Keys\"",
                        "%s refuses this node: %s", refusals[i].endpoint, refusals[i].reason);
         else
             doctor_say(report, "join", DOCTOR_WRONG,

@@ -91,7 +91,7 @@ static bool check_credential(struct api_call *call, const struct revoking *revok
     const struct node_keyring *keyring = node_get_keyring(revoking->roll.node);
     if (node_keyring_accepts(keyring, &revoking->push.call.id))
         api_call_fail(call, REPLICA_E_REFUSED,
-                      "a cluster key cannot be revoked; rotate it instead (docs/guides/operations.md, "
+                      "a cluster key cannot be revoked; rotate it instead (docs/guides/access.md, "
                       "\"Rotating keys\")");
     else if (node_lineage_find(node_keyring_lineage(keyring, 0), &revoking->push.call.id) != NULL)
         api_call_fail(call, REPLICA_E_REFUSED,

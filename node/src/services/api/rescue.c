@@ -186,7 +186,7 @@ void api_rescue_diagnose(struct api_call *call, struct doctor_report *report)
         const struct gossip_volume *volume = gossip_control_volume(control, &rescue->volume);
         doctor_say(report, "history", DOCTOR_WRONG,
                    "copy what you need out of it with `remora get NAME PATH DIR`, then drop it with `remora "
-                   "discard NAME`; see docs/guides/backup.md, \"After voters were restored\"",
+                   "discard NAME`; see docs/guides/recovery.md, \"After voters were restored\"",
                    "the cluster has lost %s%s that this node had, probably because it was restored from an "
                    "older snapshot; this node's state is kept as %s",
                    volume != NULL ? "commits of " : "a volume", volume != NULL ? volume->name : "",

@@ -117,7 +117,7 @@ static void look_at_store(struct doctor_report *report, const char *path, bool r
     else if (rv != 0)
         doctor_say(report, "store", DOCTOR_WRONG,
                    node_vault_exists(path) ? "see docs/guides/encryption.md"
-                                           : "see docs/guides/troubleshooting.md, \"A damaged store\"",
+                                           : "see docs/guides/damage.md, \"A damaged store\"",
                    "%s", message != NULL ? message : replica_error_text(rv));
     else
         doctor_say(report, "store", DOCTOR_WELL, "",

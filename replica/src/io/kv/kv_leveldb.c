@@ -385,7 +385,7 @@ static void explain(int code, const char *path, char **ret_message)
 {
     const char *what =
         code == REPLICA_E_BUSY      ? "is in use by another process; stop that node or choose another --data"
-        : code == REPLICA_E_CORRUPT ? "is damaged; see docs/guides/troubleshooting.md, \"A damaged store\""
+        : code == REPLICA_E_CORRUPT ? "is damaged; see docs/guides/damage.md, \"A damaged store\""
         : code == REPLICA_E_NOSPACE ? "cannot be opened: no space left on the device"
                                     : "cannot be opened";
     if (ret_message != NULL && asprintf(ret_message, "the database %s %s", path, what) < 0)

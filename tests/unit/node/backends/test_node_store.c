@@ -322,7 +322,7 @@ static void test_every_file_of_the_log_is_missed(void **state)
             if (how > 0 && strcmp(PARTS[i], ".ldb") == 0)
                 assert_read_fails(place);
             else
-                assert_refused(place, REPLICA_E_CORRUPT, "log", "docs/guides/troubleshooting.md");
+                assert_refused(place, REPLICA_E_CORRUPT, "log", "docs/guides/damage.md");
         }
 }
 

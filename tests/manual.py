@@ -1,0 +1,29 @@
+"""A user reads the README, the concepts and one guide. Checks that these stay short, that the README lists each guide, and that each
+guarantee names its tests.
+usage: manual.py   prints the problems, and fails if there are any"""
+import pathlib
+import sys
+from collections.abc import Iterator
+
+ROOT = pathlib.Path(__file__).resolve().parent.parent
+WORDS_MAX = 4000  # as `wc -w` counts them, with code and tables
+
+
+def read(page: str) -> str:
+    return (ROOT / page).read_text(encoding="utf-8")
+
+
+def problems() -> Iterator[str]:
+    for guide in sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md")):
+        words = sum(len(read(page).split()) for page in ("README.md", "docs/concepts.md", guide))
+        if words > WORDS_MAX:
+            yield f"{guide}: {words} words with the README and the concepts, but at most {WORDS_MAX} are allowed; shorten it, or split it by job"
+        if f"]({guide})" not in read("README.md"):
+            yield f"{guide}: the README's table does not list it"
+    for section in read("docs/reference/guarantees.md").split("\n## ")[1:]:
+        if "\nTests: `test_" not in section:
+            yield f'docs/reference/guarantees.md: "{section.splitlines()[0]}" names no test'
+
+
+if __name__ == "__main__":
+    sys.exit("\n".join(problems()) or 0)

@@ -18,7 +18,9 @@ AFTERMATH_S = 0.2  # for the work that follows an answer, such as that of the sl
 
 
 def command(node: remora.Node, *arguments: str) -> None:
-    subprocess.run([node.program, *arguments], env={**os.environ, "REMORA_SOCKET": node.socket}, check=True, stdout=subprocess.DEVNULL)
+    result = subprocess.run([node.program, *arguments], env={**os.environ, "REMORA_SOCKET": node.socket}, capture_output=True, text=True)
+    if result.returncode != 0:
+        raise RuntimeError(f"{node.program} {' '.join(arguments)}: {result.stderr}")
 
 
 def mount_point(node: remora.Node) -> str:

@@ -14,6 +14,9 @@ struct merged_cursor {
     uint32_t position; /* the newest visible operation on the first key that the cursor has not passed */
     /* The current record is the batch's. It is a copy, because the batch's memory moves as it grows. */
     bool is_pending;
+    /* The base is still on the record that it replaces. LevelDB passes a key by reading all its old versions, and a scan often
+     * ends on a key that every step writes. */
+    bool hides_base;
     struct replica_buffer record;
     size_t key_n;
 };
@@ -108,13 +111,14 @@ static void merge(struct merged_cursor *merged)
         }
         if (order > 0)
             return;
-        if (order == 0)
-            replica_kv_cursor_next(merged->base);
         if (pending.value != NULL && !merged->record.failed) {
             replica_buffer_clear(&merged->record);
             replica_buffer_append(&merged->record, pending.key, pending.key_n + pending.value_n);
             merged->key_n = pending.key_n;
             merged->is_pending = true;
+            merged->hides_base = order == 0;
+        } else if (order == 0) {
+            replica_kv_cursor_next(merged->base);
         }
         pass_pending_key(merged);
     }
@@ -131,7 +135,7 @@ static void merged_seek(struct replica_kv_cursor *cursor, const void *key, size_
 static void merged_next(struct replica_kv_cursor *cursor)
 {
     struct merged_cursor *merged = (struct merged_cursor *)cursor;
-    if (!merged->is_pending)
+    if (!merged->is_pending || merged->hides_base)
         replica_kv_cursor_next(merged->base);
     merge(merged);
 }

@@ -198,11 +198,42 @@ static void a_batch_is_indexed_only_when_it_is_read(void **state)
     replica_kv_destroy(&base);
 }
 
+static void refuse_next(struct replica_kv_cursor *cursor)
+{
+    (void)cursor;
+    fail();
+}
+
+/* In LevelDB, that would read all old versions of the key. */
+static void a_scan_that_ends_on_a_replaced_key_does_not_pass_it(void **state)
+{
+    struct replica_transaction transaction;
+    struct replica_kv_batch batch;
+    struct replica_kv *base;
+    bool has;
+    (void)state;
+    assert_int_equal(replica_kv_memory_new(&base), 0);
+    struct replica_kv_ops ops = *base->ops;
+    ops.cursor_next = refuse_next;
+    base->ops = &ops;
+    replica_kv_batch_init(&batch);
+    replica_kv_batch_put(&batch, "b", 1, "value", 5);
+    assert_int_equal(replica_kv_write(base, &batch), 0);
+    replica_transaction_init(&transaction, base);
+    replica_transaction_begin(&transaction, &batch);
+    assert_int_equal(replica_kv_has_prefix(&transaction.kv, "a", 1, &has), 0);
+    assert_false(has);
+    replica_transaction_end(&transaction);
+    replica_kv_batch_close(&batch);
+    replica_kv_destroy(&base);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_and_cursors_agree_with_a_model),
         cmocka_unit_test(a_batch_is_indexed_only_when_it_is_read),
+        cmocka_unit_test(a_scan_that_ends_on_a_replaced_key_does_not_pass_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

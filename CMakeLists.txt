@@ -58,6 +58,7 @@ pkg_check_modules(CURL REQUIRED libcurl>=7.68) # only its headers: node/src/plat
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 pkg_check_modules(FUSE IMPORTED_TARGET fuse3) # optional: the mount
 pkg_check_modules(GRPC IMPORTED_TARGET libnghttp2 libprotobuf-c) # optional, with protoc-c: the CSI driver

@@ -1,6 +1,6 @@
 # The Debian packages that Remora needs, in one place: sourced by node/quickstart.sh and tests/run.sh. Not a program of its own.
 # shellcheck shell=sh disable=SC2034 # used where it is sourced
-BUILD_PACKAGES="build-essential cmake ninja-build pkg-config libzmq3-dev libczmq-dev libmsgpack-dev libleveldb-dev libsodium-dev libssl-dev libsystemd-dev libmicrohttpd-dev libxxhash-dev libcmocka-dev libfuse3-dev libcurl4-openssl-dev libexpat1-dev libjansson-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
+BUILD_PACKAGES="build-essential cmake ninja-build pkg-config libzmq3-dev libczmq-dev libmsgpack-dev libleveldb-dev libsodium-dev libssl-dev libsystemd-dev libmicrohttpd-dev libxxhash-dev libzstd-dev libcmocka-dev libfuse3-dev libcurl4-openssl-dev libexpat1-dev libjansson-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
 TEST_PACKAGES="clang libclang-rt-dev clang-format clang-tidy fuse3 git strace attr llvm mold shellcheck python3 python3-botocore python3-cryptography python3-grpcio python3-msgpack python3-nacl python3-pyte python3-pytest python3-fsspec python3-pandas python3-yaml python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver python3-selenium"
 
 # install_packages NAME…: installs those that are missing; asks for more rights only then.

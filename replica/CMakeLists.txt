@@ -8,7 +8,7 @@ list(REMOVE_ITEM REPLICA_SOURCES ${REPLICA_LEVELDB_SOURCES} ${REPLICA_FILES_SOUR
 add_library(replica STATIC ${REPLICA_SOURCES})
 target_include_directories(replica PUBLIC include PRIVATE src)
 target_include_directories(replica SYSTEM PRIVATE ${MSGPACK_INCLUDE_DIR})
-target_link_libraries(replica PUBLIC PkgConfig::CRYPTO ${MSGPACK_LIBRARY})
+target_link_libraries(replica PUBLIC PkgConfig::CRYPTO PkgConfig::ZSTD ${MSGPACK_LIBRARY})
 if(REMORA_COVERAGE)
   target_compile_options(replica PRIVATE -fprofile-instr-generate -fcoverage-mapping)
 endif()

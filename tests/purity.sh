@@ -11,11 +11,20 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=0
 
-# Memory, strings, sorting, formatting into memory, assertions; hashing, and whether the processor has instructions for it.
+# Memory, strings, sorting, formatting into memory, assertions; compression; hashing, and whether the processor has instructions for it.
 cat >"$work/allowed" <<'END'
 SHA256_Final
 SHA256_Init
 SHA256_Update
+ZSTD_CCtx_reset
+ZSTD_CCtx_setParameter
+ZSTD_compress2
+ZSTD_createCCtx
+ZSTD_createDCtx
+ZSTD_decompressDCtx
+ZSTD_freeCCtx
+ZSTD_freeDCtx
+ZSTD_isError
 _GLOBAL_OFFSET_TABLE_
 __assert_fail
 __memcpy_chk
@@ -72,6 +81,7 @@ fi
 # Headers. The LevelDB and file back ends are libraries of their own, outside the rule. errno.h is for its numbers: errno itself is a
 # function's, which would have been found above. Likewise, time.h is only for struct timespec.
 cat >"$work/headers" <<'END'
+arm_neon.h
 assert.h
 errno.h
 immintrin.h
@@ -87,6 +97,7 @@ stdlib.h
 string.h
 sys/platform/x86.h
 time.h
+zstd.h
 END
 find "$source/replica" "$source/gossip" -name '*.[ch]' ! -name '*leveldb*' ! -name 'contents_files*' ! -path '*/data/store/*' \
     ! -path '*/data/draft/*' ! -path '*/data/local/*' ! -path '*/data/migrate/*' ! -name 'disk_posix*' -print0 |

@@ -76,7 +76,7 @@ run_part() {
         sh tests/arm64.sh
         cmake --preset arm64
         cmake --build --preset arm64
-        ctest --test-dir build/arm64 --output-on-failure -j "$jobs" -R '^unit.test_(merkle|map|node_store|pack)$|^sim.seeds$'
+        ctest --test-dir build/arm64 --output-on-failure -j "$jobs" -R '^unit.test_(difference|merkle|map|node_store|pack)$|^sim.seeds$'
         ;;
     kernel-?)
         build release

@@ -54,7 +54,7 @@ enum gossip_peer_event_kind {
     GOSSIP_PEER_EVENT_REQUEST, /* request, borrowed until the step returns (its edit context longer) */
     /* view, draft, size: became content (or inline bytes), or code */
     GOSSIP_PEER_EVENT_SETTLED,
-    GOSSIP_PEER_EVENT_PIECE,      /* source, content, piece, following, bytes, code */
+    GOSSIP_PEER_EVENT_PIECE, /* source, content, piece, following, bytes, code (STALE: an unusable difference) */
     GOSSIP_PEER_EVENT_UPLOADED,   /* source: the receiver, content, piece, bytes, code */
     GOSSIP_PEER_EVENT_RESOLVED,   /* endpoints of the --join names, resolved anew */
     GOSSIP_PEER_EVENT_MAP_SYNCED, /* the map kv is durable as of when the update's map_mark was taken */
@@ -90,6 +90,7 @@ struct gossip_peer_event {
     uint32_t following; /* Further chunks of the run that were written with `piece`; 0 unless code is 0. */
     bool is_buffered;   /* The piece waited in memory before it was written, as on the data channel. */
     uint64_t bytes;
+    uint64_t saved_bytes; /* The part of `bytes` that differences kept off the network. */
     int code;
     const char *const *endpoints;
     size_t endpoints_n;

@@ -88,6 +88,7 @@ struct gossip_committed {
     struct replica_id commit;
     uint64_t ops, bytes; /* ops is 0 if nothing was to be committed. */
     uint64_t lost_n;
+    uint64_t saved_bytes; /* that this node did not have to send, because it sent differences */
 };
 
 /* The changed paths follow, as MessagePack strings. */

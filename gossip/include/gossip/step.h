@@ -16,6 +16,7 @@
 #ifndef GOSSIP_STEP_H
 #define GOSSIP_STEP_H
 
+#include "replica/bases.h"
 #include "replica/contents.h"
 #include "replica/error.h"
 #include "replica/kv.h"
@@ -102,6 +103,15 @@ struct gossip_upload {
     struct replica_piece piece;
     /* Chunks that follow `piece` in the same run, below GOSSIP_RUN_MAX. Only a peer that knows runs asks for any. */
     uint32_t following;
+    struct replica_bases bases; /* Each chunk may be sent as a difference against one of them. */
+    bool is_far;                /* The receiver is in another zone. */
+};
+
+/* That source may send chunks of the content as differences against these bases (gossip/permits.h). */
+struct gossip_permit {
+    struct replica_id source;
+    struct replica_content_id content;
+    struct replica_bases bases;
 };
 
 /* Makes a view's frozen draft a content; comes back as a SETTLED event. */
@@ -169,6 +179,8 @@ struct gossip_update {
     size_t answers_n, answers_capacity;
     struct gossip_upload *uploads;
     size_t uploads_n, uploads_capacity;
+    struct gossip_permit *permits;
+    size_t permits_n, permits_capacity;
     struct gossip_settle *settles;
     size_t settles_n, settles_capacity;
     struct gossip_bucket_order **orders; /* The shell takes an order by setting its pointer to NULL. */
@@ -202,9 +214,8 @@ void gossip_update_answer(struct gossip_update *update, uint64_t token, int code
                           const struct replica_buffer *payload, bool durable);
 void gossip_update_progress(struct gossip_update *update, uint64_t token,
                             const struct replica_buffer *payload);
-void gossip_update_upload(struct gossip_update *update, const struct replica_id *to,
-                          const struct replica_content_id *content, struct replica_piece piece,
-                          uint32_t following);
+void gossip_update_upload(struct gossip_update *update, const struct gossip_upload *upload);
+void gossip_update_permit(struct gossip_update *update, const struct gossip_permit *permit);
 void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft);
 void gossip_update_order(struct gossip_update *update, struct gossip_bucket_order *order); /* takes it */
 void gossip_update_note(struct gossip_update *update, enum gossip_note_kind kind,

@@ -79,6 +79,10 @@ struct gossip_swarm_directory {
     bool (*caches)(void *context, const struct replica_id *volume);
     /* Whether that peer has to ask for the volume's data again later. NULL: never. */
     bool (*defers)(void *context, const struct replica_id *volume, const struct replica_id *store);
+    /* Finds contents of the volume that are here and may resemble `content`. False: this node knows no path of it. NULL: this
+     * node requests no differences. */
+    bool (*bases)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                  struct replica_bases *ret_bases);
 };
 
 struct gossip_swarm;
@@ -120,6 +124,7 @@ struct gossip_swarm_event {
         is_prefetch; /* WANT with a token, WANT_RANGE: nobody waits for it, so it must not displace data in use */
     int code;
     uint64_t bytes;
+    uint64_t saved_bytes; /* PIECE, UPLOADED: the part of `bytes` that differences kept off the network */
     uint64_t token;
 };
 /* A WANT without a token ends with NOTE_HAVE; it is tried with back-off until UNWANT, or until the content is
@@ -151,6 +156,7 @@ struct gossip_swarm_status {
     size_t fetches, waiting, stalled;
     size_t uploads;
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
+    uint64_t saved_received_bytes, saved_sent_bytes, failed_differences;
     struct gossip_swarm_group_status group;
 };
 void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_status *ret_status);

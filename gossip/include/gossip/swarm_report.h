@@ -32,6 +32,7 @@ struct gossip_swarm_transfer {
     uint64_t present;         /* bytes */
     uint64_t rate;
     uint64_t duplicate_bytes; /* came though they were here */
+    uint64_t saved_bytes;     /* did not have to travel, because differences came instead */
     uint64_t quiet_ms;        /* since anything came */
     enum gossip_swarm_stall stall;
     struct gossip_swarm_feed from[GOSSIP_SWARM_SOURCES_MAX]; /* who sent something of it lately */

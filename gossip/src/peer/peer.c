@@ -270,6 +270,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .needed = needed,
                                                .zone = zone_of,
                                                .defers = defers,
+                                               .bases = peer_bases_of,
                                                .caches = caches};
     struct gossip_control_options control = options->control;
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,

@@ -64,6 +64,10 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
 bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event *event,
                        struct gossip_update *update);
 
+/* bases.c: the `bases` of struct gossip_swarm_directory. */
+bool peer_bases_of(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                   struct replica_bases *ret_bases);
+
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);
 void peer_addresses_keep(struct gossip_peer *peer, struct gossip_update *update);

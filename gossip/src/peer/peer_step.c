@@ -111,6 +111,7 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
                                    .piece = event->piece,
                                    .following = event->following,
                                    .is_buffered = event->is_buffered,
+                                   .saved_bytes = event->saved_bytes,
                                    .code = event->code,
                                    .bytes = event->bytes};
     if (note != NULL) {
@@ -122,6 +123,8 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
         quorum_admission_on_piece(&peer->quorum, &e, update);
     else if (kind == GOSSIP_SWARM_EVENT_UPLOADED)
         retention_usage_upload(&peer->retention, &e);
+    if (kind == GOSSIP_SWARM_EVENT_UPLOADED && e.saved_bytes > 0)
+        quorum_saved_add(&peer->quorum.saved, peer->views, &e.content, e.saved_bytes);
     return gossip_swarm_step(peer->swarm, &e, update);
 }
 

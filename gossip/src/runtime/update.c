@@ -44,6 +44,7 @@ void gossip_update_close(struct gossip_update *update)
     free(update->sends);
     free(update->answers);
     free(update->uploads);
+    free(update->permits);
     free(update->settles);
     free(update->notes);
     gossip_update_init(update);
@@ -58,6 +59,7 @@ void gossip_update_clear(struct gossip_update *update)
     update->sends_n = 0;
     update->answers_n = 0;
     update->uploads_n = 0;
+    update->permits_n = 0;
     update->settles_n = 0;
     update->notes_n = 0;
     update->faults_n = 0;
@@ -160,13 +162,16 @@ void gossip_update_progress(struct gossip_update *update, uint64_t token,
     add_answer(update, &answer, payload);
 }
 
-void gossip_update_upload(struct gossip_update *update, const struct replica_id *to,
-                          const struct replica_content_id *content, struct replica_piece piece,
-                          uint32_t following)
+void gossip_update_upload(struct gossip_update *update, const struct gossip_upload *upload)
 {
     if (RESERVE(update, uploads))
-        update->uploads[update->uploads_n++] =
-            (struct gossip_upload){.to = *to, .content = *content, .piece = piece, .following = following};
+        update->uploads[update->uploads_n++] = *upload;
+}
+
+void gossip_update_permit(struct gossip_update *update, const struct gossip_permit *permit)
+{
+    if (RESERVE(update, permits))
+        update->permits[update->permits_n++] = *permit;
 }
 
 void gossip_update_settle(struct gossip_update *update, const struct replica_id *view, uint64_t draft)

@@ -179,6 +179,9 @@ void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_s
         .sent_bytes = swarm->sent_bytes,
         .bad_pieces = swarm->bad_pieces,
         .duplicate_bytes = swarm->duplicate_bytes,
+        .saved_received_bytes = swarm->differences.saved_received_bytes,
+        .saved_sent_bytes = swarm->differences.saved_sent_bytes,
+        .failed_differences = swarm->differences.failures,
         .group = swarm->group.status,
     };
     REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node)

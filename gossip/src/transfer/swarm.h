@@ -64,7 +64,7 @@
 #define SWARM_VOLUMES_MAX 4096  /* as in the control log */
 #define SWARM_WAITERS_MAX 65536 /* tokens; local callers, each 80 bytes */
 #define SWARM_QUEUE_MAX   1024  /* pieces queued for one receiver: twice what one of ours asks for */
-#define SWARM_QUEUES_MAX  16384 /* pieces queued in all: 1.5 MB */
+#define SWARM_QUEUES_MAX  16384 /* pieces queued in all: 6 MB */
 /* More would wait too long; beyond, each receiver has one. */
 #define SWARM_QUEUES_BYTES_MAX ((uint64_t)256 << 20)
 #define SWARM_CANCELS_MAX      512               /* in one message; each costs a walk along a queue */
@@ -90,6 +90,7 @@ enum swarm_message {
 #define SWARM_FEATURE_TURNS   4u /* 1 stood for turns of single chunks; those nodes are served without turns */
 #define SWARM_FEATURE_FETCHES 2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
 #define SWARM_FEATURE_IMPORTS 8u /* the sender reads from the bucket what no peer has: swarm_import.h */
+#define SWARM_FEATURE_SEEKS   16u /* The sender knows no path of the content, and asks for bases. */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
 #define SWARM_WISHES_MAX 64
@@ -189,6 +190,7 @@ struct swarm_holder {
     bool is_member;     /* it is asked as the owner or the deputy of a stripe (swarm_route.c) */
     bool reads_through; /* it is the owner, and fetches what it lacks */
     bool imports;       /* It reads the content from the bucket. */
+    bool may_read;      /* It is known to have access to the volume of the fetch. */
     bool is_lessee;     /* The tracker has referred this node to it. */
     uint64_t zone;
     uint64_t wished_ms;
@@ -224,6 +226,7 @@ struct swarm_request {
     bool slow;    /* … and it has taken so long that another turn is taken beside it */
     bool far;     /* … of another zone */
     bool sent;
+    bool has_bases;            /* Differences may answer it. */
     uint32_t usual_ms;         /* what a chunk from there takes others; 0: not known, or not in a turn */
     uint32_t index, following; /* the first piece, and the further chunks of the run */
     uint64_t missing;          /* bit i: piece index + i has not arrived */
@@ -284,6 +287,7 @@ struct swarm_large {
     int refusal;             /* why there was no space for the whole content; 0: there was */
     bool has_lost;           /* Chunks were evicted during this fetch. */
     uint32_t lost_n;         /* those of them that others were not told of */
+    bool gets_differences;   /* The last chunks that arrived were small differences. */
     bool follows;            /* It waits for the chunks of `leader` (swarm_follow.c). */
     struct replica_content_id leader;
     uint32_t *news; /* chunks that arrived, and that not all were told of */
@@ -296,6 +300,16 @@ struct swarm_large {
 /* Bytes in the window that began at since_ms, and in the one before. */
 struct swarm_rate {
     uint64_t since_ms, bytes, before, before_ms;
+};
+
+/* swarm_bases.h */
+enum swarm_bases_state { SWARM_BASES_UNSOUGHT, SWARM_BASES_WANTED, SWARM_BASES_CHOSEN, SWARM_BASES_GIVEN_UP };
+
+struct swarm_differences {
+    uint32_t gain; /* Bytes saved for each byte received, smoothed. The pace's rate is inflated by as much. */
+    uint32_t searches; /* for short contents, in this period and since the last difference */
+    uint64_t period_end_ms;
+    uint64_t saved_received_bytes, saved_sent_bytes, failures;
 };
 
 struct swarm_tally; /* of a fetch: who sent what of it (swarm_report.c) */
@@ -311,10 +325,12 @@ struct swarm_fetch {
     struct swarm_large *large;    /* NULL: one chunk */
     struct swarm_tally *tally;    /* NULL: nothing to tell */
     struct swarm_import *import;  /* NULL: no location of the content is known */
+    struct replica_bases *bases;  /* NULL unless they are CHOSEN */
     struct replica_list requests, waiters;
     uint64_t progress_ms;
     uint32_t wants;       /* WANTs without token */
     uint16_t volume;      /* of the first WANT; holders may know it under another */
+    uint8_t bases_state;  /* enum swarm_bases_state */
     uint8_t level;        /* of back-off */
     bool searched;        /* the directory's holders are in … */
     bool searched_former; /* … and the former ones */
@@ -339,6 +355,8 @@ struct swarm_upload {
     bool left;          /* in swarm->unheard */
     bool heard;         /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
+    struct replica_id volume;
+    struct replica_bases bases; /* They are authorized when the upload starts. */
 };
 
 /* One item of a message of pieces. */
@@ -353,6 +371,7 @@ struct swarm_item {
     bool turn;      /* asked for in a turn */
     bool reads_through; /* ASK: the piece is to be fetched if it is not here */
     int code;
+    struct replica_bases bases; /* ASK */
 };
 
 /* Runs that a node gives, and takes, at once in turns. With fewer than four a link is idle whenever one is held up. One
@@ -451,6 +470,7 @@ struct gossip_swarm {
     uint64_t queued_bytes;
     struct replica_list ledgers_used;
     struct swarm_group group;
+    struct swarm_differences differences;
 
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
     struct swarm_rate receiving, sending;
@@ -684,7 +704,8 @@ void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
                        size_t others_n, struct gossip_update *update);
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
                     const struct replica_content_id *content, enum swarm_holding state,
-                    const struct replica_id *others, size_t others_n, struct gossip_update *update);
+                    const struct replica_id *others, size_t others_n, const struct replica_bases *suggested,
+                    struct gossip_update *update);
 /* A MAP that offers all of a content that this voter relays from the bucket. It gives no turns. */
 void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
                           const struct replica_content_id *content, struct gossip_update *update);

@@ -1,6 +1,8 @@
 /* Requests that are not answered in time, or that another could answer sooner. */
 #include "transfer/swarm.h"
 
+#include "replica/number.h"
+
 #define REQUEST_MS_MAX    120000 /* longest deadline, whatever was measured */
 #define DEADLINES_OF_LIFE 8 /* deadlines after which a request is lost though its peer sends other pieces */
 /* Times an idle peer's answer time that a request waits at another before it moves. */
@@ -10,12 +12,16 @@
 #define TURN_UNKNOWN_FAR 30 /* … that shares a link between zones with others */
 
 /* What is asked for in a turn leaves at once, and may share its way with a few others: many times what such a
- * chunk usually takes means that it is lost. Before anything came the links may be of any speed. */
+ * chunk usually takes means that it is lost. Before anything came the links may be of any speed, and small
+ * differences do not tell how long a whole chunk takes. */
 static uint64_t turn_ms(const struct gossip_swarm *swarm, bool far)
 {
-    if (swarm->taking[far].ms > 0)
-        return (uint64_t)TURN_FACTOR * swarm->taking[far].ms;
-    return (uint64_t)(far ? TURN_UNKNOWN_FAR : TURN_UNKNOWN) * swarm->options.request_ms_min;
+    const uint64_t measured_ms = (uint64_t)TURN_FACTOR * swarm->taking[far].ms;
+    const uint64_t unknown_ms =
+        (uint64_t)(far ? TURN_UNKNOWN_FAR : TURN_UNKNOWN) * swarm->options.request_ms_min;
+    return measured_ms == 0
+               ? unknown_ms
+               : replica_clamp(unknown_ms, measured_ms, measured_ms * (1 + swarm->differences.gain));
 }
 
 static uint64_t deadline_ms(const struct gossip_swarm *swarm, const struct swarm_peer *peer,

@@ -169,6 +169,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     replica_contents_end(swarm->contents, &fetch->content);
     replica_table_remove(&swarm->fetches, &fetch->node);
     swarm_report_forget(swarm, fetch);
+    free(fetch->bases);
     if (fetch->large != NULL) {
         swarm->wanted_chunks -= fetch->large->chunks;
         replica_list_remove(&swarm->telling, &fetch->large->telling);
@@ -304,6 +305,8 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     assert(fetch->wants > 0 || fetch->waiters.n > 0 || event->kind == GOSSIP_SWARM_EVENT_WAS_READ);
     if (!replica_id_is_zero(&event->source) && !replica_id_equal(&event->source, &swarm->self))
         holder = swarm_holder_add(swarm, fetch, &event->source, volume, SWARM_WHOLE);
+    if (holder != NULL && volume == fetch->volume) /* The source is a writer or a voter. */
+        holder->may_read = true;
     if (made && fetch->large != NULL &&
         replica_contents_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
         swarm_arrival_scan(swarm, fetch);

@@ -1,5 +1,5 @@
 /* Handles the messages of other nodes (swarm_wire.h). Nothing changes before a whole message has been decoded. */
-#include "transfer/swarm_wire.h"
+#include "transfer/swarm_bases.h"
 
 #include "replica/error.h"
 
@@ -67,6 +67,9 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     if (holder != NULL) {
         holder->turns = swarm->options.turns && (map.features & SWARM_FEATURE_TURNS) != 0;
         holder->imports = (map.features & SWARM_FEATURE_IMPORTS) != 0;
+        holder->may_read =
+            swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
+        swarm_bases_on_suggested(swarm, holder, &map.bases);
         swarm_zone_heard(swarm, fetch, &from->store, (map.features & SWARM_FEATURE_FETCHES) != 0);
         swarm_holder_set_wished(swarm, holder, false); /* it may have begun anew, and know of none */
         take_map(swarm, fetch, holder, &map, update);

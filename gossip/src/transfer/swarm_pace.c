@@ -150,6 +150,10 @@ static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fet
     if (!swarm_fetch_is_wanted_whole(fetch))
         chunks = replica_clamp(chunks, 0,
                                gossip_swarm_window_chunks(swarm->cache_bytes) / swarm_pace_at_once(pace));
+    if (!fetch->large->gets_differences &&
+        swarm->differences.gain > 0) /* The rate is not that of whole chunks. */
+        chunks =
+            replica_min(chunks, chunks_within(pace, RUN_MS_MAX + waits_ms) / (1 + swarm->differences.gain));
     return round_down(chunks);
 }
 

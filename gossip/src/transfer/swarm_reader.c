@@ -49,7 +49,7 @@ bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct s
 bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     bool is_shared = false;
-    if (!swarm_fetch_is_urgent(fetch) || !fetch->large->is_read_all_over ||
+    if (fetch->large == NULL || !swarm_fetch_is_urgent(fetch) || !fetch->large->is_read_all_over ||
         !swarm_fetch_is_wanted_whole(fetch))
         return false;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)

@@ -22,7 +22,7 @@ struct swarm_feed {
 
 /* Of one fetch, from its first piece on. */
 struct swarm_tally {
-    uint64_t duplicate_bytes;
+    uint64_t duplicate_bytes, saved_bytes;
     int code; /* with which the last piece could not be stored; 0: it was */
     size_t n;
     struct swarm_feed feeds[GOSSIP_SWARM_SOURCES_MAX];
@@ -90,7 +90,8 @@ static struct swarm_feed *take_feed(struct swarm_tally *tally, const struct repl
 static void tally_piece(struct gossip_swarm *swarm, const struct gossip_swarm_event *event)
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
-    bool storable = event->code == 0 || event->code == REPLICA_E_MISMATCH || event->code == REPLICA_E_ABSENT;
+    bool storable = event->code == 0 || event->code == REPLICA_E_MISMATCH ||
+                    event->code == REPLICA_E_ABSENT || event->code == REPLICA_E_STALE;
     struct swarm_tally *tally;
     struct swarm_feed *feed;
     if (fetch == NULL || (fetch->large == NULL && storable)) /* it ends with this piece */
@@ -103,6 +104,7 @@ static void tally_piece(struct gossip_swarm *swarm, const struct gossip_swarm_ev
         return;
     feed = take_feed(tally, &event->source, swarm->now_ms);
     feed->bytes += event->bytes;
+    tally->saved_bytes += event->saved_bytes;
     count(&feed->rate, event->bytes, swarm->now_ms);
     for (uint32_t chunk = event->piece.index;
          event->piece.kind == REPLICA_PIECE_CHUNK && chunk <= event->piece.index + event->following &&
@@ -116,10 +118,10 @@ void swarm_report_event(struct gossip_swarm *swarm, const struct gossip_swarm_ev
 {
     if (event->kind == GOSSIP_SWARM_EVENT_PIECE) {
         if (event->code == 0)
-            count(&swarm->receiving, event->bytes, swarm->now_ms);
+            count(&swarm->receiving, event->bytes - event->saved_bytes, swarm->now_ms);
         tally_piece(swarm, event);
     } else if (event->kind == GOSSIP_SWARM_EVENT_UPLOADED && event->code == 0) {
-        count(&swarm->sending, event->bytes, swarm->now_ms);
+        count(&swarm->sending, event->bytes - event->saved_bytes, swarm->now_ms);
     }
 }
 
@@ -254,6 +256,7 @@ static void describe(const struct gossip_swarm *swarm, const struct choice *choi
     if (tally == NULL)
         return;
     ret->duplicate_bytes = tally->duplicate_bytes;
+    ret->saved_bytes = tally->saved_bytes;
     for (size_t i = 0; i < tally->n; i++) {
         struct gossip_swarm_feed *feed = &ret->from[ret->from_n++];
         *feed = (struct gossip_swarm_feed){.store = tally->feeds[i].store,

@@ -403,7 +403,7 @@ void swarm_route_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm_
         return;
     swarm->group.arrival_ms = swarm->now_ms;
     if (gossip_group_has(swarm->member, &event->source))
-        swarm->group.status.received_bytes += event->bytes;
+        swarm->group.status.received_bytes += event->bytes - event->saved_bytes;
 }
 
 void swarm_route_on_wait(struct gossip_swarm *swarm, const struct replica_id *from)

@@ -2,7 +2,7 @@
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
-#include "transfer/swarm_wire.h"
+#include "transfer/swarm_bases.h"
 
 #include <assert.h>
 #include <string.h>
@@ -63,7 +63,8 @@ void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
     struct swarm_holdings connect = {
         .volume = swarm->volumes[holder->volume], .content = fetch->content, .ids = fetch->large->ids_low};
     set_bitmap(swarm, &connect, fetch->large->have, fetch->large->chunks);
-    connect.features = announce_features(swarm, fetch, holder);
+    connect.features = announce_features(swarm, fetch, holder) |
+                       (swarm_bases_seek(swarm, holder->fetch) ? SWARM_FEATURE_SEEKS : 0);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_connect, &connect);
     send(swarm, &holder->peer->store, SWARM_CONNECT, update);
 }
@@ -84,7 +85,8 @@ static void set_stored(struct gossip_swarm *swarm, struct swarm_holdings *map)
 
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
                     const struct replica_content_id *content, enum swarm_holding state,
-                    const struct replica_id *others, size_t others_n, struct gossip_update *update)
+                    const struct replica_id *others, size_t others_n, const struct replica_bases *suggested,
+                    struct gossip_update *update)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     const struct swarm_large *large = fetch == NULL ? NULL : fetch->large;
@@ -95,6 +97,8 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
         set_stored(swarm, &map);
     map.features = announce_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
     map.ids = large == NULL ? 0 : large->ids_low;
+    if (suggested != NULL)
+        map.bases = *suggested;
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, &map);
     send(swarm, to, SWARM_MAP, update);
 }
@@ -190,12 +194,17 @@ static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, si
                                      .content = holder->fetch->content,
                                      .answers = holder->answers,
                                      .reads_through = holder->reads_through};
-    ask.has_runs = holder->turns || holder->reads_through;
     ask.runs_n = 0;
     REPLICA_LIST_EACH (struct swarm_request, request, &peer->outgoing, in_peer) {
         if (request->holder != holder || ask.runs_n == max)
             break;
         ask.runs[ask.runs_n++] = (struct swarm_run){request->kind, request->index, request->following};
+    }
+    swarm_bases_name(swarm, holder, &ask);
+    ask.has_runs = holder->turns || holder->reads_through || ask.common.bases.n > 0;
+    for (size_t i = 0; i < ask.runs_n; i++) {
+        struct swarm_request *request = REPLICA_ITEM(peer->outgoing.first, struct swarm_request, in_peer);
+        request->has_bases = ask.common.bases.n > 0;
         mark_sent(peer, request);
     }
     if (ask.has_runs) {

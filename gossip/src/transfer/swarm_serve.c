@@ -5,6 +5,7 @@
 
 #include "gossip/access.h"
 #include "replica/error.h"
+#include "transfer/swarm_bases.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,9 +45,10 @@ static void report_miss(const struct gossip_swarm *swarm, const struct replica_i
 
 /* The one who asks fetches it as well: it is asked back, and told what arrives here. False: there is no place. */
 static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
-                         const struct replica_id *store, const struct replica_id *volume,
+                         const struct gossip_principal *from, const struct replica_id *volume,
                          const uint8_t *bitmap, size_t n, uint64_t features, uint32_t ids)
 {
+    const struct replica_id *store = &from->store;
     struct swarm_holder *holder;
     uint16_t number;
     bool fetches = (features & SWARM_FEATURE_FETCHES) != 0;
@@ -58,6 +60,8 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         return false;
     swarm_peer_revive(swarm, holder->peer);
     holder->connected = true;
+    holder->may_read =
+        swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
     holder->turns = swarm->options.turns && (features & SWARM_FEATURE_TURNS) != 0;
     holder->fetches = fetches;
     holder->imports = (features & SWARM_FEATURE_IMPORTS) != 0;
@@ -76,6 +80,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     enum swarm_holding state = SWARM_LACKS;
     const bool imports = (features & SWARM_FEATURE_IMPORTS) != 0;
     size_t others_n = 0;
+    struct replica_bases suggested = {0};
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
         enum replica_contents_state here = replica_contents_state(swarm->contents, content);
@@ -89,15 +94,17 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         }
         if (state != SWARM_WHOLE)
             report_miss(swarm, volume, content, update);
+        if (state != SWARM_LACKS && (features & SWARM_FEATURE_SEEKS) != 0)
+            swarm_bases_suggest(swarm, volume, content, &suggested);
         others_n = swarm_ledger_others(swarm, content, &from->store, others);
         if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
     }
     /* Without a place for the asker it would never hear what arrives here: it had better ask the others. */
     if (state == SWARM_PARTIAL && fetch != NULL &&
-        !connect_back(swarm, fetch, &from->store, volume, bitmap, bitmap_n, features, ids))
+        !connect_back(swarm, fetch, from, volume, bitmap, bitmap_n, features, ids))
         state = SWARM_LACKS;
-    swarm_send_map(swarm, &from->store, content, state, others, others_n, update);
+    swarm_send_map(swarm, &from->store, content, state, others, others_n, &suggested, update);
 }
 
 /* Uploads */
@@ -184,7 +191,13 @@ static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struc
         swarm->slot_parts += gossip_swarm_slot_parts(upload->content.length);
         upload->peer->slot_parts += gossip_swarm_slot_parts(upload->content.length);
     }
-    gossip_update_upload(update, &upload->peer->store, &upload->content, upload->piece, upload->following);
+    swarm_bases_authorize(swarm, &upload->volume, &upload->bases);
+    gossip_update_upload(update, &(struct gossip_upload){.to = upload->peer->store,
+                                                         .content = upload->content,
+                                                         .piece = upload->piece,
+                                                         .following = upload->following,
+                                                         .bases = upload->bases,
+                                                         .is_far = upload->far});
 }
 
 int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
@@ -205,6 +218,9 @@ int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, 
     upload->turn = item->turn;
     upload->far = item->turn && far;
     upload->following = item->following;
+    upload->volume = item->volume;
+    if (item->kind == REPLICA_PIECE_CHUNK)
+        upload->bases = item->bases;
     upload->began_ms = swarm->now_ms;
     swarm->giving[upload->far].n += upload->turn;
     swarm->giving_far_n += upload->far;
@@ -466,7 +482,8 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
     if (upload == NULL)
         return;
     if (event->code == 0) {
-        swarm->sent_bytes += event->bytes;
+        swarm->sent_bytes += event->bytes - event->saved_bytes;
+        swarm->differences.saved_sent_bytes += event->saved_bytes;
         /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
         if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
             pass_place_on(swarm, upload);

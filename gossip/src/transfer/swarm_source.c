@@ -3,6 +3,7 @@
 
 #include "gossip/bucket_order.h"
 #include "replica/error.h"
+#include "transfer/swarm_bases.h"
 
 #define WRONG_BYTES "sends bytes that do not match their hash"
 
@@ -268,9 +269,10 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     if (swarm_holder_is_alive(swarm, &event->source))
         swarm_peer_heard(swarm, &event->source);
     swarm_route_on_piece(swarm, event);
-    if (event->code == 0)
-        swarm->received_bytes += event->bytes;
-    else if (event->code == REPLICA_E_MISMATCH) {
+    if (event->code == 0) {
+        swarm->received_bytes += event->bytes - event->saved_bytes;
+        swarm->differences.saved_received_bytes += event->saved_bytes;
+    } else if (event->code == REPLICA_E_MISMATCH) {
         swarm->bad_pieces++;
         if (fetch == NULL)
             gossip_update_blame(update, &event->source, event->code, WRONG_BYTES);
@@ -279,9 +281,12 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
         return;
     request = swarm_peer_request_find(fetch, &event->source, run.kind, run.index);
     if (event->code == 0) {
+        swarm_bases_on_piece(swarm, fetch, event);
         if (request != NULL && swarm_peer_request_fill(request, run))
             complete(swarm, request, event->is_buffered, update);
         swarm_arrival_of_run(swarm, fetch, run, event->bytes, update);
+    } else if (event->code == REPLICA_E_STALE) {
+        swarm_bases_on_failure(swarm, request, update);
     } else if (request == NULL) {
         if (event->code ==
             REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */

@@ -41,6 +41,17 @@ static void code_bitmap(struct replica_codec *c, struct swarm_holdings *holdings
                                  ((size_t)replica_merkle_chunks(holdings->content.length) + 7) / 8);
 }
 
+static void code_bases(struct replica_codec *c, struct replica_bases *bases)
+{
+    if (!replica_codec_has_more(c, bases->n > 0))
+        return;
+    REPLICA_CODEC_EACH (c, i, &bases->n, REPLICA_BASES_MAX) {
+        replica_codec_content_id(c, &bases->ids[i]);
+        replica_codec_require(c,
+                              bases->ids[i].length > 0 && bases->ids[i].length <= REPLICA_CONTENT_SIZE_MAX);
+    }
+}
+
 static void code_features(struct replica_codec *c, struct swarm_holdings *holdings)
 {
     if (replica_codec_has_more(c, true))
@@ -68,6 +79,7 @@ void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map)
     code_bitmap(c, map);
     code_others(c, &map->others);
     code_features(c, map);
+    code_bases(c, &map->bases);
     replica_codec_end(c);
 }
 
@@ -123,6 +135,7 @@ void swarm_wire_ask(struct replica_codec *c, struct swarm_ask *ask)
         code_wished(c, ask);
         if (replica_codec_has_more(c, true))
             replica_codec_bool(c, &ask->common.reads_through);
+        code_bases(c, &ask->common.bases);
     }
     replica_codec_end(c);
 }

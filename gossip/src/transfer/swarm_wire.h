@@ -2,11 +2,11 @@
  *
  *   CONNECT  [volume, content, bitmap, features, ids]
  *                                                   "I fetch this and have these chunks; and you?"
- *   MAP      [content, holding, bitmap, [store…], features, ids]
+ *   MAP      [content, holding, bitmap, [store…], features, ids, [base…]]
  *                                                   the answer; stores: others that fetch or have it. Unasked: so
  *                                                   much is left, as others needed the space
  *   HAVE     [content, whole, [chunk…], ids]        what arrived since, to those connected
- *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent, through]…]
+ *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent, through, [base…]]…]
  *                                                   bytes, please: over the bulk or the data channel. following: a
  *                                                   byte for each piece, the further chunks of its run. answers: it
  *                                                   answers a TURN. run: as in WISH. through: the owner in a cache
@@ -23,6 +23,7 @@
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
  * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last fields of an ASK.
  * Ids: of so many pages, from the first on, the sender has the ids of all chunks, and gives them to others.
+ * Bases (swarm_bases.h) are left out if there are none.
  * A bitmap has chunk i in byte i / 8, bit i % 8, and ends where only zeros follow. */
 #ifndef GOSSIP_SRC_SWARM_WIRE_H
 #define GOSSIP_SRC_SWARM_WIRE_H
@@ -51,6 +52,7 @@ struct swarm_holdings {
     struct swarm_others others; /* MAP */
     uint64_t features;
     uint32_t ids;
+    struct replica_bases bases; /* MAP */
 };
 void swarm_wire_connect(struct replica_codec *c, struct swarm_holdings *connect);
 void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map);

@@ -73,6 +73,7 @@ struct remora_commit {
     char **lost; /* paths */
     size_t unseen_n;
     char **unseen; /* renamed or removed directories that still hold files which the view had not seen */
+    uint64_t saved_bytes; /* that the node did not have to send, because it sent differences */
 };
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */

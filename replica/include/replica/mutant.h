@@ -287,6 +287,8 @@
     X(RETURN_WITHOUT_PURGE, "a cache that returns purges before it serves")                                  \
     X(PURGE_WITHOUT_FENCE, "a writer that has missed a purge cannot commit")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
+    X(USE_ANY_BASE, "the base of a difference belongs to the volume of the request")                         \
+    X(KEEP_FAILED_BASE, "chunks travel whole after a difference has failed")                                 \
     X(IGNORE_RIGHTS, "a credential allows only the volumes that it names")                                   \
     X(ADMIT_WITHOUT_PROOF, "a scoped writer references only data that it has or may read")                   \
     X(REVOCATIONS_FROM_MINORITY, "a fetch of revocations needs the lists of a majority")                     \

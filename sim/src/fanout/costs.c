@@ -16,6 +16,8 @@ const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .receive = 1458,
     .locked = 350,
     .unlocked = 450,
+    .encode = 800,
+    .rebuild = 1500,
     .loop = 42,
     .transport = 106,
 };
@@ -30,6 +32,7 @@ static uint32_t *find_cost(struct fanout_costs *costs, const char *name, size_t 
     } table[] = {
         {"send", &costs->send},         {"receive", &costs->receive}, {"locked", &costs->locked},
         {"unlocked", &costs->unlocked}, {"loop", &costs->loop},       {"transport", &costs->transport},
+        {"encode", &costs->encode},     {"rebuild", &costs->rebuild},
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         if (strlen(table[i].name) == n && memcmp(table[i].name, name, n) == 0)

@@ -85,9 +85,30 @@ uint64_t cpu_transport(struct fan *fan, uint32_t node)
                   event_cost_ns(fan, fan->options->costs.transport), &fan->result->nodes[node].transport_s);
 }
 
+/* Only the seed encodes, and it is charged again for a chunk that it repeats. The other nodes forward. */
+static void encode_piece(struct fan *fan, struct thread *thread, const struct segment *segment)
+{
+    const uint32_t size = store_piece_size(&fan->contents[segment->file], segment->piece);
+    charge(fan, 0, thread, fan->now_ns, byte_cost_ns(fan, fan->options->costs.encode, size),
+           &fan->result->nodes[0].bulk_s);
+    wait_for_lane(fan, thread, &fan->nodes[0].machine->disk_read, fan->now_ns, 2 * (uint64_t)size);
+}
+
+static void rebuild_piece(struct fan *fan, struct connection *connection, const struct segment *segment)
+{
+    const uint32_t size = store_piece_size(&fan->contents[segment->file], segment->piece),
+                   node = connection->to;
+    wait_for_lane(fan, &connection->receiver, &fan->nodes[node].machine->disk_read, segment->arrival_ns,
+                  size);
+    charge(fan, node, &connection->receiver, segment->arrival_ns,
+           byte_cost_ns(fan, fan->options->costs.rebuild, size), &fan->result->nodes[node].bulk_s);
+}
+
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment)
 {
     uint32_t node = connection->from;
+    if (node == 0 && segment->ends_piece && is_difference(fan, segment->piece))
+        encode_piece(fan, &connection->sender, segment);
     charge(fan, node, &connection->sender, fan->now_ns,
            byte_cost_ns(fan, fan->options->costs.send, segment->size), &fan->result->nodes[node].bulk_s);
     if (node == 0)
@@ -123,6 +144,8 @@ uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struc
     charge(fan, connection->to, thread, segment->arrival_ns,
            byte_cost_ns(fan, fan->options->costs.receive, segment->size),
            &fan->result->nodes[connection->to].bulk_s);
+    if (segment->ends_piece && is_difference(fan, segment->piece))
+        rebuild_piece(fan, connection, segment);
     if (segment->ends_piece)
         write_piece(fan, connection, segment);
     return thread->free_ns;

@@ -22,7 +22,9 @@ struct fanout_costs {
     uint32_t receive;  /* Receive, decrypt, hash and write. */
     uint32_t locked;   /* The part of `receive` that holds the file's inode lock. */
     uint32_t unlocked; /* The additional cost of writing through a mapping, which needs no inode lock. */
-    /* Microseconds, on the single threads. */
+    uint32_t encode;   /* Read a chunk and its base, and encode the difference. */
+    uint32_t rebuild;  /* Read the base, decode, hash and write. */
+                       /* Microseconds, on the single threads. */
     uint32_t loop; /* For each event of the swarm, and for each message or upload that results from it. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };
@@ -59,7 +61,10 @@ struct fanout_options {
     uint32_t cores;           /* Of each machine; 0: CPU time is free. */
     bool one_machine;         /* All nodes share one machine's cores and disk. */
     uint64_t disk_write;      /* Bytes per second; 0: unlimited. */
-    uint64_t disk_read;       /* Likewise, for the seed. The other nodes send from the page cache. */
+    uint64_t
+        disk_read; /* Likewise, for the seed. The other nodes send from the page cache, but read their bases. */
+    uint32_t difference; /* Bytes that travel for a chunk, whose base every node has; 0: all. */
+    bool apart;          /* The seed is alone in its zone. */
     struct fanout_costs costs;
     struct gossip_swarm_options swarm;
 };

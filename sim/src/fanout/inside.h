@@ -255,6 +255,19 @@ struct fan {
     struct segment *spare_segments;
 };
 
+static inline bool is_difference(const struct fan *fan, struct replica_piece piece)
+{
+    return fan->options->difference > 0 && piece.kind == REPLICA_PIECE_CHUNK;
+}
+
+/* The bytes that travel for `size` bytes of such pieces. */
+static inline uint32_t travelling(const struct fan *fan, struct replica_piece piece, uint32_t size)
+{
+    return is_difference(fan, piece)
+               ? (uint32_t)larger(1, (uint64_t)size * fan->options->difference / REPLICA_CHUNK_SIZE)
+               : size;
+}
+
 /* run.c */
 void *fanout_run_calloc(size_t n, size_t size); /* Aborts if there is no memory. */
 void fanout_run_begin(struct fan *fan, const struct fanout_options *options,

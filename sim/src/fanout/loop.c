@@ -163,6 +163,7 @@ static void make_event(const struct fan *fan, const struct happening *happening,
         event->piece = happening->piece;
         event->following = happening->following;
         event->bytes = happening->size;
+        event->saved_bytes = happening->size - travelling(fan, happening->piece, happening->size);
         event->code = happening->code;
         break;
     case HAPPENING_WANT_RANGE:

@@ -138,7 +138,8 @@ static void make_node(struct fan *fan, uint32_t node)
     struct fanout_node *figures = &fan->result->nodes[node];
     bool turns = options->swarm.turns;
     gossip_random_id(&fan->random, &self->id);
-    self->zone = figures->zone = node % options->zones;
+    self->zone = figures->zone =
+        options->apart && node > 0 ? 1 + node % (options->zones - 1) : node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
     store_files_init(&self->store, fan->contents, options->files, node == 0);
     /* An option that is off draws no random number, so that it does not change other simulations. */

@@ -55,7 +55,7 @@ static void cut_segment(struct fan *fan, struct connection *connection)
 {
     struct run *run = connection->run;
     struct replica_piece piece = {.kind = run->piece.kind, .index = run->piece.index + run->pieces_cut};
-    uint32_t rest = store_piece_size(&fan->contents[run->file], piece) - run->offset;
+    uint32_t rest = travelling(fan, piece, store_piece_size(&fan->contents[run->file], piece)) - run->offset;
     uint32_t size =
         (uint32_t)smaller(rest, smaller(connection->pair->segment_size, connection->congestion_window));
     struct segment *segment = append_segment(fan, connection);

@@ -59,7 +59,8 @@ int verb_fanout(int argc, char **argv)
 {
     uint64_t nodes = 31, size = 1024, rate = 100, zones = 1, between = 10, slow = 0, crash = 0, kill_seed = 0,
              join_over = 0, older = 0, leave = 0, socket_kib = 128, seed = 1;
-    uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, cores, window_kib;
+    uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, difference = 0, cores,
+             window_kib;
     const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
     struct fanout_options options;
     struct fanout_result result;
@@ -153,6 +154,12 @@ int verb_fanout(int argc, char **argv)
          .help = "bandwidth per second of each zone's uplink; 0: use --between",
          .number = &zone_rate,
          .max = 10000000},
+        {.name = "--apart", .help = "with --zones: the seed is alone in its zone", .flag = &options.apart},
+        {.name = "--difference",
+         .value = "BYTES",
+         .help = "each chunk travels as a difference of this size; 0: whole",
+         .number = &difference,
+         .max = 1 << 20},
         {.name = "--cores",
          .value = "N",
          .help = "cores per machine; 0: CPU time is free",
@@ -216,6 +223,7 @@ int verb_fanout(int argc, char **argv)
     options.files = (uint32_t)files;
     options.zone_rate = zone_rate * 125000;
     options.cores = (uint32_t)cores;
+    options.difference = (uint32_t)difference;
     options.disk_write = disk * 1000000;
     options.disk_read = disk_read * 1000000;
     options.connections = (uint32_t)connections;
@@ -228,6 +236,8 @@ int verb_fanout(int argc, char **argv)
         arguments_refuse(
             "--costs takes NAME=NUMBER,... with the names in docs/internals/simulation.md, not \"%s\"",
             costs);
+    if (options.apart && zones < 2)
+        arguments_refuse("--apart needs at least two --zones");
     if (size < 2 * files)
         arguments_refuse("each file needs at least 2 MiB: use fewer --files or a larger --size");
     if (options.mapped && options.sequential)

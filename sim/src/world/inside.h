@@ -27,6 +27,7 @@
 #include "bucket/inside.h"
 #include "gossip/open_files.h"
 #include "gossip/outbox.h"
+#include "gossip/permits.h"
 #include "oracle/oracle.h"
 #include "sim/shared.h"
 #include "sim/world.h"
@@ -213,6 +214,7 @@ struct node {
     bool renewing;                    /* it is about to become another store */
     bool damaged;                     /* the log is: it does not start */
     uint64_t last_step_ms, steps_at_once;
+    struct gossip_permits permits;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */
     struct world_traffic traffic;
     struct gossip_open_file *open; /* sim/open.h */

@@ -120,6 +120,7 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     world_trace(world, "node %zu dies", at);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
+    gossip_permits_expire(&node->permits, UINT64_MAX);
     transfer_abandon_all(world, at);
     storage_close(node);
     if (!lose_nothing)
@@ -171,6 +172,7 @@ void life_close(struct node *node)
     free(node->open);
     gossip_peer_destroy(&node->peer);
     gossip_outbox_close(&node->outbox);
+    gossip_permits_expire(&node->permits, UINT64_MAX);
     storage_close(node);
     disk_close(node);
 }

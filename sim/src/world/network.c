@@ -3,6 +3,7 @@
 #include "world/inside.h"
 
 #include "replica/error.h"
+#include "world/differences.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -222,6 +223,9 @@ void network_upload(struct world *world, size_t from, const struct gossip_upload
         const struct replica_piece piece = {upload->piece.kind, upload->piece.index + i};
         left->code = replica_contents_read_piece(node->disk.contents, &upload->content, piece, &bytes);
         left->batch += bytes.size;
+        if (left->code == 0)
+            differences_encode(node, upload, piece, &bytes);
+        left->count += bytes.size;
         if (left->code == 0 && to != WORLD_NODE_NONE) {
             struct event *event = address(world, EVENT_PIECE, from, to, bytes.data, bytes.size);
             event->content = upload->content;

@@ -4,6 +4,7 @@
 #include "gossip/cache.h"
 #include "gossip/purge.h"
 #include "replica/error.h"
+#include "world/differences.h"
 #include "world/locks.h"
 
 #include <assert.h>
@@ -162,6 +163,7 @@ static void send_all(struct world *world, size_t at)
         world_mix(world, (uint64_t)send->module << 40 | (uint64_t)send->type << 32 | send->size);
         world_mix_bytes(world, update->bytes.data + (send->size > 0 ? send->offset : 0), send->size);
     }
+    gossip_permits_take(&node->permits, update, world->now_ms);
     if (gossip_outbox_take(&node->outbox, update, node->batch, node->synced) ||
         (update->sync && !node->failed))
         node->dirty = true;
@@ -369,10 +371,8 @@ static void piece(struct world *world, const struct event *event)
     struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_PIECE,
                                      .source = world->nodes[event->from].disk.store,
                                      .content = event->content,
-                                     .piece = event->piece,
-                                     .bytes = event->size};
-    step.code =
-        replica_contents_write(node->disk.contents, &event->content, event->piece, event->bytes, event->size);
+                                     .piece = event->piece};
+    differences_write(node, event, &step);
     shell_step(world, event->node, &step);
 }
 
@@ -394,6 +394,7 @@ static void uploaded(struct world *world, const struct event *event)
                                      .content = event->content,
                                      .piece = event->piece,
                                      .bytes = event->batch,
+                                     .saved_bytes = event->batch - event->count,
                                      .code = event->code};
     shell_step(world, event->node, &step);
 }

@@ -21,6 +21,7 @@
 #include "gossip/quorum.h"
 #include "gossip/space.h"
 #include "replica/list.h"
+#include "volume/quorum/quorum_saved.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
 
@@ -194,6 +195,7 @@ struct gossip_quorum {
     void (*note_lapsed)(void *context, const struct replica_id *volume,
                         const struct replica_content_id *content, struct gossip_update *update);
     void *make_space_context;
+    struct quorum_saved saved;
     /* Appends the conditions of a shared view's commit. Errors: TOOBIG, and those of the store. */
     int (*add_conditions)(void *context, struct replica_view *view, const struct replica_buffer *ops,
                           struct replica_buffer *conditions);

@@ -34,4 +34,5 @@ def combine(answers: Sequence[dict[str, Any]]) -> entries.Commit:
         size=sum(answer["bytes"] for answer in answers),
         lost=[path for answer in answers for path in answer["lost"]],
         unseen=[path for answer in answers for path in answer.get("unseen", ())],
+        saved_bytes=sum(answer.get("saved_bytes", 0) for answer in answers),
     )

@@ -174,6 +174,7 @@ class Commit:
     size: int
     lost: list[str]
     unseen: list[str] = field(default_factory=list)
+    saved_bytes: int = 0  # network traffic that the node saved by sending differences
 
 
 @dataclass(frozen=True)

@@ -120,7 +120,7 @@ static int hand_over(struct node_bulk_stream *stream, const struct node_bulk_hea
         add_piece(stream, &from, head, code);
     else if (extends)
         node_bulk_receive_report(stream);
-    return code == REPLICA_E_MISMATCH ? complain(stream, head->piece) : 0;
+    return code == REPLICA_E_MISMATCH || code == REPLICA_E_STALE ? complain(stream, head->piece) : 0;
 }
 
 /* What cannot be read any further ends the connection; whose bytes are wrong is the handler's to find out. */

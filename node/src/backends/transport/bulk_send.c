@@ -168,7 +168,16 @@ static int carry_bytes(struct node_bulk_stream *stream, struct node_parcel *parc
                        struct node_bulk_head *head, int *ret_failed)
 {
     struct node_bulk_wire wire = node_bulk_stream_collecting_wire(stream);
-    *ret_failed = parcel->load(parcel, stream->bytes, &head->size);
+    int code;
+    *ret_failed =
+        parcel->encode == NULL ? REPLICA_E_REFUSED : parcel->encode(parcel, stream->bytes, &head->size);
+    if (*ret_failed == REPLICA_E_REFUSED && plain &&
+        (code = carry_file(stream, parcel, head)) != REPLICA_E_INVALID) {
+        *ret_failed = 0;
+        return code;
+    }
+    if (*ret_failed == REPLICA_E_REFUSED)
+        *ret_failed = parcel->load(parcel, stream->bytes, &head->size);
     return *ret_failed != 0 ? 0
                             : node_bulk_record_write_piece(&wire, plain ? NULL : stream->out, head,
                                                            stream->bytes, stream->scratch);
@@ -196,9 +205,7 @@ static int write_piece(struct node_bulk_stream *stream, struct node_parcel *parc
         return 0;
     }
     memcpy(head.piece, parcel->run.head, sizeof head.piece);
-    code = plain ? carry_file(stream, parcel, &head) : REPLICA_E_INVALID;
-    if (code == REPLICA_E_INVALID)
-        code = carry_bytes(stream, parcel, plain, &head, ret_failed);
+    code = carry_bytes(stream, parcel, plain, &head, ret_failed);
     if (code == 0 && *ret_failed == 0)
         *ret_n = head.size;
     return code;

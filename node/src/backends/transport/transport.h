@@ -78,7 +78,7 @@ struct node_transport_handler {
                        const uint8_t *bytes, size_t n);
     /* Stores a piece from the bulk channel; NULL: the node has no bulk channel. Called on the connection's thread,
      * and may block. from, head and bytes are valid for the call. Returns 0 or an error for on_received. After
-     * MISMATCH, the sender's on_complaint is called too. AGAIN: the handler reports this piece itself. */
+     * MISMATCH or STALE, the sender's on_complaint is called too. AGAIN: the handler reports this piece itself. */
     int (*on_piece)(void *context, const struct gossip_principal *from,
                     const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n);
     /* Reports what on_piece has stored (code 0; bytes is the sum), or one piece that it refused. Stored chunks are
@@ -170,6 +170,8 @@ struct node_parcel {
     /* Fills bytes (at most NODE_PIECE_SIZE_MAX) with the first piece of `run`, and may block. An error goes to
      * `sent`. */
     int (*load)(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n);
+    /* Like load, for a shorter form of the piece. It is tried first. NULL, or REFUSED: there is none. */
+    int (*encode)(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n);
     /* Of a plain connection, instead of load: the bytes lie in a file, and the kernel sends them from there.
      * *ret_fd is taken. NULL, or an error: they are loaded. */
     int (*open)(struct node_parcel *parcel, int *ret_fd, uint64_t *ret_offset, size_t *ret_n);

@@ -226,6 +226,8 @@ static int build(struct node *node, char **ret_message)
     if (rv == 0)
         rv = node_uploads_init(node);
     if (rv == 0)
+        rv = node_differences_new(node_resources_cpus(), node_resources_memory(), &node->differences);
+    if (rv == 0)
         rv = node_keys_load(node, ret_message);
     if (rv == 0)
         rv = start_services(node, NODE_START_KEYS, ret_message);
@@ -441,6 +443,7 @@ void node_destroy(struct node **node)
         node_drafts_close(gone);
         node_derived_close(gone);
     }
+    node_differences_destroy(&gone->differences);
     node_uncommitted_close(gone);
     node_damage_close(gone);
     node_lost_close(gone);

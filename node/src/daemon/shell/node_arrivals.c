@@ -3,7 +3,7 @@
  *   bulk channel   the connection's thread verifies and writes each chunk ──▸ one PIECE event for the run
  *   data channel   a mover verifies and writes a piece ──▸ the download limit ──▸ one PIECE event for the piece
  *
- * On both channels, a slow disk slows the sender down. */
+ * On both channels, a chunk may arrive as a difference, and a slow disk slows the sender down. */
 #include "daemon/shell/node_pieces.h"
 
 #include <assert.h>
@@ -66,6 +66,10 @@ static void tell_peer(void *context)
                                       .is_buffered = arrival->is_copied,
                                       .bytes = arrival->size,
                                       .code = arrival->code};
+    if (arrival->code == 0)
+        event.saved_bytes =
+            node_pieces_saved(&arrival->content, arrival->piece, arrival->following, arrival->size);
+    event.bytes += event.saved_bytes;
     if (arrival->filled) /* A sync for each piece would keep the disk flushing. */
         arrival->node->contents_dirty = true;
     node_step(arrival->node, &event);
@@ -99,8 +103,10 @@ static void copy_written(struct node_job *job)
 static void write_copy(struct node_job *job)
 {
     struct arrival *arrival = (struct arrival *)job;
-    set_result(arrival, replica_contents_write(arrival->node->store->contents, &arrival->content,
-                                               arrival->piece, arrival->bytes, arrival->size));
+    const struct node_differences_piece piece = {arrival->source, arrival->content, arrival->piece,
+                                                 arrival->bytes, arrival->size};
+    set_result(arrival,
+               node_differences_write(arrival->node->differences, arrival->node->store->contents, &piece));
     free(arrival->bytes);
     arrival->bytes = NULL;
     refund(arrival->node, arrival->size);
@@ -152,14 +158,13 @@ int node_arrivals_write(void *context, const struct gossip_principal *from,
                         const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
 {
     struct node *node = context;
-    struct replica_content_id content;
-    struct replica_piece piece;
+    struct node_differences_piece piece = {.source = from->store, .bytes = bytes, .n = n};
     int rv;
     NODE_SERVICES_EACH (node, take_piece)
         if (service->hooks->take_piece(self, from, head, n))
             return REPLICA_E_AGAIN; /* There is nothing to report. */
-    rv = node_pieces_read_head(head, &content, &piece);
-    return rv != 0 ? rv : replica_contents_write(node->store->contents, &content, piece, bytes, n);
+    rv = node_pieces_read_head(head, &piece.content, &piece.piece);
+    return rv != 0 ? rv : node_differences_write(node->differences, node->store->contents, &piece);
 }
 
 void node_arrivals_report(void *context, const struct gossip_principal *from, struct node_turn *turn,

@@ -35,6 +35,7 @@
 #ifndef NODE_NODE_INTERNAL_H
 #define NODE_NODE_INTERNAL_H
 
+#include "backends/difference/differences.h"
 #include "backends/store/store.h"
 #include "daemon/shell/node_service.h"
 #include "gossip/outbox.h"
@@ -287,6 +288,7 @@ struct node {
     atomic_uint_fast64_t arrivals_dropped;
     sem_t mover_slots; /* any thread */
     struct node_uploads uploads;
+    struct node_differences *differences; /* any thread */
     struct node_bucket_orders *orders; /* NULL until the first order to a bucket */
     struct node_limit upload_limit, download_limit;
     bool map_syncing, map_sync_again; /* again: asked for while one was under way */

@@ -391,6 +391,17 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
                          swarm.sent_bytes);
     node_metrics_counter(page, "remora_contents_duplicate_bytes_total",
                          "Received file data that this node already had.", swarm.duplicate_bytes);
+    node_metrics_counter(page, "remora_differences_received_saved_bytes_total",
+                         "File data that this node did not receive, because differences came instead.",
+                         swarm.saved_received_bytes);
+    node_metrics_counter(page, "remora_differences_sent_saved_bytes_total",
+                         "File data that this node did not send, because it sent differences instead.",
+                         swarm.saved_sent_bytes);
+    node_metrics_counter(page, "remora_differences_encoded_total",
+                         "Chunks that this node encoded as differences.",
+                         node_differences_encoded(node->differences));
+    node_metrics_counter(page, "remora_differences_failed_total",
+                         "Received differences whose base was missing or damaged.", swarm.failed_differences);
     node_metrics_counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.",
                          swarm.bad_pieces);
     write_group(page, node, &swarm.group);

@@ -10,6 +10,7 @@
 #include "backends/transport/piece_head.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 
 _Static_assert(NODE_PIECE_HEAD_SIZE + REPLICA_CHUNK_SIZE <= NODE_DATA_MESSAGE_MAX,
                "a chunk and its head fit in one message");
@@ -34,6 +35,16 @@ static inline void node_pieces_write_head(const struct replica_content_id *conte
     replica_content_id_encode(content, ret_head);
     ret_head[NODE_PIECE_KIND_AT] = (uint8_t)piece.kind;
     node_piece_head_set_index(ret_head, piece.index);
+}
+
+/* By how much the pieces of a run are larger than the bytes that have travelled for them. */
+static inline uint64_t node_pieces_saved(const struct replica_content_id *content, struct replica_piece first,
+                                         uint32_t following, uint64_t travelled)
+{
+    const uint64_t rest = replica_excess(content->length, first.index * REPLICA_CHUNK_SIZE);
+    return first.kind != REPLICA_PIECE_CHUNK
+               ? 0
+               : replica_excess(replica_min(rest, (following + 1) * REPLICA_CHUNK_SIZE), travelled);
 }
 
 #endif

@@ -252,6 +252,7 @@ static void carry_out(struct node *node, bool is_edit)
     if (!node->ending)
         NODE_SERVICES_EACH (node, after_write)
             service->hooks->after_write(self, node->failed == 0 ? &node->update.log : NULL);
+    node_differences_permit(node->differences, &node->update);
     durable = gossip_outbox_take(&node->outbox, &node->update, node->batch, node->synced);
     if (dropped == 0 && node->outbox.dropped > 0)
         node_log(NODE_LOG_WARNING, "sends_dropped", "reason=\"more than %zu bytes wait for the disk\"",

@@ -29,6 +29,7 @@ static void on_tick(void *context)
     node_map_tidy(node, now_ms);
     node_purge_check(node);
     node_locks_check(node);
+    node_differences_expire(node->differences, now_ms);
     node_space_tell(node, now_ms);
     node_uncommitted_check(node, NULL);
     node_loop_timer_set(node->every_second, now_ms + TICK_MS);

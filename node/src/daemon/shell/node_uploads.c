@@ -5,6 +5,8 @@
  *   bulk channel   a connection's thread reads and sends the chunks
  *   data channel   a mover reads one chunk ──▸ the upload limit ──▸ wait until the queue is short ──▸ the queue
  *
+ * On both channels, a chunk leaves as a difference if the order has a suitable base (difference/differences.h).
+ *
  * A chunk of a derived content that is absent is fetched first (node_derived.c). Any other error ends the upload. An
  * upload holds at most one chunk in memory.
  *
@@ -36,6 +38,8 @@
 #define STALL_MS   10000
 /* An upload to this node yields its mover after this time, because arriving pieces need the movers too. */
 #define COPY_MS 100
+/* A run may have been sized for differences, and would take a hundred times as long with whole chunks. It ends after this time. */
+#define OVERRUN_US 3000000
 
 _Static_assert(REPLICA_CONTENTS_PACKED_MAX == REPLICA_LEAF_SIZE,
                "only larger contents go out unverified: swarm_source.c counts on it");
@@ -59,6 +63,8 @@ struct upload {
     bool is_resend;   /* The peer has already been told that these pieces have left. */
     bool has_fetched; /* node_derived.c has fetched the chunk `fetched` for this upload. */
     uint32_t fetched;
+    uint64_t began_us; /* When a bulk connection began with the run; 0: none has. */
+    bool was_whole;    /* The last chunk had no difference. */
 };
 
 static void proceed(struct upload *upload);
@@ -146,6 +152,17 @@ static int read_unverified(struct upload *upload, uint8_t *bytes, size_t *ret_n)
     return rv == 0 && *ret_n != n ? REPLICA_E_IO : rv;
 }
 
+/* Errors: REFUSED (the piece has to be sent whole). */
+static int read_difference(const struct upload *upload, uint8_t *bytes, size_t *ret_n)
+{
+    uint64_t offset;
+    if (upload->order.bases.n == 0 || locate_chunk(upload, &offset, ret_n) != 0)
+        return REPLICA_E_REFUSED;
+    *ret_n = node_differences_encode(upload->node->differences, upload->node->store->contents, &upload->order,
+                                     next_piece(upload).index, bytes);
+    return *ret_n > 0 ? 0 : REPLICA_E_REFUSED;
+}
+
 /* A verified read quarantines the piece if it is damaged. */
 void node_uploads_recheck(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE])
 {
@@ -154,8 +171,10 @@ void node_uploads_recheck(void *context, const uint8_t head[NODE_PIECE_HEAD_SIZE
     struct replica_piece piece;
     struct replica_buffer bytes;
     replica_buffer_init(&bytes);
-    if (node_pieces_read_head(head, &content, &piece) == 0)
+    if (node_pieces_read_head(head, &content, &piece) == 0) {
+        node_differences_forget(node->differences, &content, piece.index);
         (void)replica_contents_read_piece(node->store->contents, &content, piece, &bytes);
+    }
     replica_buffer_close(&bytes);
 }
 
@@ -228,6 +247,10 @@ static void finish(void *context)
                  "length=%llu error=%s text=\"a blob in %s/contents cannot be read\"",
                  (unsigned long long)upload->order.content.length, replica_error_symbol(upload->code),
                  node->config->data);
+    if (upload->code == 0)
+        event.saved_bytes =
+            node_pieces_saved(&event.content, event.piece, upload->order.following, event.bytes);
+    event.bytes += event.saved_bytes;
     assert(*count > 0);
     --*count;
     release_place(upload);
@@ -385,7 +408,9 @@ static void read_frame(struct node_job *job)
     upload->frame = malloc(NODE_PIECE_HEAD_SIZE + REPLICA_CHUNK_SIZE);
     upload->code = upload->frame == NULL
                        ? REPLICA_E_NOMEM
-                       : read_verified(upload, upload->frame + NODE_PIECE_HEAD_SIZE, &upload->size);
+                       : read_difference(upload, upload->frame + NODE_PIECE_HEAD_SIZE, &upload->size);
+    if (upload->code == REPLICA_E_REFUSED)
+        upload->code = read_verified(upload, upload->frame + NODE_PIECE_HEAD_SIZE, &upload->size);
     if (upload->code == 0)
         memcpy(upload->frame, upload->parcel.run.head, NODE_PIECE_HEAD_SIZE);
 }
@@ -404,6 +429,19 @@ static void use_data_channel(struct upload *upload)
 }
 
 /* Over the bulk channel */
+
+static int encode_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n)
+{
+    struct upload *upload = upload_of(parcel);
+    int rv;
+    if (upload->began_us == 0)
+        upload->began_us = node_now_us();
+    else if (upload->order.bases.n > 0 && upload->was_whole && node_now_us() > upload->began_us + OVERRUN_US)
+        return REPLICA_E_BUSY;
+    rv = read_difference(upload, bytes, ret_n);
+    upload->was_whole = rv != 0;
+    return rv;
+}
 
 /* After any error, the verified read determines what is wrong. */
 static int load_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n)
@@ -444,6 +482,9 @@ static void parcel_sent(struct node_parcel *parcel, int code)
     if (upload->reader != NULL)
         replica_contents_reader_close(&upload->reader);
     replica_contents_unhold(&upload->hold);
+    if (code == 0 && parcel->sent_bytes == (upload->order.following + 1) * REPLICA_CHUNK_SIZE)
+        node_differences_note_link(upload->node->differences, &upload->order.to, upload->order.following + 1,
+                                   node_now_us() - upload->began_us);
     upload->code = code;
     post(upload, parcel_ended);
 }
@@ -479,6 +520,7 @@ static struct upload *new_upload(struct node *node, const struct gossip_upload *
     if (upload == NULL)
         return NULL;
     *upload = (struct upload){.parcel = {.run.following = order->following,
+                                         .encode = encode_parcel,
                                          .load = load_parcel,
                                          .open = open_parcel,
                                          .sent = parcel_sent},

@@ -42,6 +42,7 @@ static void pack_node(struct api_pack *out, const struct gossip_member_record *r
     api_pack_cstr(out, "version", record->version);
     api_pack_uint(out, "receive_rate", sheet == NULL ? 0 : sheet->rates.received);
     api_pack_uint(out, "send_rate", sheet == NULL ? 0 : sheet->rates.sent);
+    api_pack_uint(out, "saved_bytes", sheet == NULL ? 0 : sheet->saved_bytes);
     api_pack_uint(out, "fetching", sheet == NULL ? 0 : sheet->fetching);
     api_pack_uint(out, "age_ms", sheet == NULL ? 0 : age_ms);
     api_pack_bool(out, "answered", sheet != NULL);
@@ -83,6 +84,7 @@ static void pack_transfer(struct api_pack *out, const struct gossip_member *memb
     api_pack_uint(out, "rate", swarm->rate);
     api_pack_cstr(out, "stall", gossip_swarm_report_cause(swarm->stall));
     api_pack_uint(out, "duplicate_bytes", swarm->duplicate_bytes);
+    api_pack_uint(out, "saved_bytes", swarm->saved_bytes);
     pack_feeds(out, member, volume, swarm);
     api_pack_end(out);
 }

@@ -35,6 +35,7 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
     api_pack_hex(&call->result, "commit", committed.commit.bytes, REPLICA_ID_SIZE);
     api_pack_uint(&call->result, "paths", committed.ops);
     api_pack_uint(&call->result, "bytes", committed.bytes);
+    api_pack_uint(&call->result, "saved_bytes", committed.saved_bytes);
     list = api_pack_value(&call->result, "lost");
     if (!node_lost_report(api_node(call->api), &call->view_id, list)) { /* with those of background commits */
         replica_pack_array(list, committed.lost_n);

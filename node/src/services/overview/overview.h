@@ -23,6 +23,7 @@ struct node_sheet_transfer {
 /* What a node says of itself. */
 struct node_sheet {
     struct gossip_swarm_rates rates;
+    uint64_t saved_bytes; /* by the differences that the node has received since its start */
     uint64_t fetching; /* contents */
     bool more;         /* there are transfers that it does not tell of */
     size_t transfers_n;

@@ -33,6 +33,7 @@ void overview_own_look(struct node_overview *overview, uint64_t now_ms)
     gossip_swarm_status(swarm, &status);
     own->rates = gossip_swarm_report_rates(swarm, now_ms);
     own->fetching = status.fetches;
+    own->saved_bytes = status.saved_received_bytes;
     own->transfers_n =
         gossip_swarm_report_transfers(swarm, now_ms, transfers, NODE_SHEET_TRANSFERS_MAX, &own->more);
     for (size_t i = 0; i < own->transfers_n; i++) {

@@ -35,6 +35,14 @@ static void code_path(struct replica_codec *c, char path[NODE_SHEET_PATH_MAX + 1
                  text);
 }
 
+static void code_saved(struct replica_codec *c, uint64_t *bytes)
+{
+    if (replica_codec_is_decoding(c))
+        *bytes = 0;
+    if (replica_codec_has_more(c, *bytes > 0))
+        replica_codec_uint(c, bytes, NUMBER_MAX);
+}
+
 static void code_transfer(struct replica_codec *c, struct node_sheet_transfer *transfer)
 {
     struct gossip_swarm_transfer *swarm = &transfer->swarm;
@@ -55,6 +63,7 @@ static void code_transfer(struct replica_codec *c, struct node_sheet_transfer *t
         replica_codec_uint(c, &swarm->from[i].bytes, NUMBER_MAX);
         replica_codec_end(c);
     }
+    code_saved(c, &swarm->saved_bytes);
     replica_codec_end(c);
     if (replica_codec_is_decoding(c)) /* A newer version may know further causes. */
         swarm->stall = stall < GOSSIP_STALL_N ? (enum gossip_swarm_stall)stall : GOSSIP_STALL_UNREACHABLE;
@@ -86,6 +95,7 @@ static void code_sheet(struct replica_codec *c, struct sheet_message *message)
         replica_codec_bin(c, &have->bitmap, &have->bitmap_n, BITMAP_MAX);
         replica_codec_end(c);
     }
+    code_saved(c, &message->sheet->saved_bytes);
     replica_codec_end(c);
 }
 

@@ -27,7 +27,8 @@ static void print_commit(const struct cli *cli, const struct remora_commit *comm
     cli_print_json(cli, FIELDS(field_text("token", commit->token),
                                field_or_nil(!is_nothing(commit), field_text("commit", commit->commit)),
                                field_uint("paths", commit->paths), field_uint("bytes", commit->bytes),
-                               field_group(counts), field_texts("lost", commit->lost, commit->lost_n),
+                               field_uint("saved_bytes", commit->saved_bytes), field_group(counts),
+                               field_texts("lost", commit->lost, commit->lost_n),
                                field_texts("unseen", commit->unseen, commit->unseen_n)));
 }
 
@@ -46,6 +47,8 @@ static void say_commit(const struct cli *cli, const char *what, const struct cli
     else
         cli_say(cli, "%s%s: %llu %s, commit %s%s", what, counted, (unsigned long long)commit->paths,
                 replica_plural(commit->paths, "path", "paths"), commit->commit, excluded);
+    if (commit->saved_bytes > 0)
+        cli_say(cli, "differences saved %s of network traffic", CLI_SIZE(commit->saved_bytes));
 }
 
 int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
@@ -150,5 +153,6 @@ int cli_commit_join(struct remora_commit *all, struct remora_commit *next)
     }
     all->paths += next->paths;
     all->bytes += next->bytes;
+    all->saved_bytes += next->saved_bytes;
     return 0;
 }

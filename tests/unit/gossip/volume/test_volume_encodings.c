@@ -465,6 +465,23 @@ static void swarm_ask_is_unchanged(void **state)
     assert_int_equal(m.common.run, 0);
 }
 
+#define ONE_BASE "91c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e00"
+
+static void swarm_bases_are_unchanged(void **state)
+{
+    struct swarm_ask ask = {0};
+    struct swarm_holdings map = {0};
+    (void)state;
+    EXPECT_WHOLE(swarm_wire_ask, &ask,
+                 "9ac410a9ce066d7a51fbe805f9e5660a71241bc4282e0e0a03de6261485526ac34d8352594f44d2a4825"
+                 "b604a5484adcbe5d99a2ce00000000002df47f9102c40100c30090c2c2" ONE_BASE);
+    assert_int_equal(ask.common.bases.ids[0].length, 0x320e00);
+    EXPECT_WHOLE(swarm_wire_map, &map,
+                 "97c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
+                 "b302c40102900401" ONE_BASE);
+    assert_int_equal(map.bases.n, 1);
+}
+
 static void swarm_refuse_is_unchanged(void **state)
 {
     struct swarm_refusal m = {.items = (struct swarm_item[SWARM_ASK_MAX]){{.code = 0}}};
@@ -542,6 +559,7 @@ int main(void)
         cmocka_unit_test(swarm_map_is_unchanged),
         cmocka_unit_test(swarm_have_is_unchanged),
         cmocka_unit_test(swarm_ask_is_unchanged),
+        cmocka_unit_test(swarm_bases_are_unchanged),
         cmocka_unit_test(swarm_refuse_is_unchanged),
         cmocka_unit_test(swarm_cancel_is_unchanged),
         cmocka_unit_test(swarm_wish_is_unchanged),

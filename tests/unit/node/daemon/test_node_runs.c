@@ -86,6 +86,7 @@ static void prepare_shell(struct shell *shell)
                                                                  .on_received = node_arrivals_report,
                                                                  .on_undelivered = node_uploads_resend};
     node_arrivals_init(&shell->node);
+    assert_int_equal(node_differences_new(1 /* CPU */, 0, &shell->node.differences), 0);
     assert_int_equal(node_uploads_init(&shell->node), 0);
     assert_int_equal(node_workers_new(loop, "mover", 2, &shell->node.movers), 0);
 }
@@ -160,6 +161,7 @@ static void close_shell(struct shell *shell)
     run_posts();
     node_limit_close(&shell->node);
     node_uploads_close(&shell->node);
+    node_differences_destroy(&shell->node.differences);
     assert_int_equal(shell->node.uploads.n + shell->node.uploads.resends_n, 0);
     node_bucket_destroy(&shell->end.options.download);
     teardown(&disk);

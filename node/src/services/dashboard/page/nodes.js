@@ -1,7 +1,7 @@
 // Who is here.
 import { each, h, mark, say, table } from "./dom.js";
 import { mountList } from "./mounts.js";
-import { rate, shown } from "./text.js";
+import {bytes, rate, shown} from "./text.js";
 
 const WORDS = /** @type {Record<string, string>} */ ({ alive: "alive", suspect: "not responding", dead: "dead", left: "has left" });
 const ORDER = ["dead", "suspect", "alive", "left"]; // what needs somebody comes first
@@ -37,37 +37,44 @@ export function field(store) {
 
 /** @param {import("./main.js").Store} store @returns {import("./main.js").View} */
 export function nodes(store) {
-  const { element, body } = table("Nodes", [["Name"], ["State"], ["Zone"], ["Role"], ["Cache group"], ["Version"], ["In", "number"], ["Out", "number"], ["Address"]]);
-  const mounts = mountList();
-  return {
-    title: "Nodes",
-    element: h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element), mounts.element),
-    update() {
-      mounts.update();
-      const figures = new Map((store.transfers?.nodes ?? []).map((/** @type {any} */ node) => [node.store, node]));
-      each(
-        body,
-        sorted(store.members),
-        (member) => member.store,
-        () => h("tr", null, h("th", { scope: "row" }), h("td"), h("td"), h("td"), h("td"), h("td"), h("td.number"), h("td.number"), h("td")),
-        (row, member) => {
-          const figure = /** @type {any} */ (figures.get(member.store));
-          const texts = [
-            shown(member.name) + (member.self ? " (this node)" : ""),
-            WORDS[member.state] ?? member.state,
-            shown(member.zone),
-            member.roles.includes("vote") ? "storage" : "cache",
-            shown(member.cache_group),
-            member.version,
-            figure?.answered ? rate(figure.receive_rate) : "",
-            figure?.answered ? rate(figure.send_rate) : "",
-            member.endpoint.replace(/^tcp:\/\//, ""),
-          ];
-          texts.forEach((text, i) => say(row.children[i], text));
-          mark(row, "data-state", member.state);
+    const {element, body} = table("Nodes", [
+        [ "Name" ], [ "State" ], [ "Zone" ], [ "Role" ], [ "Cache group" ], [ "Version" ], [ "In", "number" ],
+        [ "Out", "number" ], [ "Saved by differences", "number" ], [ "Address" ]
+    ]);
+    const mounts = mountList();
+    return {
+        title : "Nodes",
+        element :
+            h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element), mounts.element),
+        update() {
+            mounts.update();
+            const figures =
+                new Map((store.transfers?.nodes ?? []).map((/** @type {any} */ node) => [node.store, node]));
+            each(
+                body,
+                sorted(store.members),
+                (member) => member.store,
+                () => h("tr", null, h("th", {scope : "row"}), h("td"), h("td"), h("td"), h("td"), h("td"),
+                        h("td.number"), h("td.number"), h("td.number"), h("td")),
+                (row, member) => {
+                    const figure = /** @type {any} */ (figures.get(member.store));
+                    const texts = [
+                        shown(member.name) + (member.self ? " (this node)" : ""),
+                        WORDS[member.state] ?? member.state,
+                        shown(member.zone),
+                        member.roles.includes("vote") ? "storage" : "cache",
+                        shown(member.cache_group),
+                        member.version,
+                        figure?.answered ? rate(figure.receive_rate) : "",
+                        figure?.answered ? rate(figure.send_rate) : "",
+                        figure?.saved_bytes > 0 ? bytes(figure.saved_bytes) : "",
+                        member.endpoint.replace(/^tcp:\/\//, ""),
+                    ];
+                    texts.forEach((text, i) => say(row.children[i], text));
+                    mark(row, "data-state", member.state);
+                },
+            );
         },
-      );
-    },
-  };
+    };
 }
 

@@ -27,7 +27,7 @@ static const struct column NODES[FIELDS_MAX] = {
     {"NODE", 14, 40, 2, 0, SCREEN_LEFT},      {"STATE", 7, 7, 0, 0, SCREEN_LEFT},
     {"RECEIVES", 12, 12, 0, 0, SCREEN_RIGHT}, {"SENDS", 12, 12, 0, 0, SCREEN_RIGHT},
     {"FETCHES", 7, 7, 0, 0, SCREEN_RIGHT},    {"ZONE", 8, 30, 1, 0, SCREEN_LEFT},
-    {"VERSION", 10, 10, 0, 100, SCREEN_LEFT},
+    {"VERSION", 10, 10, 0, 100, SCREEN_LEFT}, {"SAVED", 10, 10, 0, 100, SCREEN_RIGHT},
 };
 static const struct column TRANSFERS[FIELDS_MAX] = {
     {"TRANSFER", 22, 80, 2, 0, SCREEN_END}, {"TO", 10, 20, 1, 0, SCREEN_LEFT},
@@ -120,6 +120,8 @@ static void fill_node(const struct layout *layout, const struct model *model, si
         snprintf(row->texts[4], TEXT_MAX, "%llu", (unsigned long long)node->fetching);
     snprintf(row->texts[5], TEXT_MAX, "%s", node->zone);
     snprintf(row->texts[6], TEXT_MAX, "%s", node->version);
+    if (node->saved_bytes > 0)
+        cli_format_size(node->saved_bytes, row->texts[7]);
     if (strcmp(node->state, "alive") != 0)
         row->style = strcmp(node->state, "left") == 0 ? SCREEN_FAINT : SCREEN_ALARM;
     else if (!node->answered)

@@ -27,6 +27,7 @@ static int read_transfer(const struct cli_value *map, struct model_transfer *tra
     transfer->present = cli_value_number(map, "present");
     transfer->rate = cli_value_number(map, "rate");
     transfer->duplicate_bytes = cli_value_number(map, "duplicate_bytes");
+    transfer->saved_bytes = cli_value_number(map, "saved_bytes");
     CLI_EACH (item, map, "from") {
         if (transfer->from_n == MODEL_FEEDS)
             break;
@@ -59,6 +60,7 @@ static void read_node(const struct cli_value *map, struct model_node *node)
     snprintf(node->version, sizeof node->version, "%s", cli_value_label(map, "version"));
     node->receive_rate = cli_value_number(map, "receive_rate");
     node->send_rate = cli_value_number(map, "send_rate");
+    node->saved_bytes = cli_value_number(map, "saved_bytes");
     node->fetching = cli_value_number(map, "fetching");
     node->age_ms = cli_value_number(map, "age_ms");
     node->answered = cli_value_bool(map, "answered");

@@ -16,7 +16,7 @@ struct model_transfer {
     char content[2 * REPLICA_HASH_SIZE + 1];
     char volume[MODEL_NAME], to[MODEL_NAME], stall[MODEL_NAME];
     char *path; /* "": unknown */
-    uint64_t size, present, rate, duplicate_bytes;
+    uint64_t size, present, rate, duplicate_bytes, saved_bytes;
     struct model_feed from[MODEL_FEEDS];
     size_t from_n;
     uint64_t copies; /* the fewest of any part of it, among nodes that answered … */
@@ -25,7 +25,7 @@ struct model_transfer {
 
 struct model_node {
     char name[MODEL_NAME], zone[MODEL_NAME], state[MODEL_NAME], version[MODEL_NAME];
-    uint64_t receive_rate, send_rate, fetching, age_ms;
+    uint64_t receive_rate, send_rate, fetching, age_ms, saved_bytes;
     bool answered;
 };
 

@@ -45,6 +45,8 @@ static void print_transfer(const struct model_transfer *transfer)
         printf("%s%s %s/s", i == 0 ? "  from " : ", ", transfer->from[i].node,
                CLI_SIZE(transfer->from[i].rate));
     }
+    if (transfer->saved_bytes > 0)
+        printf("  (%s saved by differences)", CLI_SIZE(transfer->saved_bytes));
     if (transfer->duplicate_bytes > 0) {
         printf("  (%s received twice)", CLI_SIZE(transfer->duplicate_bytes));
     }

@@ -1,0 +1,104 @@
+/* Finds the path of a content, and from there the candidates for its base. */
+#include "gossip/bases.h"
+
+#include "peer/peer.h"
+#include "replica/map_bases.h"
+#include "replica/view_written.h"
+#include "volume/quorum/quorum_voter.h"
+
+#define MOUNTS_MAX 2 /* following mounts whose versions are searched */
+
+/* The mount may be any number of versions behind, and the files of a tag may exist nowhere else. */
+static void add_shown(struct replica_map_bases *bases, const struct replica_view_options *view,
+                      struct replica_path path)
+{
+    const struct replica_path root = {view->sub.text,
+                                      view->version.kind == REPLICA_VIEW_TAG ? REPLICA_TAG_ROOT_SIZE : 0};
+    char text[REPLICA_PATH_MAX + 1];
+    if (root.size <= view->sub.size && replica_path_join(root, path, text, &path) == 0)
+        replica_map_bases_add(bases, path, view->snapshot);
+}
+
+static void search(const struct gossip_peer *peer, struct replica_volume *volume, struct replica_path path,
+                   struct replica_map_bases *bases)
+{
+    const uint64_t applied_seq = replica_volume_state(volume)->applied_seq;
+    struct replica_path below;
+    struct replica_id tree;
+    bases->map = replica_volume_map(volume);
+    bases->contents = peer->contents;
+    if (replica_tag_of_tree(path, &tree, &below))
+        path = below;
+    for (size_t i = 0, followers = 0; i < replica_view_table_count(peer->views) && followers < MOUNTS_MAX;
+         i++) {
+        const struct replica_view_options *view =
+            &replica_view_info(replica_view_table_at(peer->views, i))->options;
+        if ((view->flags & REPLICA_VIEW_FOLLOWS) != 0 && view->snapshot < applied_seq &&
+            replica_id_equal(&view->volume, &bases->map->volume)) {
+            add_shown(bases, view, path);
+            followers++;
+        }
+    }
+    replica_map_bases_add(bases, path, applied_seq);
+}
+
+size_t gossip_bases_find(const struct gossip_peer *peer, const struct replica_id *volume,
+                         struct replica_path path, uint64_t length, struct replica_content_id *ret_ids,
+                         size_t max)
+{
+    struct replica_volume *replica = attached_volume_replica(&peer->table, volume);
+    struct replica_map_bases bases = {.content.length = length, .ids = ret_ids, .max = max};
+    if (replica != NULL)
+        search(peer, replica, path, &bases);
+    return bases.n;
+}
+
+struct naming {
+    const struct replica_content_id *content;
+    struct replica_path path;
+    char text[REPLICA_PATH_MAX + 1];
+};
+
+static int match_op(void *context, const struct replica_op *op)
+{
+    struct naming *naming = context;
+    naming->path = op->path;
+    return op->target == REPLICA_TARGET_PATH && op->entry.kind == REPLICA_KIND_FILE &&
+           op->entry.blob.kind == REPLICA_BLOB_CONTENT &&
+           replica_content_id_equal(&op->entry.blob.content, naming->content);
+}
+
+/* An op list that does not fit into its record would take too long. */
+static bool name_proposed(const struct attached_voting *voting, struct naming *naming)
+{
+    for (size_t i = 0; voting != NULL && i < voting->prepares_n; i++) {
+        const struct replica_closure *closure = &voting->prepares[i].closure;
+        if (closure->delta.ops != NULL && replica_closure_lacks(closure, naming->content))
+            return replica_ops_each(closure->delta.ops, closure->delta.ops_size, match_op, naming) == 1;
+    }
+    return false;
+}
+
+static bool name_committed(struct replica_volume *volume, struct naming *naming)
+{
+    if (replica_map_reference_any_name(replica_volume_map(volume), naming->content, naming->text) != 0)
+        return false;
+    naming->path = (struct replica_path){naming->text, strlen(naming->text)};
+    return true;
+}
+
+bool peer_bases_of(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                   struct replica_bases *ret_bases)
+{
+    const struct gossip_peer *peer = context;
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    struct replica_map_bases bases = {.content = *content, .ids = ret_bases->ids, .max = REPLICA_BASES_MAX};
+    struct naming naming = {.content = content};
+    if (attached == NULL ||
+        (!name_proposed(attached->voting, &naming) && !name_committed(attached->volume, &naming) &&
+         replica_view_written_find(peer->views, volume, content, naming.text, &naming.path) == NULL))
+        return false;
+    search(peer, attached->volume, naming.path, &bases);
+    ret_bases->n = bases.n;
+    return true;
+}

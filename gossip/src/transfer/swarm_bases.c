@@ -1,0 +1,178 @@
+#include "transfer/swarm_bases.h"
+
+#include "replica/mutant.h"
+#include "replica/number.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define LENGTH_MIN 4096 /* Smaller contents are hardly larger than the request. */
+/* Below this length, searches would slow down the transfer of a data set, so only some per second may be in vain. */
+#define SHORT_LENGTH      (16 * REPLICA_CHUNK_SIZE)
+#define SHORT_SEARCHES    32
+#define SHORT_SEARCHES_MS 1000
+#define READS_PER_SEARCH  64
+#define READS_PER_CHECK   4
+#define GAIN_MAX          1024
+
+static bool may_search(struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    struct swarm_differences *differences = &swarm->differences;
+    if (swarm->now_ms >= differences->period_end_ms) {
+        differences->period_end_ms = swarm->now_ms + SHORT_SEARCHES_MS;
+        differences->searches = 0;
+    }
+    if (swarm->directory.bases == NULL || content->length <= LENGTH_MIN ||
+        (content->length < SHORT_LENGTH && differences->searches >= SHORT_SEARCHES))
+        return false;
+    differences->searches += content->length < SHORT_LENGTH;
+    return true;
+}
+
+static bool search(struct gossip_swarm *swarm, const struct replica_id *volume,
+                   const struct replica_content_id *content, struct replica_bases *ret_bases)
+{
+    swarm->update->reads += READS_PER_SEARCH;
+    return swarm->directory.bases(swarm->directory.context, volume, content, ret_bases);
+}
+
+void swarm_bases_authorize(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                           struct replica_bases *bases)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < bases->n; i++) {
+        swarm->update->reads += READS_PER_CHECK;
+        if (replica_contents_state(swarm->contents, &bases->ids[i]) != REPLICA_CONTENTS_ABSENT &&
+            (swarm->directory.belongs(swarm->directory.context, volume, &bases->ids[i]) ||
+             REPLICA_MUTANT(USE_ANY_BASE)))
+            bases->ids[n++] = bases->ids[i];
+    }
+    bases->n = n;
+}
+
+void swarm_bases_suggest(struct gossip_swarm *swarm, const struct replica_id *volume,
+                         const struct replica_content_id *content, struct replica_bases *ret_bases)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    if (fetch != NULL && fetch->bases != NULL && replica_id_equal(&swarm->volumes[fetch->volume], volume))
+        *ret_bases = *fetch->bases;
+    else if (swarm->directory.bases != NULL)
+        (void)search(swarm, volume, content, ret_bases);
+}
+
+/* The receiver */
+
+static void choose(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct replica_bases bases)
+{
+    assert(fetch->bases == NULL);
+    swarm_bases_authorize(swarm, &swarm->volumes[fetch->volume], &bases);
+    if (bases.n == 0 || (fetch->bases = malloc(sizeof bases)) == NULL)
+        return;
+    *fetch->bases = bases;
+    fetch->bases_state = SWARM_BASES_CHOSEN;
+}
+
+bool swarm_bases_seek(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    if (fetch->bases_state == SWARM_BASES_UNSOUGHT && may_search(swarm, &fetch->content)) {
+        struct replica_bases bases = {0};
+        fetch->bases_state = search(swarm, &swarm->volumes[fetch->volume], &fetch->content, &bases)
+                                 ? SWARM_BASES_GIVEN_UP
+                                 : SWARM_BASES_WANTED;
+        choose(swarm, fetch, bases);
+    }
+    return fetch->bases_state == SWARM_BASES_WANTED;
+}
+
+void swarm_bases_on_suggested(struct gossip_swarm *swarm, const struct swarm_holder *holder,
+                              const struct replica_bases *suggested)
+{
+    if (holder->fetch->bases_state == SWARM_BASES_WANTED && holder->may_read)
+        choose(swarm, holder->fetch, *suggested);
+}
+
+/* A peer may have the same content in another volume. Voters are not connected to for small contents, and need no proof. */
+static bool may_read(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                     const struct replica_id *store)
+{
+    const struct swarm_holder *holder = swarm_holder_find(fetch, store);
+    struct replica_id voters[GOSSIP_SWARM_SOURCES_MAX];
+    if (holder != NULL && holder->may_read)
+        return true;
+    for (size_t n = swarm->directory.holders(swarm->directory.context, &swarm->volumes[fetch->volume], voters,
+                                             GOSSIP_SWARM_SOURCES_MAX);
+         n > 0; n--)
+        if (replica_id_equal(&voters[n - 1], store))
+            return true;
+    return false;
+}
+
+/* A base may have been read only in parts, or be evicted by now. */
+static bool covers(const struct gossip_swarm *swarm, const struct replica_content_id *base,
+                   const struct swarm_ask *ask)
+{
+    const uint32_t last = replica_merkle_chunks(base->length) - 1;
+    if (replica_contents_state(swarm->contents, base) >= REPLICA_CONTENTS_FILLED)
+        return true;
+    for (const struct swarm_run *run = ask->runs; run < ask->runs + ask->runs_n; run++)
+        for (uint32_t i = 0; run->kind == REPLICA_PIECE_CHUNK && i <= run->following; i++)
+            if (!replica_contents_has(
+                    swarm->contents, base,
+                    (struct replica_piece){REPLICA_PIECE_CHUNK, (uint32_t)replica_min(run->index + i, last)}))
+                return false;
+    return true;
+}
+
+void swarm_bases_name(struct gossip_swarm *swarm, const struct swarm_holder *holder, struct swarm_ask *ask)
+{
+    struct swarm_fetch *fetch = holder->fetch;
+    struct replica_bases *named = &ask->common.bases;
+    (void)swarm_bases_seek(swarm, fetch);
+    assert((fetch->bases != NULL) == (fetch->bases_state == SWARM_BASES_CHOSEN));
+    if (fetch->bases == NULL || holder->volume != fetch->volume ||
+        !may_read(swarm, fetch, &holder->peer->store))
+        return;
+    for (size_t i = 0; i < fetch->bases->n; i++)
+        if (covers(swarm, &fetch->bases->ids[i], ask))
+            named->ids[named->n++] = fetch->bases->ids[i];
+    if (named->n > 0)
+        gossip_update_permit(swarm->update,
+                             &(struct gossip_permit){holder->peer->store, fetch->content, *fetch->bases});
+}
+
+void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
+                          const struct gossip_swarm_event *event)
+{
+    struct swarm_differences *differences = &swarm->differences;
+    const uint32_t gain =
+        (uint32_t)replica_min(event->saved_bytes / (event->bytes - event->saved_bytes + 1), GAIN_MAX);
+    if (event->saved_bytes > 0)
+        differences->searches = 0;
+    if (fetch->large == NULL || event->piece.kind != REPLICA_PIECE_CHUNK)
+        return;
+    fetch->large->gets_differences = gain > 0;
+    /* It rises and falls like the measured rate. */
+    differences->gain =
+        gain > differences->gain ? (differences->gain + gain) / 2 : (7 * differences->gain + gain) / 8;
+}
+
+/* Either end's base may be at fault, so the source is not blamed. A request without bases stays: the difference is a late answer to
+ * an earlier one. */
+void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *request,
+                            struct gossip_update *update)
+{
+    struct swarm_fetch *fetch;
+    swarm->differences.failures++;
+    if (request == NULL || !request->has_bases)
+        return;
+    fetch = request->holder->fetch;
+    if (!REPLICA_MUTANT(KEEP_FAILED_BASE)) {
+        free(fetch->bases);
+        fetch->bases = NULL;
+        fetch->bases_state = SWARM_BASES_GIVEN_UP;
+    }
+    if (fetch->large != NULL)
+        fetch->large->gets_differences = false;
+    swarm_peer_request_release(swarm, request, false);
+    swarm_holder_try_next(swarm, fetch, update);
+}

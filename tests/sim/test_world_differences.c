@@ -1,0 +1,229 @@
+/* Which bases are found and allowed, and what happens when one is lost. */
+#include "world_support.h"
+
+#include "gossip/bases.h"
+#include "gossip/permits.h"
+#include "peer/peer.h"
+#include "transfer/swarm_wire.h"
+#include "world/inside.h"
+
+#include <stdio.h>
+
+#define SMALL 100000
+#define LARGE (REPLICA_CHUNK_SIZE + SMALL)
+
+enum { VOTER, TRAINER, SERVER, NODES };
+
+static struct test_three t;
+static uint8_t weights[LARGE];
+
+static int begin(void **state)
+{
+    struct world_options options;
+    (void)state;
+    world_options_default(&options);
+    options.nodes = NODES;
+    options.founders = 1;
+    test_three_begin(&t, &options);
+    test_fill(weights, sizeof weights, 1);
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    test_sound(t.world);
+    test_three_end(&t);
+    return 0;
+}
+
+static struct gossip_swarm_status status_of(size_t node)
+{
+    struct gossip_swarm_status status;
+    gossip_swarm_status(gossip_peer_swarm(world_peer(t.world, node)), &status);
+    return status;
+}
+
+static struct replica_content_id publish_in(const struct replica_id *view, const char *path, size_t n)
+{
+    struct replica_content_id id;
+    for (size_t i = 0; i < n; i += 200)
+        weights[i]++;
+    assert_int_equal(world_edit_put(t.world, TRAINER, view, path, weights, n), 0);
+    assert_int_equal(world_view_commit(t.world, TRAINER, view), 0);
+    assert_int_equal(replica_contents_ingest(world_peer(t.world, TRAINER)->contents, weights, n, &id), 0);
+    return id;
+}
+
+static struct replica_content_id publish(const char *path, size_t n)
+{
+    return publish_in(&t.views[TRAINER], path, n);
+}
+
+/* Returns the bytes that have travelled to the server. */
+static uint64_t load(const char *path, size_t n)
+{
+    const uint64_t before = status_of(SERVER).received_bytes;
+    struct replica_buffer bytes = {0};
+    assert_int_equal(world_view_reload(t.world, SERVER, &t.views[SERVER]), 0);
+    assert_int_equal(world_view_read(t.world, SERVER, &t.views[SERVER], path, &bytes), 0);
+    assert_int_equal(replica_bytes_compare(bytes.data, bytes.size, weights, n), 0);
+    replica_buffer_close(&bytes);
+    return status_of(SERVER).received_bytes - before;
+}
+
+static void bases_are_found_by_name(void **state)
+{
+    static const char *const PATHS[][2] = {{"model", "model"},
+                                           {"step-9.pt", "step-10.pt"},
+                                           {"a/step-9/model", "a/step-10/model"},
+                                           {"b/9/actor/rank-0/model", "b/10/actor/rank-0/model"},
+                                           {"c/9/model-9", "c/10/model-10"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++) {
+        test_fill(weights, sizeof weights, 2 + i);
+        publish(PATHS[i][0], LARGE);
+        assert_true(load(PATHS[i][0], LARGE) >= LARGE);
+        const uint64_t before = status_of(VOTER).received_bytes;
+        assert_int_equal(world_edit_remove(t.world, TRAINER, &t.views[TRAINER], PATHS[i][0]), 0);
+        publish(PATHS[i][1], LARGE);
+        assert_in_range(status_of(VOTER).received_bytes - before, 1, LARGE / 100);
+        assert_in_range(load(PATHS[i][1], LARGE), 1, LARGE / 100);
+    }
+}
+
+static void a_base_is_found_among_many_directories(void **state)
+{
+    char path[32];
+    (void)state;
+    for (unsigned step = 100; step < 300; step++) {
+        snprintf(path, sizeof path, "step-%u00/done", step);
+        test_put_text(t.world, TRAINER, &t.views[TRAINER], path, "yes");
+    }
+    publish("step-30000/model", LARGE);
+    load("step-30000/model", LARGE);
+    publish("step-30100/model", LARGE);
+    assert_in_range(load("step-30100/model", LARGE), 1, LARGE / 100);
+}
+
+static void a_temporary_name_has_candidates(void **state)
+{
+    static const char PATH[] = "tmp-checkpoint-10/.tmpA1b2";
+    const struct replica_content_id base = publish("checkpoint-9/model", LARGE);
+    struct replica_content_id found[GOSSIP_BASES_PROBED_MAX];
+    (void)state;
+    assert_int_equal(gossip_bases_find(world_peer(t.world, TRAINER), &t.volume,
+                                       (struct replica_path){PATH, sizeof PATH - 1}, 0, found,
+                                       GOSSIP_BASES_PROBED_MAX),
+                     1);
+    assert_true(replica_content_id_equal(found, &base));
+}
+
+static void a_server_that_missed_ten_appends_gets_one_difference(void **state)
+{
+    (void)state;
+    publish("log", SMALL);
+    load("log", SMALL);
+    for (size_t i = 1; i <= 11; i++)
+        publish("log", SMALL + 100 * i);
+    assert_in_range(status_of(VOTER).received_bytes, SMALL, SMALL + 11 * 400);
+    assert_in_range(load("log", SMALL + 1100), 1100, 1500);
+}
+
+static int evict_once_asked(void *base, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    struct replica_evicted evicted;
+    (void)to;
+    if (from == SERVER && module == GOSSIP_MODULE_SWARM && type == SWARM_ASK)
+        (void)replica_contents_evict(world_peer(t.world, SERVER)->contents, base, REPLICA_RANGE_ALL, true,
+                                     &evicted);
+    return 0;
+}
+
+static void the_base_is_evicted_after_the_request(void **state)
+{
+    static struct replica_content_id base;
+    (void)state;
+    base = publish("model", SMALL);
+    load("model", SMALL);
+    publish("model", SMALL);
+    world_network_set_filter(t.world, evict_once_asked, &base);
+    assert_int_equal(load("model", SMALL), SMALL);
+    assert_int_equal(status_of(SERVER).failed_differences, 1);
+}
+
+static void a_damaged_base_costs_one_attempt(void **state)
+{
+    (void)state;
+    publish("model", SMALL);
+    load("model", SMALL);
+    publish("model", SMALL);
+    assert_true(world_disk_damage(t.world, SERVER, WORLD_DAMAGE_FLIP, 1));
+    assert_int_equal(load("model", SMALL), SMALL);
+    assert_int_equal(status_of(SERVER).failed_differences, 1);
+    assert_int_equal(status_of(SERVER).bad_pieces, 0);
+}
+
+/* Returns the bytes that the voter saves when the server names that base. */
+static uint64_t ask(struct replica_content_id content, struct replica_content_id base)
+{
+    const struct swarm_ask element = {
+        .common = {.volume = t.volume, .content = content, .bases = {1, {base}}},
+        .has_runs = true,
+        .runs_n = 1,
+        .runs = {{.kind = REPLICA_PIECE_CHUNK}}};
+    const uint64_t before = status_of(VOTER).saved_sent_bytes;
+    struct replica_buffer payload = {0};
+    replica_pack_array(&payload, 1);
+    REPLICA_ENCODE(&payload, swarm_wire_ask, &element);
+    world_say(t.world, VOTER, &world_peer(t.world, SERVER)->principal, GOSSIP_MODULE_SWARM, SWARM_ASK,
+              &payload, NULL);
+    world_run_for(t.world, 100);
+    replica_buffer_close(&payload);
+    return status_of(VOTER).saved_sent_bytes - before;
+}
+
+static void a_base_of_another_volume_is_ignored(void **state)
+{
+    const struct replica_content_id old = publish("model", SMALL), new = publish("model", SMALL);
+    struct replica_id volume, view;
+    (void)state;
+    assert_int_equal(world_cluster_create(t.world, TRAINER, "secret", &volume), 0);
+    assert_int_equal(world_view_open(t.world, TRAINER, &volume, &view), 0);
+    assert_int_equal(ask(new, publish_in(&view, "model", SMALL)), 0);
+    assert_in_range(ask(new, old), SMALL / 2, SMALL);
+}
+
+static void only_named_bases_are_permitted(void **state)
+{
+    const struct gossip_permits *permits = &t.world->nodes[SERVER].permits;
+    const struct replica_id voter = world_store(t.world, VOTER), trainer = world_store(t.world, TRAINER);
+    const struct replica_content_id other = publish("other", SMALL), old = publish("model", SMALL);
+    (void)state;
+    load("model", SMALL);
+    const struct replica_content_id new = publish("model", SMALL);
+    load("model", SMALL);
+    assert_true(gossip_permits_allow(permits, &voter, &new, &old));
+    assert_false(gossip_permits_allow(permits, &voter, &new, &other));
+    assert_false(gossip_permits_allow(permits, &voter, &other, &old));
+    assert_false(gossip_permits_allow(permits, &trainer, &new, &old));
+    world_run_for(t.world, GOSSIP_PERMIT_MS + 5000);
+    assert_int_equal(permits->table.n, 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(bases_are_found_by_name),
+        TEST(a_base_is_found_among_many_directories),
+        TEST(a_temporary_name_has_candidates),
+        TEST(a_server_that_missed_ten_appends_gets_one_difference),
+        TEST(the_base_is_evicted_after_the_request),
+        TEST(a_damaged_base_costs_one_attempt),
+        TEST(a_base_of_another_volume_is_ignored),
+        TEST(only_named_bases_are_permitted),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -48,19 +48,25 @@ class Host:
         self.address = f"{NETWORK}.1.{number}"
         self.prefix = ["ip", "netns", "exec", self.name]
         port = f"port{number}"
-        burst = int(max(PACKET_LEAST / PACKET_SHARE, rate * 1e6 / 8 * BURST_S))
-        packet = min(PACKET_MOST, int(burst * PACKET_SHARE)) if rate else PACKET_MOST
         command("ip", "netns", "add", self.name)
         command("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", self.name)
         command("ip", "link", "set", port, "master", "switch", "up")
         command(*self.prefix, "ip", "address", "add", f"{self.address}/16", "dev", "eth0")
-        command(*self.prefix, "ip", "link", "set", "eth0", "gso_max_size", packet, "up")
+        command(*self.prefix, "ip", "link", "set", "eth0", "up")
         command(*self.prefix, "ip", "link", "set", "lo", "up")
-        if rate:
-            shape = ["root", "tbf", "rate", f"{rate}mbit", "burst", burst, "latency", f"{DELAY_MS}ms"]
-            command("tc", "qdisc", "add", "dev", port, *shape)
-            command(*self.prefix, "tc", "qdisc", "add", "dev", "eth0", *shape)
-        self.port = port
+        self.port, self.rate = port, 0
+        self.shape(rate)
+
+    def shape(self, rate):
+        burst = int(max(PACKET_LEAST / PACKET_SHARE, rate * 1e6 / 8 * BURST_S))
+        packet = min(PACKET_MOST, int(burst * PACKET_SHARE)) if rate else PACKET_MOST
+        command(*self.prefix, "ip", "link", "set", "eth0", "gso_max_size", packet)
+        for prefix, device in (([], self.port), (self.prefix, "eth0")):
+            if rate:
+                command(*prefix, "tc", "qdisc", "replace", "dev", device, "root", "tbf", "rate", f"{rate}mbit", "burst", burst, "latency", f"{DELAY_MS}ms")
+            elif self.rate:
+                command(*prefix, "tc", "qdisc", "delete", "dev", device, "root")
+        self.rate = rate
 
     def sent(self):
         """Bytes of TCP's payload that have left this host."""

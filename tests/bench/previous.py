@@ -28,6 +28,17 @@ def mount_point(node: remora.Node) -> str:
 
 
 @contextlib.contextmanager
+def one_core() -> Iterator[None]:
+    """A wake-up costs more across cores, so the placement of threads would change the result by more than the goal allows."""
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(cores)})
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, cores)
+
+
+@contextlib.contextmanager
 def cluster_of(program: str, voters: int, mounts: bool) -> Iterator[list[remora.Node]]:
     cluster = remora.Cluster(voters)
     for node in cluster.nodes:
@@ -46,7 +57,7 @@ def compare(bench: Any, name: str, act: Callable[[remora.Node, int], None], prep
         print(f"{name}: skipped, because REMORA_PREVIOUS is not set", file=sys.stderr)
         return
     for voters, label in (1, "one voter"), (3, "three voters"):
-        with (cluster_of(remora.REMORA, voters, mounts) as ours, cluster_of(previous, voters, mounts) as theirs,
+        with (one_core(), cluster_of(remora.REMORA, voters, mounts) as ours, cluster_of(previous, voters, mounts) as theirs,
               bench.work(f"{name}, {label}", GOAL, **units) as work):
             for i in work.pairs():
                 prepare()

@@ -106,6 +106,7 @@ struct control_log {
     /* since the start nothing up to this index was cut from the end. An ack above it may be for an entry that
      * was replaced */
     uint64_t kept;
+    uint64_t expiry_index, expiry_ms; /* The entries up to that index are old from that time on. */
     struct control_mark marks[CONTROL_MARKS_MAX];
     size_t marks_n;
 };

@@ -10,6 +10,8 @@
 
 /* A message with entries that was not answered is repeated after this many heartbeats. */
 #define RESEND_HEARTBEATS 2
+#define ENTRY_KEEP_MS     300000 /* A follower that restarts is back by then, and needs no snapshot. */
+#define ENTRIES_KEPT      32     /* however old they are */
 
 struct append {
     uint64_t term, prev, prev_term, commit;
@@ -187,11 +189,19 @@ void control_replicate_commit(struct gossip_control *control, struct gossip_upda
     control_replicate_all(control, true, update); /* followers learn at once what their callers wait for */
 }
 
+/* Applied entries stay only for followers that are a little behind, by number and by time. */
 static void compact(struct gossip_control *control, struct gossip_update *update)
 {
-    uint64_t applied = control->registry.index - control->log.base_index;
-    if (applied > control->options.snapshot_entries) /* half stays, for followers that are a little behind */
-        control_log_cut_to(control, control->registry.index - control->options.snapshot_entries / 2, update);
+    struct control_log *log = &control->log;
+    const uint64_t index = control->registry.index;
+    if (index - log->base_index > control->options.snapshot_entries)
+        control_log_cut_to(control, index - control->options.snapshot_entries / 2, update);
+    if (control->now_ms < log->expiry_ms)
+        return;
+    if (log->expiry_index > log->base_index + ENTRIES_KEPT && log->expiry_index <= index)
+        control_log_cut_to(control, log->expiry_index - ENTRIES_KEPT, update);
+    log->expiry_index = index;
+    log->expiry_ms = control->now_ms + ENTRY_KEEP_MS;
 }
 
 void control_replicate_apply(struct gossip_control *control, struct gossip_update *update)

@@ -5,6 +5,8 @@
 #include "replica/error.h"
 #include "trials.h"
 
+#include <stdio.h>
+
 #define RANDOM_SEEDS 60
 
 static void begin_founders(struct control_net *net, uint64_t seed, size_t n, unsigned caches,
@@ -534,9 +536,31 @@ static void an_old_entry_commits_only_with_a_new_one(void **state)
     assert_true(control_net_run_until(net, control_net_agreed, 30000));
 }
 
+static void old_entries_leave_a_log_that_grows_slowly(void **state)
+{
+    struct control_net *net = *state;
+    char name[16];
+    begin_founders(net, 1, 3, 0, 1024);
+    const struct control_log *log = &net->nodes[0].control->log;
+    for (unsigned i = 0; i < 50; i++) {
+        snprintf(name, sizeof name, "v%u", i);
+        assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_CREATE, name, NULL), 0);
+    }
+    control_net_run(net, 300000);
+    assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_CREATE, "later", NULL), 0);
+    control_net_run(net, 290000);
+    assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_CREATE, "too-early", NULL), 0);
+    assert_int_equal(log->base_index, 0);
+    control_net_run(net, 10000);
+    assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_CREATE, "last", NULL), 0);
+    assert_int_equal(log->n, 32 + 2);
+    assert_true(control_net_run_until(net, control_net_agreed, 30000));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CONTROL_TEST(old_entries_leave_a_log_that_grows_slowly),
         CONTROL_TEST(peace),
         CONTROL_TEST(a_leader_dies),
         CONTROL_TEST(one_that_was_cut_off_disturbs_nobody),

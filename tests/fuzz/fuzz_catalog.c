@@ -13,6 +13,7 @@ static void check_extent(const struct replica_extent *extent)
     const struct replica_extent last = replica_extent_part(extent, slot, 1);
     const uint64_t end = extent->offset + replica_extent_size(extent);
     assert(replica_extent_is_sound(&last));
+    assert(extent->prefix.n == 0 || (extent->count == 1 && end > extent->offset));
     assert(last.offset + replica_extent_size(&last) == end);
     assert(end <= REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX);
     assert(replica_extent_slot(extent->content.length, replica_extent_piece(extent->content.length, slot)) ==
@@ -54,6 +55,7 @@ static void read_location(const uint8_t *data, size_t size)
     replica_pack_reader_init(&reader, op.entry.blob.data, op.entry.blob.size);
     assert(replica_catalog_read_location(&reader, &again) == 0);
     assert(again.extent.offset == location.extent.offset);
+    assert(memcmp(&again.extent.prefix, &location.extent.prefix, sizeof again.extent.prefix) == 0);
     replica_op_list_close(&list);
 }
 

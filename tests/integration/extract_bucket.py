@@ -10,6 +10,7 @@ import collections
 import hashlib
 import hmac
 import os
+import struct
 import sys
 
 import msgpack
@@ -133,6 +134,10 @@ def merkle_root(hashes):
     return hashlib.sha256(b"\1" + merkle_root(hashes[:half]) + merkle_root(hashes[half:])).digest()
 
 
+def parts_of_prefix(location):
+    return struct.iter_unpack(">16sII", b"".join(location[7:]))
+
+
 def copy_content(prefix, content, locations, out):
     length = int.from_bytes(content[32:], "big")
     chunks = [min(CHUNK, length - at) for at in range(0, length, CHUNK)]
@@ -142,8 +147,9 @@ def copy_content(prefix, content, locations, out):
     for slot in range(len(sizes) - len(chunks), len(sizes)):
         found = [location for location in locations if location[1] <= slot < location[1] + location[2]]
         check(found, f"{out.name} has no location")
-        _, first, _, is_hole, holder, offset, _ = found[0]
-        data = bytes(sizes[slot]) if is_hole else prefix.read(f"data/{holder.hex()}", offset + sum(sizes[first:slot]), sizes[slot])
+        _, first, _, is_hole, holder, offset = found[0][:6]
+        data = b"".join(prefix.read(f"data/{part.hex()}", at, size) for part, at, size in parts_of_prefix(found[0]))
+        data += bytes(sizes[slot]) if is_hole else prefix.read(f"data/{holder.hex()}", offset + sum(sizes[first:slot]), sizes[slot] - len(data))
         leaves += (hashlib.sha256(b"\0" + data[at:at + LEAF]).digest() for at in range(0, len(data), LEAF))
         out.write(data)
     check(length == 0 or (leaves and merkle_root(leaves) == content[:32]), f"the data of {out.name} is damaged")
@@ -154,7 +160,11 @@ def read_locations(paths):
     retired = {bytes.fromhex(name.decode()) for name in below(paths, HOME + b"/bucket/retired")}
     found = [next(items(entry[7])) for _, entry in below(paths, HOME + b"/bucket/locations").values()]
     locations = collections.defaultdict(list)
-    for location in sorted(found, key=lambda location: (location[4] in retired, any(location[6]))):
+
+    def is_retired(location):
+        return location[4] in retired or any(part[0] in retired for part in parts_of_prefix(location))
+
+    for location in sorted(found, key=lambda location: (is_retired(location), any(location[6]))):
         locations[location[0]].append(location)
     return locations
 

@@ -13,6 +13,12 @@ from test_purge import MIB, found, put, wait_complete
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 
 
+def allow_rollback(node):
+    """A store in which no file has been appended to has nothing that format 6 lacks."""
+    with open(os.path.join(node.data, "FORMAT"), "w", encoding="ascii") as file:
+        file.write("remora store 6\n")
+
+
 @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
 class Previous(unittest.TestCase):
     def assert_files(self, nodes, version, files):
@@ -112,6 +118,7 @@ class Previous(unittest.TestCase):
             files = {"/sound": put(cache, "/sound", MIB, "v")}
             self.assertEqual((lost_files(), cache.cli("ls", "v").stdout.split()), (1, [b"lost", b"sound"]))
             self.assertEqual(voter.stop(), 0)
+            allow_rollback(voter)
             voter.program = PREVIOUS  # It keeps the record through a collection and a recovery point.
             voter.start().wait_cluster()
             voter.cli("volume", "gc", "v")
@@ -126,6 +133,7 @@ class Previous(unittest.TestCase):
     def test_a_purge_notices_a_rollback(self):
         def restart(program):
             self.assertEqual(voter.stop(), 0)
+            allow_rollback(voter)
             voter.program = program
             voter.start().wait_cluster()
 

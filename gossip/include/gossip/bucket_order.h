@@ -43,7 +43,8 @@ enum gossip_bucket_operation {
     GOSSIP_BUCKET_GET,
     /* key or url, extents in ascending order of their offsets. One request gets the range that spans them. Each piece is
      * verified, stored and reported by a PIECE event as it arrives. The shell begins contents that are absent, and skips
-     * pieces that are present, that have no space, or whose ids are unknown. MISMATCH: a piece was wrong or missing. */
+     * pieces that are present, that have no space, or whose ids are unknown. MISMATCH: a piece was wrong or missing.
+     * An extent with a prefix is the only one of its order, and `bytes` has that prefix. */
     GOSSIP_BUCKET_FETCH,
     /* key → the object's size, as a uint64_t */
     GOSSIP_BUCKET_HEAD,

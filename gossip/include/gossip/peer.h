@@ -128,6 +128,9 @@ struct gossip_pin gossip_peer_pin_at(const struct gossip_peer *peer, size_t i);
  * too little. */
 uint64_t gossip_peer_behind(const struct gossip_peer *peer,
                             const struct replica_id *volume); /* NULL: of all */
+/* The apply_seq up to which the shell may take versions from the queue of replica/map_extended.h. It is 0 while a voter is
+ * still fetching their data, and if the volume is not attached. */
+uint64_t gossip_peer_foldable_seq(const struct gossip_peer *peer, const struct replica_id *volume);
 /* Whether other nodes that can be reached hold whatever was committed to the volume. Else this store may have
  * the only copy of something. */
 bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct replica_id *volume);

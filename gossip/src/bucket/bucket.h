@@ -54,6 +54,9 @@ struct bucket_volume {
     struct bucket_audit *audit;
     struct bucket_wiper *wiper;
     struct bucket_losses *losses;
+    struct {
+        uint64_t seq, retry_ms;
+    } appends; /* the last look at whether that feature is needed: write/bucket_append.h */
     bool needs_repair, has_failed_repair; /* of the automatic check: check/bucket_check.h */
 };
 

@@ -29,3 +29,13 @@ struct replica_id bucket_id_set_key(const struct replica_content_id *content)
         key.bytes[i] = i < REPLICA_ID_SIZE - 8 ? content->root[i] : content->root[i] ^ key.bytes[i];
     return key;
 }
+
+const struct replica_id *bucket_id_set_find_object(const struct bucket_id_set *set,
+                                                   const struct replica_location *location)
+{
+    const struct replica_prefix *prefix = &location->extent.prefix;
+    for (uint32_t i = 0; i < prefix->n; i++)
+        if (bucket_id_set_has(set, &prefix->parts[i].object))
+            return &prefix->parts[i].object;
+    return bucket_id_set_has(set, &location->object) ? &location->object : NULL;
+}

@@ -442,6 +442,17 @@ bool gossip_peer_names(const struct gossip_peer *peer, const struct replica_cont
     return retention_reasons_refer(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
+uint64_t gossip_peer_foldable_seq(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct replica_volume *replica = gossip_peer_volume(peer, volume);
+    const struct replica_volume_state *state = replica == NULL ? NULL : replica_volume_state(replica);
+    if (state == NULL || state->map_lost ||
+        (gossip_control_has_seat(gossip_peer_control(peer), volume, &peer->table.self) &&
+         !replica_vector_covers(&state->held, &state->applied)))
+        return 0;
+    return state->applied_seq;
+}
+
 uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica_id *volume)
 {
     uint64_t behind = 0;

@@ -15,6 +15,7 @@
 #include "retention/retention.h"
 
 #include "replica/error.h"
+#include "replica/map_extended.h"
 #include "replica/mutant.h"
 #include "replica/tag.h"
 #include "volume/replication/image.h"
@@ -189,6 +190,13 @@ static bool has_unapplied(const struct attached_volume *attached)
 }
 
 /* The size of the history leaves out deleted tags, which only a volume with that feature can have. */
+/* Extended versions do not count as history, but take space until they are folded. */
+static bool has_extended(const struct attached_volume *attached)
+{
+    bool any = false;
+    return replica_map_extended_any(replica_volume_map(attached->volume), &any) == 0 && any;
+}
+
 static bool is_eligible(const struct gossip_retention *retention, const struct attached_volume *attached)
 {
     const struct reclaim_run *run = &retention->reclaim.run;
@@ -200,7 +208,7 @@ static bool is_eligible(const struct gossip_retention *retention, const struct a
         !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return false;
     return (is_requested(run) ? replica_id_equal(&run->volume, &attached->id) : frees_for_space) &&
-           (state->totals.history_bytes > 0 || has_unapplied(attached) ||
+           (state->totals.history_bytes > 0 || has_extended(attached) || has_unapplied(attached) ||
             (volume->features & GOSSIP_FEATURE_VERSIONS) != 0);
 }
 

@@ -47,7 +47,10 @@ struct bucket_download {
     uint64_t size; /* Without extents, so many bytes from the start of the object are the answer's data. */
     bucket_done_fn *done;
     void *context;
+    struct replica_buffer
+        prefix; /* what has arrived of the prefix of the only extent; the caller closes it */
     /* Private: */
+    uint32_t part; /* of that prefix: the next one */
     struct bucket_reader *reader;
     struct replica_link waiting; /* for a URL */
     bool may_renew;              /* Its URL came from the cache, and may have been revoked. */

@@ -96,6 +96,7 @@ void swarm_import_free_job(struct swarm_job *job)
     if (job->is_listed)
         replica_table_remove(&job->swarm->imports->blocks, &job->node);
     SWARM_MOVE(job, link, NULL);
+    replica_buffer_close(&job->download.prefix);
     free(job->extents);
     free(job->listed);
     free(job->request);

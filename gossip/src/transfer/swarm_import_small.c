@@ -153,7 +153,7 @@ static void list_block(struct swarm_job *job, struct swarm_index *index)
     job->listed = index->n == 0 ? NULL : malloc(index->n * sizeof *job->listed);
     for (size_t i = 0; job->listed != NULL && i < index->n; i++) {
         const struct replica_extent *extent = &index->extents[i];
-        if (!extent->is_hole && extent->content.length <= REPLICA_CHUNK_SIZE &&
+        if (!extent->is_hole && extent->prefix.n == 0 && extent->content.length <= REPLICA_CHUNK_SIZE &&
             block_of(extent) == job->block)
             job->listed[job->listed_n++] = *extent;
     }
@@ -460,7 +460,7 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
     if (is_located)
         fetch->import->location = location;
-    if (is_located && location.extent.is_hole) /* It lies in no block. */
+    if (is_located && (location.extent.is_hole || location.extent.prefix.n > 0)) /* It lies in no block. */
         fetch->import->is_alone = true;
     if (!fetch->import->is_active || !fetch->begun || swarm_import_add_writer(swarm, fetch, &location))
         swarm_holder_begin_asking(swarm, fetch, swarm->update);

@@ -46,8 +46,15 @@ struct replica_location {
     struct replica_id claimant;
     /* Set by reads: */
     struct replica_stamp stamp;
-    bool is_retired;
+    bool is_retired; /* Its content or any of its objects is. */
 };
+
+/* A location has one *part* in each of its objects: those of its prefix, and then its own. */
+static inline uint32_t replica_catalog_parts(const struct replica_location *location)
+{
+    return location->extent.prefix.n + 1;
+}
+struct replica_object_range replica_catalog_part(const struct replica_location *location, uint32_t i);
 
 /* Reading. seq is an apply_seq, *reads grows, and malformed entries are skipped. A visitor borrows its argument; a
  * non-zero result ends the walk and is returned. Errors: CORRUPT, IO, NOMEM. */

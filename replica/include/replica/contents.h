@@ -106,8 +106,8 @@ struct replica_contents_ops {
     /* These two are NULL if is_derived is. */
     bool (*derived_base)(struct replica_contents *contents, const struct replica_content_id *id,
                          struct replica_content_id *ret_base);
-    int (*derived_page)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
-                        struct replica_buffer *ret_ids);
+    int (*derived_piece)(struct replica_contents *contents, const struct replica_content_id *id,
+                         struct replica_piece piece, struct replica_buffer *ret_data);
     void (*states)(struct replica_contents *contents, const struct replica_content_id *const *ids, size_t n,
                    enum replica_contents_state *ret_states); /* may be NULL */
     int (*sharing)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,

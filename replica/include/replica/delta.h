@@ -56,6 +56,8 @@ struct replica_op {
     struct replica_id object;  /* OBJECT: the link object */
     struct replica_stamp base; /* the version that the writer saw there; zero: nothing */
     bool tombstone;
+    bool
+        extends; /* The writer says that the file begins with all bytes of its base. No data may depend on that. */
     /* Pointers borrowed; of a tombstone: the last entry if it was a directory, else kind 0 */
     struct replica_entry entry;
 };

@@ -15,11 +15,27 @@
 #define REPLICA_OBJECT_EXTENTS_MAX 4096 /* so that an index fits into one message */
 #define REPLICA_OBJECT_INDEX_MAX   (256 * 1024)
 
+/* Parts of a prefix. Each costs a reader one request, and a location must fit into an inline file. */
+#define REPLICA_PREFIX_PARTS_MAX 6
+
+struct replica_object_range {
+    struct replica_id object;
+    uint32_t offset, size;
+};
+
+/* The first bytes of a chunk, which were uploaded with earlier versions of a growing file. */
+struct replica_prefix {
+    uint32_t n;
+    struct replica_object_range parts[REPLICA_PREFIX_PARTS_MAX];
+};
+
 struct replica_extent {
     struct replica_content_id content;
     uint32_t first, count; /* slots */
     bool is_hole;          /* The slots are chunks of zeros, and take no bytes. */
     uint64_t offset;       /* in the object; 0 for a hole */
+    /* Only an extent that consists of a short last chunk may have one. Its own object then has just the rest of that chunk. */
+    struct replica_prefix prefix;
 };
 
 /* The number of slots of a content of that length; 0 for the empty content. */
@@ -33,6 +49,7 @@ uint32_t replica_extent_slot(uint64_t length, struct replica_piece piece);
 bool replica_extent_is_sound(const struct replica_extent *extent);
 /* The bytes that it takes in its object. */
 uint64_t replica_extent_size(const struct replica_extent *extent);
+uint64_t replica_extent_prefix_size(const struct replica_prefix *prefix);
 /* The part of it that has the slots [first, first + count), which must lie within it. */
 struct replica_extent replica_extent_part(const struct replica_extent *extent, uint32_t first,
                                           uint32_t count);

@@ -65,7 +65,7 @@ struct replica_totals {
     uint64_t inodes;
     uint64_t files; /* live non-directories */
     uint64_t bytes; /* sum of live files' sizes */
-    /* Sum of the sizes of superseded and lost versions kept, but for those whose successor has the same
+    /* Sum of the sizes of superseded and lost versions kept, but for those whose successor begins with the same
      * bytes: a tree that is put again each night takes no space, and does not push out the versions before
      * it. */
     uint64_t history_bytes;

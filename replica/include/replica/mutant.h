@@ -181,6 +181,8 @@
     X(FREE_BEFORE_LOG_SYNCED, "space is punched or unlinked only after the log is synced")                   \
     X(TRUST_UNSYNCED_CHUNKS, "recovery verifies the chunks that were not synced")                            \
     X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
+    X(FOLD_WITHOUT_COMPARING, "a version joins a tail file only if that has its bytes")                      \
+    X(FOLD_BEFORE_SYNC, "a tail file is synced before a version moves into it")                              \
     X(FREE_SHARED_CHUNKS, "a chunk stays while another content uses it")                                     \
     X(EVICT_HELD_CHUNKS, "a chunk that a reader holds is not evicted")                                       \
     X(CURSOR_IGNORES_BATCH, "a step's cursors see what the step has written")                                \
@@ -241,6 +243,9 @@
     X(BUCKET_REUSE_NAMES, "every object gets a name that was never used")                                    \
     X(BUCKET_FAIL_WITH_UPLOAD, "a commit whose upload fails sends its data to the voters")                   \
     X(BUCKET_AUDIT_ALONE, "every voter confirms a deletion")                                                 \
+    X(BUCKET_AUDIT_NO_PREFIX, "an object stays while the prefix of a needed location lies in it")            \
+    X(BUCKET_PREFIX_UNCOMPARED, "a chunk gets a prefix only from a version that it extends")                 \
+    X(BUCKET_PREFIX_FROM_CLAIM, "a verified location has no prefix that is only claimed")                    \
     X(BUCKET_REPLACE_BY_CLAIM, "another store's claim replaces no location")                                 \
     X(BUCKET_DELETE_BEFORE_POINT, "an object is deleted after a recovery point that does not need it")
 #define REPLICA_MUTANT_TABLE_POINTS(X)                                                                       \

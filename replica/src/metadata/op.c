@@ -1,6 +1,6 @@
 /* One change of a commit, and lists of them.
  *
- * Op: array [target, path or object, base, entry or nil, last directory entry or nil]. */
+ * Op: array [target, path or object, base, entry or nil, last directory entry or nil, extends?]. */
 #include "replica/delta.h"
 
 #include "replica/error.h"
@@ -8,6 +8,13 @@
 #include <string.h>
 
 #define OP_FIELDS_MAX 32 /* All releases must refuse the same ops. */
+
+/* Any other item is skipped, as older releases skip this one. */
+static bool has_extends(const struct replica_codec *c, const struct replica_op *op)
+{
+    return replica_codec_has_more(c, op->extends) &&
+           (!replica_codec_is_decoding(c) || replica_pack_peek(c->reader) == REPLICA_PACK_BOOL);
+}
 
 void replica_op_code(struct replica_codec *c, struct replica_op *op)
 {
@@ -27,6 +34,8 @@ void replica_op_code(struct replica_codec *c, struct replica_op *op)
     if (replica_codec_has_value(c, op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY) &&
         replica_codec_require(c, op->tombstone))
         replica_entry_code(c, &op->entry);
+    if (has_extends(c, op))
+        replica_codec_bool(c, &op->extends);
     replica_codec_end(c);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_op_is_sound(op));

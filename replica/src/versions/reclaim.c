@@ -415,17 +415,20 @@ int replica_reclaim_release(struct replica_volume *volume, const struct replica_
 {
     struct replica_version version;
     struct verdict verdict;
+    bool is_extended = false;
     int rv;
     replica_version_init(&version);
-    *reads += 2;
+    *reads += 3;
     rv = read_candidate(volume, candidate, &version);
     if (rv == 0)
         rv = find_protection(volume, scope, candidate, &version, reads, &verdict);
     if (rv == 0 && verdict.protection > (candidate->is_last_resort ? LAST_RESORT : UNPROTECTED))
         rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        rv = map_extended_is(&volume->map, candidate->key, candidate->key_size, &is_extended);
     if (rv == 0) {
         map_reference_forget(&volume->map, candidate->key, candidate->key_size, &version, map);
-        note_released(volume, candidate, candidate->is_counted ? version.entry.size : 0, log);
+        note_released(volume, candidate, candidate->is_counted && !is_extended ? version.entry.size : 0, log);
     }
     replica_version_close(&version);
     return rv;

@@ -45,6 +45,7 @@ struct world;
     X(PARTIAL_READ, "a range was read from a partly present content")                                        \
     X(PARTIAL_RECOVERED, "a node started with a partly present content")                                     \
     X(EVICTED, "a cache evicted data")                                                                       \
+    X(FOLDED, "folding a version freed space")                                                               \
     X(PUNCHED, "a range was punched out of a data file")                                                     \
     X(STORE_FULL, "a store had no space for a written file")                                                 \
     X(WRITE_TORN, "a loss of power tore a write to a data file")                                             \
@@ -55,6 +56,7 @@ struct world;
     X(WRITE_REPORTED, "a start reported a lost write")                                                       \
     X(DAMAGE_FOUND, "a store found a damaged content")                                                       \
     X(BUCKET_CLAIMED, "a writer's claim became a location")                                                  \
+    X(BUCKET_PREFIX, "a location with a prefix was committed")                                               \
     X(BUCKET_VERIFIED, "a verified location was committed")                                                  \
     X(BUCKET_VOTER_DROPPED, "a voter dropped the bytes of a file that it had held")                          \
     X(BUCKET_LIED, "a writer uploaded wrong bytes")                                                          \

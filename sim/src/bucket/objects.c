@@ -53,8 +53,9 @@ int objects_append_pieces(struct replica_contents *contents, const struct replic
             const struct replica_piece piece =
                 replica_extent_piece(extent->content.length, extent->first + i);
             rv = replica_contents_read_piece(contents, &extent->content, piece, &bytes);
+            const size_t skipped = replica_extent_prefix_size(&extent->prefix);
             if (rv == 0)
-                rv = replica_buffer_append(out, bytes.data, bytes.size);
+                rv = replica_buffer_append(out, bytes.data + skipped, bytes.size - skipped);
         }
     replica_buffer_close(&bytes);
     return rv;

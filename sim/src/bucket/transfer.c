@@ -340,10 +340,16 @@ static bool store_piece(struct transfer *transfer, const struct replica_extent *
     static const uint8_t ZEROS[REPLICA_CHUNK_SIZE];
     struct replica_contents *contents = node_of(transfer)->disk.contents;
     const struct replica_piece piece = replica_extent_piece(part->content.length, part->first);
-    const size_t size = part->is_hole ? replica_merkle_chunk_size(part->content.length, piece.index)
-                                      : replica_extent_size(part);
+    size_t size = part->is_hole ? replica_merkle_chunk_size(part->content.length, piece.index)
+                                : replica_extent_size(part);
     const uint8_t *bytes =
         part->is_hole ? ZEROS : transfer->data.data + (part->offset - transfer->request.offset);
+    if (part->prefix.n > 0) {
+        assert(transfer->order->extents_n == 1);
+        replica_buffer_append(&transfer->order->bytes, bytes, size);
+        bytes = transfer->order->bytes.data;
+        size = transfer->order->bytes.size;
+    }
     struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_PIECE,
                                      .source = GOSSIP_BUCKET_SOURCE,
                                      .content = part->content,

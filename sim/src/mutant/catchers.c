@@ -174,6 +174,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_FREE_BEFORE_LOG_SYNCED] =
         "test_contents_crash/space_is_freed_only_after_the_log_is_synced",
     [REPLICA_MUTANT_TRUST_PAGE_CACHE] = "test_contents_crash/recovery_after_a_failed_sync_reads_the_disk",
+    [REPLICA_MUTANT_FOLD_WITHOUT_COMPARING] = "test_contents_fold/unrelated_versions_keep_their_bytes",
+    [REPLICA_MUTANT_FOLD_BEFORE_SYNC] = "test_contents_fold/versions_survive_a_fault_at_any_point",
+    [REPLICA_MUTANT_BUCKET_AUDIT_NO_PREFIX] = "test_bucket_append/retired_prefix_stays_while_it_is_needed",
+    [REPLICA_MUTANT_BUCKET_PREFIX_UNCOMPARED] = "test_bucket_append/rewritten_file_gets_no_prefix",
+    [REPLICA_MUTANT_BUCKET_PREFIX_FROM_CLAIM] = "test_bucket_append/voter_builds_on_no_claim",
     [REPLICA_MUTANT_FREE_SHARED_CHUNKS] = "test_contents_crash/shared_chunks_outlive_their_first_content",
     [REPLICA_MUTANT_EVICT_HELD_CHUNKS] = "test_contents_crash/a_held_chunk_is_not_evicted",
     [REPLICA_MUTANT_PUNCH_EXPOSED_FILES] =

@@ -39,8 +39,13 @@ static const struct body *find_body(const struct prefix *prefix, const struct re
 
 static bool is_backed(void *context, const struct replica_location *location)
 {
-    const struct body *body = find_body(context, &location->object);
-    return body != NULL && !body->is_false;
+    for (uint32_t i = 0; i < replica_catalog_parts(location); i++) {
+        const struct replica_id object = replica_catalog_part(location, i).object;
+        const struct body *body = find_body(context, &object);
+        if (body == NULL || body->is_false)
+            return false;
+    }
+    return true;
 }
 
 static bool is_any(void *context, const struct replica_location *location)
@@ -221,7 +226,29 @@ static bool has_chunks(const struct world *world, const struct body *body,
     if (written == NULL || body->bytes.size < body->size)
         return true;
     return first.kind == REPLICA_PIECE_CHUNK && extent->offset + size <= body->size &&
-           memcmp(body->bytes.data + extent->offset, written + first.index * REPLICA_CHUNK_SIZE, size) == 0;
+           memcmp(body->bytes.data + extent->offset,
+                  written + first.index * REPLICA_CHUNK_SIZE + replica_extent_prefix_size(&extent->prefix),
+                  size) == 0;
+}
+
+static void check_prefix(struct world *world, const struct prefix *prefix,
+                         const struct replica_location *location)
+{
+    const struct replica_extent *extent = &location->extent;
+    const uint8_t *written = extent->prefix.n == 0 ? NULL : oracle_written_as(world, &extent->content);
+    uint64_t at = extent->content.length - extent->content.length % REPLICA_CHUNK_SIZE;
+    for (uint32_t i = 0; i < extent->prefix.n; at += extent->prefix.parts[i++].size) {
+        const struct replica_object_range *part = &extent->prefix.parts[i];
+        const struct body *body = find_body(prefix, &part->object);
+        oracle_mark(world, WORLD_MARK_BUCKET_PREFIX);
+        if (body != NULL && body->is_false && !replica_id_is_zero(&location->claimant))
+            (void)hash_table_put(&prefix->bucket->oracle->lied, &extent->content);
+        else if (body != NULL && written != NULL && body->bytes.size == body->size &&
+                 !prefix->bucket->is_tampered &&
+                 ((uint64_t)part->offset + part->size > body->size ||
+                  memcmp(body->bytes.data + part->offset, written + at, part->size) != 0))
+            world_fail(world, "the prefix of a location has other bytes than its chunk");
+    }
 }
 
 static void check_location(const struct committed *committed, const struct replica_op *op)
@@ -242,6 +269,7 @@ static void check_location(const struct committed *committed, const struct repli
     data->locations[data->locations_n++] = location;
     if (body != NULL && body->is_false)
         (void)hash_table_put(&prefix.bucket->oracle->lied, &location.extent.content);
+    check_prefix(world, &prefix, &location);
     oracle_mark(world, is_claim ? WORLD_MARK_BUCKET_CLAIMED : WORLD_MARK_BUCKET_VERIFIED);
     if (!is_claim && body != NULL && body->extents_n > 0 && !prefix.bucket->is_tampered &&
         !location.extent.is_hole &&

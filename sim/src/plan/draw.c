@@ -14,6 +14,7 @@
 #define STORE_PERCENT      30    /* of the plans have faults of the store of contents */
 #define VERSIONS_PERCENT   8     /* have a growing file of several chunks, which is slow to hash */
 #define GROUPS_PERCENT     35    /* of the plans have group commits */
+#define LOG_PERCENT        20    /* have a file that grows in small steps */
 #define RACES_PERCENT      30
 #define PURGES_PERCENT     25
 #define CONDITIONS_PERCENT 40
@@ -32,6 +33,7 @@ enum stream {
     STREAM_KEPT,
     STREAM_CONDITIONS,
     STREAM_RACES,
+    STREAM_LOG = 335,
     STREAM_LOCKS = 340
 };
 
@@ -220,6 +222,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_RACES);
     if (chance(&drawing, RACES_PERCENT))
         draw_races(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_LOG);
+    if (chance(&drawing, LOG_PERCENT))
+        draw_store_log(&drawing);
     gossip_random_init(&drawing.random, seed, STREAM_LOCKS);
     if (chance(&drawing, (int)ret_plan->settings[SETTING_LOCKS]))
         draw_locks(&drawing);

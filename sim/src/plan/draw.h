@@ -63,6 +63,7 @@ void draw_faults_clone(struct drawing *drawing);
 
 void draw_store_faults(struct drawing *drawing, uint64_t ops);
 void draw_store_versions(struct drawing *drawing);
+void draw_store_log(struct drawing *drawing);
 void draw_groups(struct drawing *drawing);
 void draw_conditions(struct drawing *drawing);
 void draw_races(struct drawing *drawing);

@@ -5,6 +5,7 @@
 
 #define SCANS            3 /* through a small cache */
 #define VERSIONS_MAX     3
+#define APPENDS_MAX      14 /* enough to merge the parts of a prefix */
 #define RANGES_MAX       8   /* reads of each version */
 #define OPERATIONS_AHEAD 12  /* about as many file operations as one content needs */
 #define SPREAD_MS        500 /* in which a version reaches the other nodes */
@@ -106,5 +107,33 @@ void draw_store_versions(struct drawing *drawing)
         }
         put.at_ms += draw(drawing, GAP_MS, PAUSE_MS);
         put.values[FIELD_BYTES] += draw(drawing, 1, chunk);
+    }
+}
+
+/* A file grows in small steps, mostly on one node. Some logs cross the end of their first chunk. */
+void draw_store_log(struct drawing *drawing)
+{
+    const int64_t last = drawing->plan->settings[SETTING_NODES] - 1, step_bytes = 3000;
+    struct plan_step step = {.at_ms = draw(drawing, 0, drawing->at_ms / 2)};
+    step.values[FIELD_PATH] = draw(drawing, 0, 3);
+    step.values[FIELD_BYTES] =
+        chance(drawing, 10) ? (int64_t)REPLICA_CHUNK_SIZE - step_bytes : draw(drawing, 1, LARGE_BYTES);
+    step.values[FIELD_FILL] = draw(drawing, 2, 1000000);
+    step.values[FIELD_NODE] = draw(drawing, 0, last);
+    for (int64_t n = draw(drawing, 5, APPENDS_MAX); n > 0; n--) {
+        static const enum plan_kind kinds[] = {STEP_RELOAD, STEP_PUT, STEP_COMMIT};
+        for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+            step.kind = kinds[i];
+            step.at_ms += step.kind == STEP_PUT ? SOON_MS : AFTER_MS;
+            plan_add(drawing->plan, &step);
+        }
+        if (chance(drawing, 15))
+            add_range_reads(drawing, step, last);
+        if (chance(drawing, 10))
+            add_store_fault(drawing, step.at_ms, draw(drawing, 0, last));
+        if (chance(drawing, 10))
+            step.values[FIELD_NODE] = draw(drawing, 0, last);
+        step.at_ms += draw(drawing, GAP_MS, 2 * SPREAD_MS);
+        step.values[FIELD_BYTES] += draw(drawing, 1, step_bytes);
     }
 }

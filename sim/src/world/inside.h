@@ -391,6 +391,7 @@ int storage_peek_ops(const struct node *node, const struct replica_delta *delta,
                      const uint8_t **ret_ops, size_t *ret_n);
 void storage_after_step(struct world *world, size_t node); /* plans a flush if one is needed */
 int storage_flush(struct node *node);
+void storage_fold(struct node *node);
 
 uint64_t space_floor(const struct node *node);
 void space_after_step(struct node *node);

@@ -130,6 +130,7 @@ static void synced(struct world *world, const struct event *event)
     node->synced = event->batch;
     drafts_sync_ended(node);
     gossip_outbox_synced(&node->outbox, node->synced);
+    storage_fold(node);
     step.synced = node->synced;
     shell_step(world, event->node, &step);
     if (node->peer != NULL && !node->failed)

@@ -4,7 +4,9 @@
 #include "world/inside.h"
 
 #include "gossip/cache.h"
+#include "replica/contents_fold.h"
 #include "replica/error.h"
+#include "replica/map_extended.h"
 
 #include <assert.h>
 
@@ -177,6 +179,34 @@ void world_disk_set_cache_size(struct world *world, size_t at, uint64_t bytes)
         return;
     replica_contents_set_capacity(node->disk.contents, bytes);
     shell_step(world, at, &event);
+}
+
+/* Folding */
+
+/* The shell ignores its errors too. */
+static int fold_version(void *context, const struct replica_extended *extended)
+{
+    struct node *node = context;
+    struct replica_contents_totals before, after;
+    replica_contents_totals(node->disk.contents, &before);
+    const int rv = replica_contents_fold(node->disk.contents, &extended->content, extended->earlier,
+                                         extended->earlier_n);
+    replica_contents_totals(node->disk.contents, &after);
+    if (after.bytes < before.bytes)
+        oracle_mark(node->world, WORLD_MARK_FOLDED);
+    return rv;
+}
+
+void storage_fold(struct node *node)
+{
+    const struct gossip_control *control = gossip_peer_control(node->peer);
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct replica_id *id = &gossip_control_volume_at(control, i)->id;
+        const uint64_t seq = gossip_peer_foldable_seq(node->peer, id);
+        if (seq > 0)
+            (void)replica_map_extended_take(replica_volume_map(gossip_peer_volume(node->peer, id)), seq,
+                                            SIZE_MAX, fold_version, node);
+    }
 }
 
 /* Durability */

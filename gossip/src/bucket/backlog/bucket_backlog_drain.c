@@ -5,12 +5,18 @@
  *                               └─────────────────────────┘ the round has more contents
  *
  * A batch is sorted by path, so that the files of a directory share objects. If the backlog is larger than a batch, the
- * round first follows the map, which is in that order too. It always ends by following the backlog's own records. */
+ * round first follows the map, which is in that order too. It always ends by following the backlog's own records.
+ *
+ * A content inherits from an earlier version, as on a writer. Of several versions of a growing file only the longest is uploaded.
+ * The batch is then planned a second time, to give the others their locations within that one. */
 #include "bucket/backlog/bucket_backlog.h"
 
 #include "bucket/backlog/bucket_delegate.h"
-#include "bucket/backlog/bucket_gaps.h"
+#include "bucket/backlog/bucket_previous.h"
 #include "bucket/owner/bucket_owner.h"
+#include "bucket/write/bucket_append.h"
+#include "bucket/write/bucket_stage.h"
+#include "replica/append.h"
 #include "replica/backlog.h"
 #include "replica/merkle.h"
 
@@ -21,6 +27,7 @@
 #define BATCH_MAX    16384 /* contents; sorting them takes a few ms */
 #define ORDER_MAX    256   /* bytes of a path that determine its place in a batch */
 #define WALK_RECORDS 50
+#define LONGEST_MAX  3 /* versions of a path with which a shorter one is compared */
 /* The archiver lets small commits accumulate for this part of the interval between recovery points. */
 #define DELAY_SHARE 5
 /* Another voter uploads after that many intervals without progress, or after one if its store is full. It uploads only a few
@@ -36,6 +43,7 @@ struct item {
     struct replica_content_id content;
     char *order; /* owned: the parent, a NUL and the name */
     size_t order_size;
+    const struct item *longer; /* a version that extends it; NULL: none is known */
 };
 
 struct drain {
@@ -52,6 +60,12 @@ struct round {
     struct replica_backlog_cursor cursor;
     struct item *items;
     size_t items_n, items_capacity, planned_n;
+    const struct item *longest[LONGEST_MAX]; /* of the path that is being planned */
+    size_t longest_n;
+    bool has_prefixes; /* The batch needs its second plan. */
+    struct stage_planner planner;
+    bool is_planner_busy;
+    size_t spans_before; /* the plan's length before the planner's content */
     struct bucket_plan plan;
     uint64_t budget; /* bytes that may still be planned */
     bool is_archiver, has_uploaded;
@@ -82,6 +96,7 @@ static void clear_batch(struct round *round)
 {
     while (round->items_n > 0)
         free(round->items[--round->items_n].order);
+    round->planner.is_prefix = false;
     round->planned_n = 0;
     bucket_upload_close_plan(&round->plan);
 }
@@ -94,6 +109,7 @@ static void close_round(struct gossip_bucket *bucket, struct bucket_archiver *ar
     if (round->phase == ROUND_DELEGATING)
         bucket_job_cancel(bucket, archiver);
     clear_batch(round);
+    bucket_stage_plan_close(&round->planner);
     free(round->items);
     replica_buffer_close(&round->position);
     *round = (struct round){.phase = ROUND_IDLE};
@@ -122,9 +138,16 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_archiver *arch
 {
     struct round *round = &archiver->round;
     char reason[ORDER_MAX + 200];
+    bucket->update->again = true;
+    if (round->has_prefixes) {
+        round->has_prefixes = false;
+        round->planner.is_prefix = true;
+        round->planned_n = 0;
+        round->phase = ROUND_PLANNING;
+        return;
+    }
     clear_batch(round);
     round->phase = ROUND_COLLECTING;
-    bucket->update->again = true;
     if (round->source != SOURCE_NONE && round->budget > 0)
         return;
     if (round->damaged[0] == '\0') {
@@ -165,7 +188,7 @@ static int add_item(const struct collecting *collecting, const struct replica_co
         free(order);
         return REPLICA_E_NOMEM;
     }
-    round->items[round->items_n++] = (struct item){*content, memcpy(order, path, n), n};
+    round->items[round->items_n++] = (struct item){*content, memcpy(order, path, n), n, NULL};
     return 0;
 }
 
@@ -216,10 +239,17 @@ static int collect_if_recorded(void *context, const struct replica_content_id *c
     return rv != 0 || !is_recorded ? rv : collect_content(collecting, content);
 }
 
+static int compare_paths(const struct item *one, const struct item *two)
+{
+    return replica_bytes_compare(one->order, one->order_size, two->order, two->order_size);
+}
+
 static int compare_items(const void *a, const void *b)
 {
     const struct item *one = a, *two = b;
-    const int order = replica_bytes_compare(one->order, one->order_size, two->order, two->order_size);
+    int order = compare_paths(one, two);
+    if (order == 0) /* The longest version comes first. */
+        order = (one->content.length < two->content.length) - (one->content.length > two->content.length);
     return order != 0 ? order : replica_content_id_compare(&one->content, &two->content);
 }
 
@@ -254,18 +284,18 @@ static int collect_some(struct gossip_bucket *bucket, struct bucket_archiver *ar
 
 /* Planning and uploading */
 
-static int plan_gap(void *context, const struct bucket_span *gap)
+/* Shortens the spans of the planner's content to what the budget allows. */
+static void spend_budget(struct round *round)
 {
-    struct round *round = context;
-    struct bucket_span span = *gap;
-    const uint64_t slots_max = round->budget / REPLICA_CHUNK_SIZE + 1;
-    uint64_t bytes;
-    if (round->budget == 0)
-        return 0;
-    span.count = span.count < slots_max ? span.count : (uint32_t)slots_max;
-    bytes = bucket_upload_pack_bytes(&span);
-    round->budget = bytes < round->budget ? round->budget - bytes : 0;
-    return bucket_upload_add_span(&round->plan, span);
+    size_t i = round->spans_before;
+    for (; i < round->plan.spans_n && round->budget > 0; i++) {
+        struct bucket_span *span = &round->plan.spans[i];
+        const uint64_t slots_max = round->budget / REPLICA_CHUNK_SIZE + 1;
+        span->count = span->count < slots_max ? span->count : (uint32_t)slots_max;
+        const uint64_t bytes = bucket_upload_pack_bytes(span);
+        round->budget = bytes < round->budget ? round->budget - bytes : 0;
+    }
+    round->plan.spans_n = i;
 }
 
 static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -282,19 +312,68 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
     return 0;
 }
 
+/* Whether the item has to wait for a longer version of the same file. A rotated log has several of those. */
+static bool defer_if_prefix(struct gossip_bucket *bucket, struct round *round, struct item *item)
+{
+    for (size_t i = 0; i < round->longest_n && item->longer == NULL; i++)
+        if (replica_append_extends(bucket->contents, &round->longest[i]->content, &item->content,
+                                   &bucket->update->reads))
+            item->longer = round->longest[i];
+    if (item->longer == NULL) {
+        round->longest_n += round->longest_n < LONGEST_MAX;
+        round->longest[round->longest_n - 1] = item;
+    }
+    round->has_prefixes |= item->longer != NULL;
+    return item->longer != NULL;
+}
+
+static int begin_item(struct gossip_bucket *bucket, struct bucket_archiver *archiver)
+{
+    struct round *round = &archiver->round;
+    struct item *item = &round->items[round->planned_n++];
+    struct replica_content_id source;
+    int rv = 0;
+    if (item == round->items || compare_paths(item - 1, item) != 0)
+        round->longest_n = 0;
+    else if (replica_content_id_equal(&item[-1].content, &item->content))
+        return 0;
+    if (round->planner.is_prefix
+            ? item->longer == NULL
+            : bucket_append_is_enabled(bucket, archiver->volume) && defer_if_prefix(bucket, round, item))
+        return 0;
+    if (item->longer != NULL)
+        source = item->longer->content;
+    else
+        rv = bucket_previous_find(bucket_replica(bucket, archiver->volume), &item->content,
+                                  &bucket->update->reads, &source);
+    round->is_planner_busy = true;
+    round->spans_before = round->plan.spans_n;
+    return rv != 0 ? rv
+                   : bucket_stage_plan_begin(bucket, &round->planner, archiver->volume, NULL, &item->content,
+                                             &source);
+}
+
+/* A source whose ids have been evicted is given up. */
+static int continue_item(struct gossip_bucket *bucket, struct round *round)
+{
+    uint32_t chunk;
+    const int rv = bucket_stage_plan_continue(bucket, &round->planner, &round->plan, &chunk);
+    round->is_planner_busy = rv != 0;
+    if (rv == 0)
+        spend_budget(round);
+    if (rv == REPLICA_E_ABSENT)
+        round->planner.source.length = 0;
+    return rv == REPLICA_E_ABSENT || rv == REPLICA_E_AGAIN ? 0 : rv;
+}
+
 static int plan_some(struct gossip_bucket *bucket, struct bucket_archiver *archiver)
 {
     struct round *round = &archiver->round;
-    if (round->planned_n < round->items_n && round->budget > 0) {
-        const struct item *item = &round->items[round->planned_n++];
-        const bool is_repeated =
-            round->planned_n > 1 && replica_content_id_equal(&item[-1].content, &item->content);
-        return is_repeated
-                   ? 0
-                   : bucket_gaps_each(bucket_replica(bucket, archiver->volume), &item->content,
-                                      &bucket->update->reads, replica_catalog_is_verified, plan_gap, round);
-    }
-    if (round->plan.spans_n == 0) {
+    if (round->is_planner_busy)
+        return continue_item(bucket, round);
+    if (round->planned_n < round->items_n && round->budget > 0)
+        return begin_item(bucket, archiver);
+    if (round->plan.spans_n == 0 && round->plan.reused_n == 0) {
         end_batch(bucket, archiver);
         return 0;
     }
@@ -376,6 +455,7 @@ static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiv
     archiver->round = (struct round){
         .phase = ROUND_COLLECTING,
         .source = survey->contents > BATCH_MAX ? SOURCE_MAP : SOURCE_RECORDS,
+        .planner.ignores_claims = true,
         .budget = is_archiver || is_asked ? UINT64_MAX : HELP_OBJECTS * bucket->options.object_bytes,
         .is_archiver = is_archiver && !is_asked};
     return survey->stored_bytes > 0 ? delegate_round(bucket, archiver) : 0;

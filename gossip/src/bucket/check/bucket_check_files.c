@@ -52,10 +52,11 @@ struct searching {
 static bool is_sound_location(void *context, const struct replica_location *location)
 {
     struct searching *searching = context;
-    const bool is_bad = bucket_id_set_has(&searching->check->bad_objects, &location->object);
+    const struct replica_id *bad = bucket_id_set_find_object(&searching->check->bad_objects, location);
+    const bool is_bad = bad != NULL;
     searching->has_locations = true;
     if (is_bad || (location->is_retired && replica_id_is_zero(&searching->item.object))) {
-        searching->item.object = location->object;
+        searching->item.object = is_bad ? *bad : location->object;
         searching->item.is_retired = !is_bad;
     }
     return !is_bad && !location->is_retired;

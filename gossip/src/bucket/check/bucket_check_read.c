@@ -7,6 +7,7 @@
  *   COLLECTING ─▸ READING ─▸ JUDGING ─▸ PROMOTING ─▸ the next batch */
 #include "bucket/check/bucket_check.h"
 
+#include "bucket/write/bucket_register.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 
@@ -34,12 +35,14 @@ struct place {
     uint32_t slot; /* from the first one of its location */
 };
 
-/* One request. It has the slots from `next` up to `end`. */
+/* One request. It has the slots from `next` up to `end`. A chunk with a prefix is alone in its range, and has one request
+ * for each part in turn. */
 struct range {
     struct check *check;
     enum { RANGE_FREE, RANGE_REQUESTED, RANGE_ARRIVED } state;
     struct place next, end;
     uint64_t offset;
+    uint32_t parts; /* that have been requested */
     struct replica_buffer bytes;
 };
 
@@ -101,7 +104,7 @@ static int add_reading(void *context, const struct replica_location *location)
     struct check *check = ((struct collecting *)context)->check;
     struct check_reading *batch = check->reading;
     struct reading reading = {.location = *location};
-    if (location->is_retired || bucket_id_set_has(&check->bad_objects, &location->object))
+    if (location->is_retired || bucket_id_set_find_object(&check->bad_objects, location) != NULL)
         return 0;
     reading.proof = calloc(1, proof_offset(&location->extent, location->extent.count));
     if (reading.proof == NULL ||
@@ -175,6 +178,23 @@ static struct place place_after(const struct check_reading *batch, struct place 
     return first_place_from(batch, (struct place){place.index, place.slot + 1});
 }
 
+static bucket_done_fn on_range;
+
+static int request_bytes(struct gossip_bucket *bucket, struct range *range, struct replica_object_range bytes)
+{
+    char key[REPLICA_CATALOG_KEY_SIZE];
+    replica_catalog_object_key(&bytes.object, key);
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_GET, bucket_entry(bucket, range->check->volume), key);
+    if (order != NULL) {
+        order->offset = bytes.offset;
+        order->size = bytes.size;
+    }
+    range->state = RANGE_REQUESTED;
+    range->parts++;
+    return bucket_call_shell(bucket, order, on_range, range);
+}
+
 /* An object that has gone since the listing yields no bytes, so all its slots are wrong. */
 static int on_range(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
@@ -193,36 +213,35 @@ static int on_range(struct gossip_bucket *bucket, void *context, const struct bu
 static int request_range(struct gossip_bucket *bucket, struct check *check, struct range *range)
 {
     struct check_reading *batch = check->reading;
-    const struct replica_id *object = &batch->sorted[batch->requested.index]->location.object;
+    const struct replica_location *first = &batch->sorted[batch->requested.index]->location;
+    const struct replica_id *object = &first->object;
     const uint64_t offset = extent_at(batch, batch->requested).offset;
-    char key[REPLICA_CATALOG_KEY_SIZE];
-    struct gossip_bucket_order *order;
     uint64_t end = offset;
-    *range =
-        (struct range){.check = check, .state = RANGE_REQUESTED, .next = batch->requested, .offset = offset};
+    *range = (struct range){.check = check, .next = batch->requested, .offset = offset};
+    if (first->extent.prefix.n > 0) {
+        range->end = batch->requested = place_after(batch, batch->requested);
+        return request_bytes(bucket, range, replica_catalog_part(first, 0));
+    }
     for (; batch->requested.index < batch->n; batch->requested = place_after(batch, batch->requested)) {
         const struct replica_extent slot = extent_at(batch, batch->requested);
         const uint64_t slot_end = slot.offset + replica_extent_size(&slot);
         if (!replica_id_equal(&batch->sorted[batch->requested.index]->location.object, object) ||
-            slot.offset < offset || slot.offset > end + RANGE_GAP_BYTES || slot_end > offset + RANGE_BYTES)
+            slot.prefix.n > 0 || slot.offset < offset || slot.offset > end + RANGE_GAP_BYTES ||
+            slot_end > offset + RANGE_BYTES)
             break;
         end = slot_end > end ? slot_end : end;
     }
     range->end = batch->requested;
-    replica_catalog_object_key(object, key);
-    order = bucket_call_new_order(GOSSIP_BUCKET_GET, bucket_entry(bucket, check->volume), key);
-    if (order != NULL) {
-        order->offset = offset;
-        order->size = end - offset;
-    }
-    return bucket_call_shell(bucket, order, on_range, range);
+    return request_bytes(bucket, range,
+                         (struct replica_object_range){*object, (uint32_t)offset, (uint32_t)(end - offset)});
 }
 
 static void prove_next(struct gossip_bucket *bucket, struct check_reading *batch, struct range *range)
 {
     struct reading *reading = batch->sorted[range->next.index];
     const struct replica_extent slot = extent_at(batch, range->next);
-    const uint64_t at = slot.offset - range->offset, size = replica_extent_size(&slot);
+    const uint64_t at = slot.offset - range->offset,
+                   size = replica_extent_prefix_size(&slot.prefix) + replica_extent_size(&slot);
     if (at + size <= range->bytes.size)
         prove_slot(reading, range->next.slot, range->bytes.data + at);
     else
@@ -244,7 +263,11 @@ static int read_ranges(struct gossip_bucket *bucket, struct check *check)
             return request_range(bucket, check, &batch->ranges[i]);
     for (size_t i = 0; i < RANGES_MAX; i++)
         if (batch->ranges[i].state == RANGE_ARRIVED) {
-            prove_next(bucket, batch, &batch->ranges[i]);
+            struct range *range = &batch->ranges[i];
+            const struct replica_location *location = &batch->sorted[range->next.index]->location;
+            if (range->parts < replica_catalog_parts(location))
+                return request_bytes(bucket, range, replica_catalog_part(location, range->parts));
+            prove_next(bucket, batch, range);
             return 0;
         }
     for (size_t i = 0; i < RANGES_MAX; i++)
@@ -303,15 +326,20 @@ static bool judge_slots(struct tree *tree, struct reading *reading, enum replica
     return is_known;
 }
 
+/* Only a whole chunk can be verified, so all of its parts count as bad. */
 static int note_bad(struct gossip_bucket *bucket, struct check *check,
                     const struct replica_location *location)
 {
     const struct replica_id key = bucket_id_set_key(&location->extent.content);
     int rv = bucket_check_note(bucket, check, &check->damaged, &key);
-    if (rv == 0)
-        rv = bucket_check_note(bucket, check, &check->damaged, &location->object);
-    check->totals.bad_objects += !bucket_id_set_has(&check->bad_objects, &location->object);
-    return rv != 0 ? rv : bucket_check_note(bucket, check, &check->bad_objects, &location->object);
+    for (uint32_t i = 0; rv == 0 && i < replica_catalog_parts(location); i++) {
+        const struct replica_id object = replica_catalog_part(location, i).object;
+        check->totals.bad_objects += !bucket_id_set_has(&check->bad_objects, &object);
+        rv = bucket_check_note(bucket, check, &check->damaged, &object);
+        if (rv == 0)
+            rv = bucket_check_note(bucket, check, &check->bad_objects, &object);
+    }
+    return rv;
 }
 
 /* A location whose ids lie only in bad objects stays unjudged. */
@@ -346,27 +374,29 @@ static int judge_content(struct gossip_bucket *bucket, struct check *check)
 
 /* Promoting */
 
+/* Errors: STALE (the object is bad or retired, or its claimant may still have replaced it), NOTFOUND, CORRUPT, IO, NOMEM. */
+static int check_settled(struct gossip_bucket *bucket, const struct check *check, struct replica_id id)
+{
+    const uint64_t expired_ms =
+        replica_catalog_object_ms(&id) + (uint64_t)URL_LIFETIMES * bucket->options.url_ms;
+    struct replica_object object;
+    if (bucket_id_set_has(&check->bad_objects, &id) ||
+        (check->reading->wall_ms < expired_ms && !REPLICA_MUTANT(BUCKET_VERIFY_YOUNG_CLAIM)))
+        return REPLICA_E_STALE;
+    return bucket_register_batch_find_object(bucket, bucket_replica(bucket, check->volume), &id, &object);
+}
+
 static int promote_claim(struct gossip_bucket *bucket, struct check *check, const struct reading *reading,
                          struct replica_op_list *list)
 {
-    const struct replica_volume *replica = bucket_replica(bucket, check->volume);
-    const uint64_t seq = replica_volume_state(replica)->applied_seq;
-    const uint64_t expired_ms = replica_catalog_object_ms(&reading->location.object) +
-                                (uint64_t)URL_LIFETIMES * bucket->options.url_ms;
     struct replica_location verified = reading->location;
-    struct replica_stamp retirement;
-    struct replica_object object;
-    int rv;
-    if (reading->verdict != READING_GOOD || replica_id_is_zero(&verified.claimant) ||
-        bucket_id_set_has(&check->bad_objects, &verified.object) ||
-        (check->reading->wall_ms < expired_ms && !REPLICA_MUTANT(BUCKET_VERIFY_YOUNG_CLAIM)))
+    int rv = 0;
+    if (reading->verdict != READING_GOOD || replica_id_is_zero(&verified.claimant))
         return 0;
-    bucket->update->reads += 2;
-    rv = replica_catalog_object(replica_volume_map(replica), seq, &verified.object, &object);
-    if (rv == 0)
-        rv = replica_catalog_retirement(replica_volume_map(replica), seq, &verified.object, &retirement);
-    if (rv != 0 || !replica_stamp_is_zero(&retirement))
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    for (uint32_t i = 0; rv == 0 && i < replica_catalog_parts(&verified); i++)
+        rv = check_settled(bucket, check, replica_catalog_part(&verified, i).object);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE ? 0 : rv;
     verified.claimant = (struct replica_id){{0}};
     rv = replica_catalog_edit_add_location(list, &verified);
     return rv != 0 ? rv : replica_catalog_edit_remove_location(list, &reading->location);
@@ -392,7 +422,9 @@ static int promote_claims(struct gossip_bucket *bucket, struct check *check)
     const size_t first = batch->at;
     struct replica_op_list list = {.op_count = 0};
     int rv = 0;
-    for (; rv == 0 && batch->at < batch->n && batch->at < first + PROMOTED_MAX; batch->at++)
+    for (; rv == 0 && batch->at < batch->n && batch->at < first + PROMOTED_MAX &&
+           (batch->at == first || bucket->update->reads < GOSSIP_STEP_READS_MAX);
+         batch->at++)
         if (!repeats_previous(batch, first))
             rv = promote_claim(bucket, check, &batch->readings[batch->at], &list);
     bucket->update->reads += PROMOTED_MAX / 8;

@@ -107,6 +107,8 @@ void bucket_wire_register(struct replica_codec *c, struct bucket_register *reque
     if (request->kind == BUCKET_REGISTER_NEW) {
         code_ticket(c, &request->ticket);
         replica_codec_bin(c, &request->index, &request->index_size, REPLICA_OBJECT_INDEX_MAX);
+        if (replica_codec_has_more(c, request->is_claim))
+            replica_codec_bool(c, &request->is_claim);
     } else {
         code_locations(c, &request->inherited, BUCKET_REGISTER_INHERITED_MAX);
     }

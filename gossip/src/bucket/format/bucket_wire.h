@@ -8,7 +8,7 @@
 #define BUCKET_READ_URLS_MAX       12    /* objects in one READ_URLS */
 #define BUCKET_CONFIRM_OBJECTS_MAX 256   /* objects in one CONFIRM */
 #define BUCKET_AUDIT_OBJECTS_MAX   16384 /* Their ids fit into one call. */
-/* Locations in one REGISTER of existing objects. Each costs up to three reads, and all are checked in one step. */
+/* Parts of locations that one REGISTER has in existing objects. Each costs up to three reads, and all are checked in one step. */
 #define BUCKET_REGISTER_INHERITED_MAX 256
 /* Locations of one new or copied object. The op list of a catalog commit stays inside its record, so that a voter whose
  * store is full can take it. */
@@ -68,6 +68,7 @@ struct bucket_register {
     struct bucket_ticket ticket; /* NEW */
     const uint8_t *index;
     size_t index_size;
+    bool is_claim;                     /* also if it comes from a seat */
     struct bucket_locations inherited; /* INHERITED */
 };
 struct bucket_copy {

@@ -189,6 +189,30 @@ static void mark_needed(struct bucket_audit *audit, const struct replica_id *aud
     need->bytes = bytes < UINT32_MAX - need->bytes ? need->bytes + (uint32_t)bytes : UINT32_MAX;
 }
 
+static const struct replica_id *find_part(const struct bucket_audit *audit,
+                                          const struct replica_location *location, uint32_t part)
+{
+    const struct replica_id object = replica_catalog_part(location, part).object;
+    return part < location->extent.prefix.n && REPLICA_MUTANT(BUCKET_AUDIT_NO_PREFIX)
+               ? NULL
+               : find_audited(audit, &object);
+}
+
+static bool has_audited_part(const struct bucket_audit *audit, const struct replica_location *location)
+{
+    for (uint32_t part = 0; part < replica_catalog_parts(location); part++)
+        if (find_part(audit, location, part) != NULL)
+            return true;
+    return false;
+}
+
+static void mark_parts(struct bucket_audit *audit, const struct replica_location *location, bool counts_bytes)
+{
+    for (uint32_t part = 0; part < replica_catalog_parts(location); part++)
+        mark_needed(audit, find_part(audit, location, part),
+                    counts_bytes ? bucket_usage_moved_bytes(location, part) : 0);
+}
+
 static int audit_group(void *context, struct bucket_group *group)
 {
     struct bucket_audit *audit = context;
@@ -197,10 +221,9 @@ static int audit_group(void *context, struct bucket_group *group)
     bool is_known = false, is_referenced = false;
     for (size_t i = 0; i < group->n; i++) {
         const struct replica_location *location = &group->locations[i];
-        const struct replica_id *object = find_audited(audit, &location->object);
         if (!location->is_retired)
-            mark_needed(audit, object, 0);
-        if (!location->is_retired || (object == NULL && content == NULL) ||
+            mark_parts(audit, location, false);
+        if (!location->is_retired || (!has_audited_part(audit, location) && content == NULL) ||
             bucket_usage_is_replaced(group, location))
             continue;
         if (!is_known) {
@@ -210,9 +233,7 @@ static int audit_group(void *context, struct bucket_group *group)
             is_known = true;
         }
         if (is_referenced) {
-            mark_needed(audit, object,
-                        bucket_usage_is_duplicate(group, location) ? 0
-                                                                   : replica_extent_size(&location->extent));
+            mark_parts(audit, location, !bucket_usage_is_duplicate(group, location));
             mark_needed(audit, content, 0);
         }
     }

@@ -49,10 +49,22 @@ struct bucket_tally *bucket_census_find_content(const struct bucket_census *cens
     return bucket_census_find(census, &id);
 }
 
-/* The catalog is scanned before the bucket is listed, so a new object does not seem to be missing. */
-bool bucket_census_is_missing(const struct bucket_tally *tally)
+struct bucket_tally *bucket_census_find_part(const struct bucket_census *census,
+                                             const struct replica_location *location, uint32_t part)
 {
-    return tally != NULL && tally->is_registered && !tally->is_listed;
+    const struct replica_id object = replica_catalog_part(location, part).object;
+    return bucket_census_find(census, &object);
+}
+
+/* The catalog is scanned before the bucket is listed, so a new object does not seem to be missing. */
+bool bucket_census_is_missing(const struct bucket_census *census, const struct replica_location *location)
+{
+    for (uint32_t part = 0; part < replica_catalog_parts(location); part++) {
+        const struct bucket_tally *tally = bucket_census_find_part(census, location, part);
+        if (tally != NULL && tally->is_registered && !tally->is_listed)
+            return true;
+    }
+    return false;
 }
 
 /* Counting */
@@ -85,14 +97,17 @@ static int count_objects(struct bucket_census *census, struct bucket_group *grou
     qsort(group->locations, group->n, sizeof group->locations[0], compare_preference);
     for (size_t i = 0; i < group->n; i++) {
         const struct replica_location *location = &group->locations[i];
-        struct bucket_tally *tally = bucket_census_find(census, &location->object);
-        const bool is_used = is_referenced && !location->is_retired && !bucket_census_is_missing(tally) &&
+        const bool is_used = is_referenced && !location->is_retired &&
+                             !bucket_census_is_missing(census, location) &&
                              (!has_choice || mark_slots(marks, &location->extent));
-        if (tally == NULL)
-            continue;
-        tally->has_locations = true;
-        tally->used_n += is_used;
-        tally->used_bytes += is_used ? replica_extent_size(&location->extent) : 0;
+        for (uint32_t part = 0; part < replica_catalog_parts(location); part++) {
+            struct bucket_tally *tally = bucket_census_find_part(census, location, part);
+            if (tally == NULL)
+                continue;
+            tally->has_locations = true;
+            tally->used_n += is_used;
+            tally->used_bytes += is_used ? bucket_usage_moved_bytes(location, part) : 0;
+        }
     }
     free(marks);
     return 0;
@@ -124,19 +139,21 @@ static int note_replacements(struct bucket_census *census, const struct bucket_g
     uint64_t hlc = 0;
     if (marks == NULL)
         return REPLICA_E_NOMEM;
-    for (const struct replica_location *at = group->locations; at < end; at++) {
-        const struct bucket_tally *tally = bucket_census_find(census, &at->object);
-        if (tally == NULL || tally->retired_hlc == 0)
-            continue;
-        mark_slots(marks, &at->extent);
-        hlc = tally->retired_hlc > hlc ? tally->retired_hlc : hlc;
-    }
-    for (const struct replica_location *at = group->locations; at < end; at++) {
-        struct bucket_tally *tally = at->is_retired ? NULL : bucket_census_find(census, &at->object);
-        if (tally != NULL && tally->replaced_hlc < hlc &&
-            memchr(marks + at->extent.first, 1, at->extent.count) != NULL)
-            tally->replaced_hlc = hlc;
-    }
+    for (const struct replica_location *at = group->locations; at < end; at++)
+        for (uint32_t part = 0; part < replica_catalog_parts(at); part++) {
+            const struct bucket_tally *tally = bucket_census_find_part(census, at, part);
+            if (tally == NULL || tally->retired_hlc == 0)
+                continue;
+            mark_slots(marks, &at->extent);
+            hlc = tally->retired_hlc > hlc ? tally->retired_hlc : hlc;
+        }
+    for (const struct replica_location *at = group->locations; at < end; at++)
+        for (uint32_t part = 0; !at->is_retired && part < replica_catalog_parts(at); part++) {
+            struct bucket_tally *tally = bucket_census_find_part(census, at, part);
+            if (tally != NULL && tally->replaced_hlc < hlc &&
+                memchr(marks + at->extent.first, 1, at->extent.count) != NULL)
+                tally->replaced_hlc = hlc;
+        }
     free(marks);
     return 0;
 }

@@ -22,7 +22,7 @@ enum bucket_fate {
 struct bucket_tally {
     struct replica_id id;
     uint64_t size, index_size, used_bytes;
-    uint64_t covered_bytes; /* bucket_ranges.h */
+    uint64_t covered_sum;   /* bucket_ranges.h */
     uint64_t retired_hlc;   /* 0: it is not retired */
     uint64_t replaced_hlc;  /* the latest retirement of an object that this one may replace; 0: none */
     uint32_t used_n;        /* locations */
@@ -44,8 +44,12 @@ int bucket_census_add(struct bucket_census *census, const struct replica_id *id,
 /* NULL: there is none. */
 struct bucket_tally *bucket_census_find(const struct bucket_census *census, const struct replica_id *id);
 
-/* Whether somebody has deleted the object. tally may be NULL. */
-bool bucket_census_is_missing(const struct bucket_tally *tally);
+/* The same for the object of a location's part. */
+struct bucket_tally *bucket_census_find_part(const struct bucket_census *census,
+                                             const struct replica_location *location, uint32_t part);
+
+/* Whether somebody has deleted an object of the location. */
+bool bucket_census_is_missing(const struct bucket_census *census, const struct replica_location *location);
 
 /* The tally of the group's content; NULL: there is none. */
 struct bucket_tally *bucket_census_find_content(const struct bucket_census *census,

@@ -6,6 +6,8 @@
 
 #define RANGES_MAX (1u << 17) /* One step sorts them. */
 
+#define PACK_INDEX_MIN 4096 /* An object with such an index has about 90 files. */
+
 struct bucket_range {
     struct replica_id object;
     uint64_t offset, end;
@@ -48,6 +50,33 @@ static bool repeats_object(const struct bucket_group *group, const struct replic
     return first != location;
 }
 
+/* The terms of ranges add up to the term of the whole object only if they cover each byte exactly once. With a sum of sizes,
+ * an overlap could hide a gap. */
+static uint64_t term_of(uint64_t offset, uint64_t end)
+{
+    return gossip_mix(end) - gossip_mix(offset);
+}
+
+/* The small files of a pack are too many to be listed. They rarely overlap, and then the pack is repacked needlessly. */
+static int add_part(struct bucket_ranges *ranges, struct bucket_census *census,
+                    const struct bucket_group *group, const struct replica_location *location, uint32_t i)
+{
+    const struct replica_object_range part = replica_catalog_part(location, i);
+    const struct bucket_range range = {part.object, part.offset, (uint64_t)part.offset + part.size};
+    struct bucket_tally *tally = bucket_census_find(census, &part.object);
+    if (tally == NULL)
+        return 0;
+    if (location->extent.content.length < REPLICA_CHUNK_SIZE && location->extent.prefix.n == 0 &&
+        tally->index_size >= PACK_INDEX_MIN) {
+        tally->covered_sum += repeats_object(group, location) ? 0 : term_of(range.offset, range.end);
+        return 0;
+    }
+    if (replica_grow(&ranges->items, ranges->n, &ranges->capacity, sizeof range) != 0)
+        return REPLICA_E_NOMEM;
+    ranges->items[ranges->n++] = range;
+    return 0;
+}
+
 int bucket_ranges_add(struct bucket_ranges *ranges, struct bucket_census *census,
                       const struct bucket_group *group)
 {
@@ -56,31 +85,22 @@ int bucket_ranges_add(struct bucket_ranges *ranges, struct bucket_census *census
         if (ranges->n > RANGES_MAX / 2)
             return REPLICA_E_TOOBIG;
     }
-    for (const struct replica_location *at = group->locations; at < group->locations + group->n; at++) {
-        struct bucket_tally *tally = bucket_census_find(census, &at->object);
-        if (at->extent.is_hole || tally == NULL)
-            continue;
-        if (at->extent.content.length < REPLICA_CHUNK_SIZE) { /* No other content can share its only chunk. */
-            tally->covered_bytes += repeats_object(group, at) ? 0 : at->extent.content.length;
-            continue;
-        }
-        if (replica_grow(&ranges->items, ranges->n, &ranges->capacity, sizeof *ranges->items) != 0)
-            return REPLICA_E_NOMEM;
-        ranges->items[ranges->n++] = (struct bucket_range){
-            at->object, at->extent.offset, at->extent.offset + replica_extent_size(&at->extent)};
-    }
-    return 0;
+    int rv = 0;
+    for (const struct replica_location *at = group->locations; at < group->locations + group->n; at++)
+        for (uint32_t part = 0; rv == 0 && !at->extent.is_hole && part < replica_catalog_parts(at); part++)
+            rv = add_part(ranges, census, group, at, part);
+    return rv;
 }
 
 void bucket_ranges_decide(struct bucket_ranges *ranges, struct bucket_census *census)
 {
     join_ranges(ranges);
     for (size_t i = 0; i < ranges->n; i++)
-        bucket_census_find(census, &ranges->items[i].object)->covered_bytes +=
-            ranges->items[i].end - ranges->items[i].offset;
+        bucket_census_find(census, &ranges->items[i].object)->covered_sum +=
+            term_of(ranges->items[i].offset, ranges->items[i].end);
     REPLICA_SET_EACH (struct bucket_tally, tally, &census->tallies) {
         if (tally->is_listed && tally->fate == BUCKET_FATE_STAYS &&
-            tally->covered_bytes != tally->size - tally->index_size)
+            tally->covered_sum != term_of(tally->index_size, tally->size))
             tally->fate = BUCKET_FATE_REPACK;
     }
 }

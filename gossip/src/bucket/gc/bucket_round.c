@@ -122,9 +122,9 @@ static int unlocate_group(void *context, struct bucket_group *group)
     const struct bucket_tally *content = bucket_census_find_content(&round->census, group);
     for (size_t i = 0; i < group->n; i++) {
         const struct replica_location *location = &group->locations[i];
-        const bool goes =
-            is_deleted(bucket_census_find(&round->census, &location->object)) ||
-            (is_deleted(content) && location->is_retired && location->stamp.hlc < content->retired_hlc);
+        bool goes = is_deleted(content) && location->is_retired && location->stamp.hlc < content->retired_hlc;
+        for (uint32_t part = 0; part < replica_catalog_parts(location); part++)
+            goes = goes || is_deleted(bucket_census_find_part(&round->census, location, part));
         const int rv = goes ? replica_catalog_edit_remove_location(&round->edits, location) : 0;
         if (rv != 0)
             return rv;

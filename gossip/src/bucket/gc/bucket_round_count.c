@@ -100,7 +100,7 @@ static int list_objects(struct bucket_round *round)
 static void note_missing(const struct bucket_round *round, const struct bucket_group *group)
 {
     for (const struct replica_location *at = group->locations; at < group->locations + group->n; at++)
-        if (bucket_census_is_missing(bucket_census_find(&round->census, &at->object)) &&
+        if (bucket_census_is_missing(&round->census, at) &&
             (!at->is_retired || !bucket_usage_is_replaced(group, at)))
             round->volume->needs_repair = true;
 }

@@ -17,25 +17,37 @@ static bool is_leaving(const struct bucket_tally *tally)
                              tally->fate == BUCKET_FATE_AUDIT);
 }
 
+/* The number of parts before the first one whose object is leaving. */
+static uint32_t count_staying(const struct bucket_round *round, const struct replica_location *location)
+{
+    uint32_t n = 0;
+    while (n < replica_catalog_parts(location) &&
+           !is_leaving(bucket_census_find_part(&round->census, location, n)))
+        n++;
+    return n;
+}
+
 /* Whether this shard has to take care of the location, because its object or its content is leaving. */
 static bool is_to_move(const struct bucket_round *round, const struct bucket_group *group,
                        const struct replica_location *location)
 {
-    return is_leaving(bucket_census_find(&round->census, &location->object)) ||
+    return count_staying(round, location) < replica_catalog_parts(location) ||
            (location->is_retired && is_leaving(bucket_census_find_content(&round->census, group)));
 }
 
 /* An object whose data could not be moved is not retired, so that commits can go on using it. */
 static void keep_object(struct bucket_round *round, const struct replica_location *location)
 {
-    struct bucket_tally *tally = bucket_census_find(&round->census, &location->object);
-    if (tally != NULL && tally->fate == BUCKET_FATE_REPACK)
-        tally->fate = BUCKET_FATE_STAYS;
+    for (uint32_t part = 0; part < replica_catalog_parts(location); part++) {
+        struct bucket_tally *tally = bucket_census_find_part(&round->census, location, part);
+        if (tally != NULL && tally->fate == BUCKET_FATE_REPACK)
+            tally->fate = BUCKET_FATE_STAYS;
+    }
 }
 
 static bool is_missing(const struct bucket_round *round, const struct replica_location *location)
 {
-    return bucket_census_is_missing(bucket_census_find(&round->census, &location->object));
+    return bucket_census_is_missing(&round->census, location);
 }
 
 /* Marks the locations that are leaving as retired. *ret_is_affected: there are some, and the content is referenced. A
@@ -57,6 +69,14 @@ static int add_moving(struct bucket_round *round, const struct replica_id *objec
         return REPLICA_E_NOMEM;
     round->moving[round->moving_n++] = (struct replica_location){.extent = extent, .object = *object};
     return 0;
+}
+
+static int move_prefixed(struct bucket_round *round, const struct replica_location *location)
+{
+    const uint32_t staying = count_staying(round, location),
+                   part = staying < location->extent.prefix.n ? staying : location->extent.prefix.n;
+    const struct replica_id object = replica_catalog_part(location, part).object;
+    return add_moving(round, &object, bucket_usage_moved_extent(location, part));
 }
 
 /* Uploading the ids of a chunk's page brings them into this store. *next_page: earlier ones are being uploaded. */
@@ -131,9 +151,12 @@ static int select_group(void *context, struct bucket_group *group)
             keep_object(round, location);
             continue;
         }
-        rv = round->mode == BUCKET_COLLECT_RETIRE_ALL || round->mode == BUCKET_COLLECT_EVACUATE
-                 ? move_unshared(round, location, &next_page)
-                 : add_moving(round, &location->object, location->extent);
+        if (location->extent.prefix.n > 0)
+            rv = move_prefixed(round, location);
+        else
+            rv = round->mode == BUCKET_COLLECT_RETIRE_ALL || round->mode == BUCKET_COLLECT_EVACUATE
+                     ? move_unshared(round, location, &next_page)
+                     : add_moving(round, &location->object, location->extent);
         /* Its verified copy will replace the duplicates that follow. */
         *location = (struct replica_location){.extent = location->extent};
     }
@@ -188,7 +211,8 @@ static int upload_part(struct bucket_round *round, size_t end)
     for (size_t i = round->moving_at; i < end; i++) {
         const struct replica_extent *extent = &round->moving[i].extent;
         if (bucket_upload_add_span(
-                &plan, (struct bucket_span){extent->content, extent->first, extent->count}) != 0) {
+                &plan, (struct bucket_span){extent->content, extent->first, extent->count}) != 0 ||
+            bucket_upload_add_prefix(&plan, &extent->content, &extent->prefix) != 0) {
             bucket_upload_close_plan(&plan);
             return REPLICA_E_NOMEM;
         }

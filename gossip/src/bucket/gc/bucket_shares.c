@@ -26,11 +26,13 @@ static struct bucket_share *find_share(const struct bucket_shares *shares,
 {
     const struct replica_extent *extent = &location->extent;
     *ret_place = (struct replica_id){{0}};
-    if (extent->is_hole || extent->content.length <= REPLICA_CHUNK_SIZE ||
+    if (extent->is_hole || extent->prefix.n > 0 || extent->content.length <= REPLICA_CHUNK_SIZE ||
         replica_extent_piece(extent->content.length, slot).kind != REPLICA_PIECE_CHUNK)
         return NULL;
     *ret_place = location->object;
-    replica_u64_encode(replica_extent_part(extent, slot, 1).offset, ret_place->bytes + 8);
+    /* The last chunks of several versions may begin at the same offset. */
+    const struct replica_extent chunk = replica_extent_part(extent, slot, 1);
+    replica_u64_encode(replica_extent_size(&chunk) << 32 | chunk.offset, ret_place->bytes + 8);
     return replica_set_find(&shares->set, ret_place);
 }
 
@@ -80,7 +82,8 @@ static uint32_t measure_chunk(const struct walk *walk, uint32_t slot)
 static void trace_chunk(struct walk *walk, struct bucket_share *share, uint32_t slot)
 {
     const struct replica_location *home = walk->homes[slot];
-    const uint8_t *id = home == NULL || home->extent.is_hole ? NULL : find_chunk_id(walk, slot);
+    const uint8_t *id =
+        home == NULL || home->extent.is_hole || home->extent.prefix.n > 0 ? NULL : find_chunk_id(walk, slot);
     if (id == NULL)
         return;
     share->object = home->object;

@@ -120,3 +120,16 @@ bool bucket_usage_is_duplicate(const struct bucket_group *group, const struct re
 {
     return is_spanned(group, *location, is_later);
 }
+
+struct replica_extent bucket_usage_moved_extent(const struct replica_location *location, uint32_t part)
+{
+    struct replica_extent extent = location->extent;
+    extent.prefix.n = replica_id_is_zero(&location->claimant) ? part : 0;
+    return extent;
+}
+
+uint64_t bucket_usage_moved_bytes(const struct replica_location *location, uint32_t part)
+{
+    const struct replica_extent extent = bucket_usage_moved_extent(location, part);
+    return replica_extent_size(&extent);
+}

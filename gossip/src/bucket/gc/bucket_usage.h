@@ -38,4 +38,9 @@ bool bucket_usage_is_replaced(const struct bucket_group *group, const struct rep
 /* Whether later locations, retired or not, have all slots of that one. It never permits a deletion. */
 bool bucket_usage_is_duplicate(const struct bucket_group *group, const struct replica_location *location);
 
+/* What has to be uploaded to move a location out of the object of that part. A voter vouches for the new location, so only
+ * verified parts can stay as its prefix. */
+struct replica_extent bucket_usage_moved_extent(const struct replica_location *location, uint32_t part);
+uint64_t bucket_usage_moved_bytes(const struct replica_location *location, uint32_t part);
+
 #endif

@@ -42,7 +42,7 @@ bool bucket_point_is_due(const struct gossip_bucket *bucket, const struct bucket
            !replica_vector_covers(&last->vector, &state->applied) ||
            !replica_vector_covers(&state->applied, &last->vector) || strcmp(last->name, entry->name) != 0 ||
            last->history_ms != entry->history_ms || last->frees_history != entry->frees_history ||
-           last->features != (entry->features & GOSSIP_VOLUME_FEATURES) ||
+           last->features != (entry->features & GOSSIP_POINT_FEATURES) ||
            last->safeguards != entry->safeguards || last->voters_wanted != entry->voters_wanted;
 }
 

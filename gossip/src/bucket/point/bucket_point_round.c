@@ -177,7 +177,7 @@ static int put_point(struct gossip_bucket *bucket, struct point_round *round)
     point->version = entry->version;
     point->voters_wanted = entry->voters_wanted;
     point->features =
-        entry->features & GOSSIP_VOLUME_FEATURES; /* Others concern only this cluster's control log. */
+        entry->features & GOSSIP_POINT_FEATURES; /* Others concern only this cluster's control log. */
     point->created_ms = entry->created_ms;
     point->history_ms = entry->history_ms;
     point->frees_history = entry->frees_history;

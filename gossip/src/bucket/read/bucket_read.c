@@ -3,7 +3,7 @@
  *
  *   waiting for a URL ──▸ ordered ──▸ done
  *          ▴                 │
- *          └──a cached URL is denied */
+ *          └──a cached URL is denied, or a part of a prefix has arrived */
 #include "bucket/read/bucket_read.h"
 
 #include "bucket/bucket_data_key.h"
@@ -67,12 +67,26 @@ void bucket_read_destroy(struct bucket_reader **reader)
     *reader = NULL;
 }
 
+/* NULL: the download has reached its own object. */
+static const struct replica_object_range *part_of(const struct bucket_download *download)
+{
+    return download->extents_n > 0 && download->part < download->extents->prefix.n
+               ? &download->extents->prefix.parts[download->part]
+               : NULL;
+}
+
+static const struct replica_id *object_of(const struct bucket_download *download)
+{
+    const struct replica_object_range *part = part_of(download);
+    return part != NULL ? &part->object : &download->object;
+}
+
 static struct url *find_url(struct bucket_reader *reader, const struct bucket_download *download)
 {
     for (size_t i = 0; i < URLS_MAX; i++) {
         struct url *url = &reader->urls[i];
         if (reader->bucket->time.now_ms < url->until_ms &&
-            replica_id_equal(&url->object, &download->object) &&
+            replica_id_equal(&url->object, object_of(download)) &&
             replica_id_equal(&url->volume, &download->volume))
             return url;
     }
@@ -86,7 +100,7 @@ static int fail(struct bucket_download *download, int code, const char *cause)
     struct gossip_bucket *bucket = download->reader->bucket;
     const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
     char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
-    replica_catalog_object_key(&download->object, key);
+    replica_catalog_object_key(object_of(download), key);
     if (entry == NULL || (strstr(cause, key) != NULL && strstr(cause, entry->bucket.address) != NULL))
         snprintf(reason, sizeof reason, "%s", cause);
     else
@@ -107,20 +121,32 @@ static int report_damage(const struct bucket_download *download, int code)
     for (struct report *report = reader->reports; report < reader->reports + REPORTS_MAX; report++)
         if (bucket->time.now_ms >= report->until_ms)
             slot = report;
-        else if (replica_id_equal(&report->object, &download->object))
+        else if (replica_id_equal(&report->object, object_of(download)))
             return 0;
     const struct bucket_question question = {
         .volume = entry->id, .to = bucket_choose_archiver(bucket, entry), .method = BUCKET_METHOD_SUSPECT};
-    const struct bucket_suspect suspect = {download->object, download->extents[0].content,
+    const struct bucket_suspect suspect = {*object_of(download), download->extents[0].content,
                                            code == REPLICA_E_MISMATCH};
     if (slot == NULL ||
         !control_feature_is_supported(bucket->control, &question.to, GOSSIP_FEATURE_LIFETIMES))
         return 0;
-    *slot = (struct report){download->object, bucket->time.now_ms + bucket->options.archive_ms};
+    *slot = (struct report){*object_of(download), bucket->time.now_ms + bucket->options.archive_ms};
     return BUCKET_ASK(bucket, question, bucket_wire_suspect, &suspect, NULL, NULL);
 }
 
 static int wait_for_url(struct bucket_download *download);
+
+/* After a short part, the chunk does not match its id. */
+static int take_part(struct bucket_download *download, const struct bucket_answer *answer)
+{
+    int rv = replica_buffer_append(&download->prefix, answer->data, answer->size);
+    download->part++;
+    if (rv == 0)
+        rv = bucket_read_start(download->reader, download);
+    if (rv == REPLICA_E_NOTFOUND)
+        return fail(download, rv, "the volume no longer exists");
+    return rv != 0 ? rv : bucket_read_flush(download->reader);
+}
 
 static int on_result(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
@@ -132,6 +158,8 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
         const int rv = wait_for_url(download);
         return rv != 0 ? rv : bucket_read_flush(download->reader);
     }
+    if (answer->code == 0 && part_of(download) != NULL)
+        return take_part(download, answer);
     if (report_damage(download, answer->code) != 0)
         return REPLICA_E_NOMEM;
     return answer->code == 0 ? download->done(bucket, download->context, answer)
@@ -142,20 +170,24 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
 static int send_order(struct bucket_download *download, const struct gossip_volume *entry,
                       const struct url *url)
 {
-    const size_t size = download->extents_n * sizeof *download->extents;
+    const struct replica_object_range *part = part_of(download);
+    const size_t size = part != NULL ? 0 : download->extents_n * sizeof *download->extents;
     char key[REPLICA_CATALOG_KEY_SIZE];
     struct gossip_bucket_order *order;
-    replica_catalog_object_key(&download->object, key);
+    replica_catalog_object_key(object_of(download), key);
     order = bucket_call_new_order(size > 0 ? GOSSIP_BUCKET_FETCH : GOSSIP_BUCKET_GET, entry, key);
     if (order == NULL || (size > 0 && (order->extents = malloc(size)) == NULL)) {
         gossip_bucket_order_destroy(&order);
         return REPLICA_E_NOMEM;
     }
-    if (size > 0)
+    if (size > 0) {
         memcpy(order->extents, download->extents, size);
-    else
-        order->size = download->size;
-    order->extents_n = download->extents_n;
+        order->extents_n = download->extents_n;
+        (void)replica_buffer_append(&order->bytes, download->prefix.data, download->prefix.size);
+    } else {
+        order->offset = part != NULL ? part->offset : 0;
+        order->size = part != NULL ? part->size : download->size;
+    }
     if (url != NULL)
         (void)replica_buffer_append(&order->url, url->text.data, url->text.size);
     return bucket_call_shell(download->reader->bucket, order, on_result, download);
@@ -195,7 +227,7 @@ static int wait_for_url(struct bucket_download *download)
     REPLICA_LIST_EACH (struct batch, batch, &reader->batches, link) {
         if (!replica_id_equal(&batch->volume, &download->volume))
             continue;
-        if (has_object(batch, &download->object)) {
+        if (has_object(batch, object_of(download))) {
             replica_list_append(&reader->waiting, &download->waiting);
             return 0;
         }
@@ -209,7 +241,7 @@ static int wait_for_url(struct bucket_download *download)
         *chosen = (struct batch){.reader = reader, .volume = download->volume};
         replica_list_append(&reader->batches, &chosen->link);
     }
-    chosen->objects[chosen->n++] = download->object;
+    chosen->objects[chosen->n++] = *object_of(download);
     replica_list_append(&reader->waiting, &download->waiting);
     return 0;
 }
@@ -252,7 +284,7 @@ static int resume_waiting(const struct batch *batch, const struct replica_id *ob
     if (signature->code != 0)
         snprintf(cause, sizeof cause, "%.*s", (int)signature->size, (const char *)signature->text);
     REPLICA_LIST_EACH (struct bucket_download, download, &reader->waiting, waiting) {
-        if (replica_id_equal(&download->object, object) &&
+        if (replica_id_equal(object_of(download), object) &&
             replica_id_equal(&download->volume, &batch->volume)) {
             replica_list_remove(&reader->waiting, &download->waiting);
             replica_list_append(&resumed, &download->waiting);

@@ -334,7 +334,7 @@ static int take_point(struct gossip_bucket *bucket, void *context, const struct 
         return adopt_encryption(bucket, recovery, answer->data);
     if (answer->code != 0)
         return fail_call(bucket, recovery, answer);
-    if ((point->features & ~(uint32_t)GOSSIP_VOLUME_FEATURES) != 0)
+    if ((point->features & ~(uint32_t)GOSSIP_POINT_FEATURES) != 0)
         return fail(bucket, recovery, REPLICA_E_VERSION,
                     "the volume in %s uses features of a newer release; upgrade Remora", address);
     objection = find_objection(bucket, recovery, point);

@@ -17,7 +17,7 @@ struct walk {
 static bool is_readable(void *context, const struct replica_location *location)
 {
     const struct walk *walk = context;
-    return !bucket_id_set_has(&walk->drill->missing, &location->object) &&
+    return bucket_id_set_find_object(&walk->drill->missing, location) == NULL &&
            !(walk->is_lost && location->is_retired);
 }
 

@@ -13,9 +13,14 @@ struct asking {
 static int add_object(void *context, const struct replica_location *location)
 {
     struct replica_set *objects = context;
-    if (location->is_retired || location->extent.is_hole || objects->n == OBJECTS_MAX)
+    if (location->is_retired || location->extent.is_hole)
         return 0;
-    return REPLICA_SET_ADD(objects, struct replica_id, &location->object) == NULL ? REPLICA_E_NOMEM : 0;
+    for (uint32_t i = 0; i < replica_catalog_parts(location) && objects->n < OBJECTS_MAX; i++) {
+        const struct replica_id object = replica_catalog_part(location, i).object;
+        if (REPLICA_SET_ADD(objects, struct replica_id, &object) == NULL)
+            return REPLICA_E_NOMEM;
+    }
+    return 0;
 }
 
 int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_volume *volume,

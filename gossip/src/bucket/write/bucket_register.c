@@ -148,6 +148,39 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
 
 /* REGISTER */
 
+/* After a refusal, the writer uploads the data instead. */
+static int on_confirmed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct registration *registration = context;
+    if (answer->code == 0 || answer->code == REPLICA_E_IO)
+        registration->stage = REGISTRATION_READY;
+    else
+        bucket_register_batch_fail(bucket, registration, REPLICA_E_STALE, answer->reason);
+    bucket->update->again = true;
+    return 0;
+}
+
+/* Checks that the bucket still has the objects on which the locations rely, apart from a new one. */
+static int confirm_inherited(struct gossip_bucket *bucket, struct registration *registration)
+{
+    const bool is_new = !replica_id_is_zero(&registration->object.id);
+    struct replica_id objects[BUCKET_REGISTER_INHERITED_MAX];
+    size_t n = 0;
+    _Static_assert(BUCKET_REGISTER_INHERITED_MAX <= BUCKET_CONFIRM_OBJECTS_MAX, "one check is enough");
+    for (size_t i = 0; i < registration->locations_n; i++)
+        for (uint32_t part = 0; part + is_new < replica_catalog_parts(&registration->locations[i]); part++) {
+            if (n == BUCKET_REGISTER_INHERITED_MAX) {
+                bucket_register_batch_fail(bucket, registration, REPLICA_E_INVALID,
+                                           "the locations have too many parts");
+                return 0;
+            }
+            objects[n++] = replica_catalog_part(&registration->locations[i], part).object;
+        }
+    if (is_new && n == 0)
+        return on_confirmed(bucket, registration, &(struct bucket_answer){.reason = ""});
+    return bucket_confirm_check(bucket, registration->volume, objects, n, on_confirmed, registration);
+}
+
 static int on_head(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
@@ -159,9 +192,7 @@ static int on_head(struct gossip_bucket *bucket, void *context, const struct buc
                                    "an uploaded object has the wrong size in the bucket");
         return 0;
     }
-    registration->stage = REGISTRATION_READY;
-    bucket->update->again = true;
-    return 0;
+    return confirm_inherited(bucket, registration);
 }
 
 static int check_size(struct gossip_bucket *bucket, struct registration *registration)
@@ -203,7 +234,7 @@ static int receive_new(struct gossip_bucket *bucket, struct bucket_volume *volum
                        const struct bucket_register *request)
 {
     const struct replica_id claimant =
-        is_from_seat(bucket, volume, from) ? (struct replica_id){{0}} : from->store;
+        is_from_seat(bucket, volume, from) && !request->is_claim ? (struct replica_id){{0}} : from->store;
     struct registration *registration = NULL;
     struct replica_extent *extents = NULL;
     struct replica_object object;
@@ -236,28 +267,6 @@ static struct registration *add_with_locations(struct gossip_bucket *bucket, str
             registration->locations[i].claimant = from->store;
     }
     return registration;
-}
-
-/* After a refusal, the writer uploads the data instead. */
-static int on_confirmed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
-{
-    struct registration *registration = context;
-    if (answer->code == 0 || answer->code == REPLICA_E_IO)
-        registration->stage = REGISTRATION_READY;
-    else
-        bucket_register_batch_fail(bucket, registration, REPLICA_E_STALE, answer->reason);
-    bucket->update->again = true;
-    return 0;
-}
-
-static int confirm_inherited(struct gossip_bucket *bucket, struct registration *registration)
-{
-    struct replica_id objects[BUCKET_REGISTER_INHERITED_MAX];
-    _Static_assert(BUCKET_REGISTER_INHERITED_MAX <= BUCKET_CONFIRM_OBJECTS_MAX, "one check is enough");
-    for (size_t i = 0; i < registration->locations_n; i++)
-        objects[i] = registration->locations[i].object;
-    return bucket_confirm_check(bucket, registration->volume, objects, registration->locations_n,
-                                on_confirmed, registration);
 }
 
 int bucket_register_receive(struct gossip_bucket *bucket, struct bucket_volume *volume,

@@ -6,6 +6,7 @@
 #include "bucket/write/bucket_register.h"
 
 #include "bucket/bucket_job.h"
+#include "bucket/write/bucket_append.h"
 #include "bucket/write/bucket_quota.h"
 #include "gossip/answer.h"
 #include "replica/mutant.h"
@@ -13,7 +14,7 @@
 
 #include <stdlib.h>
 
-#define QUEUED_MAX    (1 << 18) /* locations of all registrations of a volume: about 32 MB */
+#define QUEUED_MAX    (1 << 18) /* locations of all registrations of a volume: about 75 MB */
 #define BATCH_OPS_MAX (BUCKET_REGISTER_LOCATIONS_MAX + 1)
 /* Beyond url_ms: for a PUT that began just before its URL expired, and for the voters' clocks. */
 #define AGE_MARGIN_MS ((uint64_t)5 * 60 * 1000)
@@ -47,6 +48,7 @@ struct batch {
     struct replica_op_list list;
     struct replica_location *locations;
     size_t n, capacity;
+    size_t prefix_parts; /* Their limit keeps the op list within its record. */
 };
 
 /* The queue */
@@ -195,11 +197,28 @@ static bool lies_in(const struct replica_extent *extent, const struct replica_ob
                                extent->offset + replica_extent_size(extent) <= object->size);
 }
 
+static int check_prefix(struct gossip_bucket *bucket, const struct bucket_volume *volume,
+                        const struct replica_prefix *prefix)
+{
+    int rv = prefix->n == 0 || bucket_append_is_enabled(bucket, volume) ? 0 : REPLICA_E_STALE;
+    for (const struct replica_object_range *part = prefix->parts; rv == 0 && part < prefix->parts + prefix->n;
+         part++) {
+        struct replica_object object;
+        rv =
+            bucket_register_batch_find_object(bucket, bucket_replica(bucket, volume), &part->object, &object);
+        if (rv == 0 &&
+            (part->offset < object.index_size || (uint64_t)part->offset + part->size > object.size))
+            rv = REPLICA_E_INVALID;
+    }
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+}
+
 static int add_location(struct batch *batch, const struct replica_location *location)
 {
     if (replica_grow(&batch->locations, batch->n, &batch->capacity, sizeof *location) != 0)
         return REPLICA_E_NOMEM;
     batch->locations[batch->n++] = *location;
+    batch->prefix_parts += location->extent.prefix.n;
     return 0;
 }
 
@@ -297,6 +316,8 @@ static int take(struct gossip_bucket *bucket, struct registration *registration,
     for (size_t i = 0; i < registration->locations_n && rv == 0; i++)
         rv = bucket_quota_check(bucket, &registration->volume->registrar->quota,
                                 bucket_replica(bucket, registration->volume), &registration->locations[i]);
+    for (size_t i = 0; i < registration->locations_n && rv == 0; i++)
+        rv = check_prefix(bucket, registration->volume, &registration->locations[i].extent.prefix);
     if (rv == 0)
         rv = replica_id_is_zero(&registration->object.id) ? take_inherited(bucket, registration, batch)
                                                           : take_new(bucket, registration, batch);
@@ -326,7 +347,10 @@ static int compare_locations(const void *left, const void *right)
                           compare_numbers(a->extent.is_hole, b->extent.is_hole),
                           compare_numbers(a->extent.offset, b->extent.offset),
                           replica_id_compare(&a->object, &b->object),
-                          replica_id_compare(&a->claimant, &b->claimant)};
+                          replica_id_compare(&a->claimant, &b->claimant),
+                          compare_numbers(a->extent.prefix.n, b->extent.prefix.n),
+                          memcmp(a->extent.prefix.parts, b->extent.prefix.parts,
+                                 a->extent.prefix.n * sizeof a->extent.prefix.parts[0])};
     for (size_t i = 0; i < sizeof orders / sizeof orders[0]; i++)
         if (orders[i] != 0)
             return orders[i];
@@ -377,6 +401,7 @@ static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *reg
     REPLICA_LIST_EACH (struct registration, at, &registrar->queue, link) {
         if (rv == 0 && at->stage == REGISTRATION_READY && !is_in_flight(registrar, at))
             rv = batch->list.op_count + batch->n + 1 + at->locations_n > BATCH_OPS_MAX ||
+                         batch->prefix_parts >= BUCKET_REGISTER_INHERITED_MAX ||
                          bucket->update->reads >= GOSSIP_STEP_READS_MAX
                      ? REPLICA_E_AGAIN
                      : take(bucket, at, batch);

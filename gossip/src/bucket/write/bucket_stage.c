@@ -421,8 +421,8 @@ static int begin_item(struct gossip_bucket *bucket, struct stage *stage, struct 
     stage->spans_before = stage->plan.spans_n;
     stage->reused_before = stage->plan.reused_n;
     stage->fetched_chunks = 0;
-    return bucket_stage_plan_begin(bucket, &stage->planner, bucket_replica(bucket, stage->volume),
-                                   find_origin(bucket, stage), &item->content, &item->previous);
+    return bucket_stage_plan_begin(bucket, &stage->planner, stage->volume, find_origin(bucket, stage),
+                                   &item->content, &item->previous);
 }
 
 static int plan_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)

@@ -49,6 +49,10 @@ struct location_list {
 
 /* The planning of one content, which may take several steps. Zero it at first. */
 struct stage_planner {
+    /* The caller may set these two before it begins. */
+    bool ignores_claims; /* All locations that result are verified. */
+    bool is_prefix;      /* The source is known to extend the content. */
+    const struct bucket_volume *volume;
     struct replica_content_id content;
     struct replica_content_id source; /* whose locations may be reused; length 0: none */
     bool is_copy;                     /* The source is the same content in another volume. */
@@ -62,7 +66,7 @@ struct stage_planner {
 replica_catalog_filter_fn bucket_stage_plan_is_trusted;
 /* origin: NULL, or the replica from which the content is copied. Errors: CORRUPT, IO, NOMEM. */
 int bucket_stage_plan_begin(struct gossip_bucket *bucket, struct stage_planner *planner,
-                            struct replica_volume *replica, struct replica_volume *origin,
+                            const struct bucket_volume *volume, struct replica_volume *origin,
                             const struct replica_content_id *content,
                             const struct replica_content_id *previous);
 /* Adds the content's slots to the plan. Errors: AGAIN, ABSENT (fetch chunk *ret_chunk of the source, or give the source up,

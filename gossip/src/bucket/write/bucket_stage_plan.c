@@ -4,12 +4,17 @@
  * in *windows*: first the slots of the ids, then the chunks of each page. */
 #include "bucket/write/bucket_stage.h"
 
+#include "bucket/write/bucket_append.h"
+#include "replica/append.h"
 #include "replica/merkle.h"
+#include "replica/mutant.h"
 
 #include <stdlib.h>
 
 #define WINDOW_SLOTS (REPLICA_PAGE_CHUNKS + 1) /* The largest content has that many slots of ids. */
 #define PAGE_READS   16                        /* what comparing two pages costs */
+
+#define JOINED_CHUNKS 8 /* fill the smallest usual object */
 
 enum slot_state {
     SLOT_NEW,
@@ -51,21 +56,36 @@ static int list_usable(struct gossip_bucket *bucket, struct replica_volume *repl
                                      content, &bucket->update->reads, collect_usable, list);
 }
 
+static void drop_claims(struct location_list *list)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < list->n; i++)
+        if (replica_id_is_zero(&list->items[i].claimant))
+            list->items[kept++] = list->items[i];
+    list->n = kept;
+}
+
 int bucket_stage_plan_begin(struct gossip_bucket *bucket, struct stage_planner *planner,
-                            struct replica_volume *replica, struct replica_volume *origin,
+                            const struct bucket_volume *volume, struct replica_volume *origin,
                             const struct replica_content_id *content,
                             const struct replica_content_id *previous)
 {
+    struct replica_volume *replica = bucket_replica(bucket, volume);
     int rv;
+    planner->volume = volume;
     planner->content = *content;
     planner->is_copy = origin != NULL;
     planner->slot = 0;
     planner->source = planner->is_copy ? *content : *previous;
-    planner->lacks_unchanged =
-        !planner->is_copy && replica_contents_derived_base(bucket->contents, content, &planner->source);
+    planner->lacks_unchanged = !planner->is_copy && !planner->is_prefix &&
+                               replica_contents_derived_base(bucket->contents, content, &planner->source);
     rv = list_usable(bucket, replica, content, &planner->own);
     if (rv == 0)
         rv = list_usable(bucket, planner->is_copy ? origin : replica, &planner->source, &planner->reusable);
+    if (planner->ignores_claims) {
+        drop_claims(&planner->own);
+        drop_claims(&planner->reusable);
+    }
     if (planner->reusable.n == 0)
         planner->source.length = 0;
     else
@@ -99,8 +119,6 @@ static int compare_page(struct gossip_bucket *bucket, struct stage_planner *plan
         if (memcmp(ids->data + at, others->data + at, sizeof zero) == 0 &&
             memcmp(ids->data + at, &zero, sizeof zero) != 0)
             window->states[at / sizeof zero] = SLOT_SHARED;
-    window->source_first = replica_extent_slot(
-        planner->source.length, (struct replica_piece){REPLICA_PIECE_CHUNK, page * REPLICA_PAGE_CHUNKS});
     return 0;
 }
 
@@ -118,7 +136,11 @@ static int open_window(struct gossip_bucket *bucket, struct stage_planner *plann
     *ret_chunk = piece.index;
     if (planner->is_copy || !has_chunks || page >= replica_merkle_pages(planner->source.length))
         return 0;
-    return compare_page(bucket, planner, page, window);
+    window->source_first = replica_extent_slot(planner->source.length, piece);
+    if (!planner->is_prefix)
+        return compare_page(bucket, planner, page, window);
+    memset(window->states, SLOT_SHARED, window->count);
+    return 0;
 }
 
 /* The indexes [*ret_at, *ret_end) of the window that an extent has. first: the extent's slot for index 0. */
@@ -147,6 +169,10 @@ static int reuse(const struct stage_planner *planner, const struct replica_locat
     const enum slot_state state = replica_id_is_zero(&location->claimant) ? SLOT_LOCATED : SLOT_CLAIMED;
     uint32_t at, end;
     int rv = 0;
+    /* The objects of a prefix are not copied, and a short chunk is never a hole. */
+    if ((planner->is_copy && location->extent.prefix.n > 0) ||
+        (planner->is_prefix && location->extent.is_hole))
+        return 0;
     intersect(window, window->source_first, &location->extent, &at, &end);
     for (; at < end && rv == 0; at++) {
         const uint32_t first = at;
@@ -158,15 +184,81 @@ static int reuse(const struct stage_planner *planner, const struct replica_locat
         part.extent = replica_extent_part(&location->extent, window->source_first + first, at - first);
         part.extent.content = planner->content;
         part.extent.first = window->first + first;
+        bucket_append_truncate(&part);
         rv = bucket_upload_add_reused(plan, &part);
     }
     return rv;
+}
+
+/* The location of the source's last chunk on which an append can build; NULL: there is none. Of several claims any may be
+ * false, and what a seat uploads counts as verified. */
+static const struct replica_location *find_last_chunk(const struct gossip_bucket *bucket,
+                                                      const struct stage_planner *planner)
+{
+    const bool is_seat = gossip_control_has_seat(bucket->control, &planner->volume->id, &bucket->self);
+    const struct replica_location *claim = NULL;
+    size_t claims = 0;
+    for (size_t i = 0; i < planner->reusable.n; i++) {
+        const struct replica_location *at = &planner->reusable.items[i];
+        if (at->extent.first + at->extent.count != replica_extent_slots(planner->source.length))
+            continue;
+        if (replica_id_is_zero(&at->claimant) || REPLICA_MUTANT(BUCKET_PREFIX_FROM_CLAIM))
+            return at;
+        claim = at;
+        claims++;
+    }
+    return claims == 1 && !is_seat ? claim : NULL;
+}
+
+/* A chunk that has become full is uploaded whole, so only the end of a file ever takes several requests. */
+static int plan_prefix(struct gossip_bucket *bucket, const struct stage_planner *planner,
+                       struct bucket_plan *plan)
+{
+    const uint64_t before = planner->source.length, length = planner->content.length;
+    if (before % REPLICA_CHUNK_SIZE == 0 || before >= length ||
+        before / REPLICA_CHUNK_SIZE != length / REPLICA_CHUNK_SIZE ||
+        !bucket_append_is_enabled(bucket, planner->volume))
+        return 0;
+    const struct replica_location *found = find_last_chunk(bucket, planner);
+    if (found == NULL || found->extent.is_hole ||
+        !(replica_append_extends(bucket->contents, &planner->content, &planner->source,
+                                 &bucket->update->reads) ||
+          REPLICA_MUTANT(BUCKET_PREFIX_UNCOMPARED)))
+        return 0;
+    struct replica_location last = *found;
+    last.extent = replica_extent_part(&found->extent, replica_extent_slots(before) - 1, 1);
+    const struct replica_prefix prefix = bucket_append_choose_prefix(&last, length - before);
+    plan->has_claimed_prefix |=
+        !replica_id_is_zero(&last.claimant) && !REPLICA_MUTANT(BUCKET_PREFIX_FROM_CLAIM);
+    return bucket_upload_add_prefix(plan, &planner->content, &prefix);
+}
+
+/* A log gets one location for each chunk, and each later version inherits all of them. So an append that completes a run of such
+ * chunks uploads that run again. */
+static void join_chunks(const struct gossip_bucket *bucket, const struct stage_planner *planner,
+                        struct window *window)
+{
+    const uint64_t length = planner->content.length, before = planner->source.length;
+    const uint32_t run = (uint32_t)(before / REPLICA_CHUNK_SIZE / JOINED_CHUNKS * JOINED_CHUNKS);
+    const struct replica_piece piece = {REPLICA_PIECE_CHUNK, run};
+    const uint32_t at = replica_extent_slot(length, piece) - window->first,
+                   first = replica_extent_slot(before, piece);
+    size_t singles = 0;
+    if (length / REPLICA_CHUNK_SIZE < run + JOINED_CHUNKS || at >= window->count)
+        return;
+    for (size_t i = 0; i < planner->reusable.n; i++)
+        singles +=
+            planner->reusable.items[i].extent.first >= first && planner->reusable.items[i].extent.count <= 2;
+    if (singles >= JOINED_CHUNKS - 2 &&
+        replica_contents_state(bucket->contents, &planner->content) >= REPLICA_CONTENTS_FILLED)
+        memset(window->states + at, SLOT_NEW, JOINED_CHUNKS);
 }
 
 static int plan_window(struct gossip_bucket *bucket, struct stage_planner *planner, struct window *window,
                        struct bucket_plan *plan)
 {
     int rv = 0;
+    join_chunks(bucket, planner, window);
     mark_located(bucket, planner, window);
     for (int claims = 0; claims <= 1; claims++) /* Verified locations come first. */
         for (size_t i = 0; i < planner->reusable.n && rv == 0; i++)
@@ -180,6 +272,9 @@ static int plan_window(struct gossip_bucket *bucket, struct stage_planner *plann
     }
     bucket->update->reads += 1 + (window->count + planner->own.n + planner->reusable.n) / 64;
     planner->slot += window->count;
+    if (rv == 0 && planner->slot == replica_extent_slots(planner->content.length) &&
+        window->states[window->count - 1] == SLOT_NEW)
+        rv = plan_prefix(bucket, planner, plan);
     return rv;
 }
 

@@ -47,7 +47,7 @@ static bool continues(const struct replica_location *last, const struct replica_
 {
     const struct replica_extent *a = &last->extent, *b = &next->extent;
     return replica_content_id_equal(&a->content, &b->content) && a->first + a->count == b->first &&
-           a->is_hole == b->is_hole && a->offset + replica_extent_size(a) == b->offset &&
+           a->is_hole == b->is_hole && b->prefix.n == 0 && a->offset + replica_extent_size(a) == b->offset &&
            replica_id_equal(&last->object, &next->object) &&
            replica_id_equal(&last->claimant, &next->claimant);
 }
@@ -64,10 +64,23 @@ int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_loca
     return 0;
 }
 
+int bucket_upload_add_prefix(struct bucket_plan *plan, const struct replica_content_id *content,
+                             const struct replica_prefix *prefix)
+{
+    if (prefix->n == 0)
+        return 0;
+    if (replica_grow(&plan->prefixed, plan->prefixed_n, &plan->prefixed_capacity, sizeof *plan->prefixed) !=
+        0)
+        return REPLICA_E_NOMEM;
+    plan->prefixed[plan->prefixed_n++] = (struct bucket_prefixed){*content, *prefix};
+    return 0;
+}
+
 void bucket_upload_close_plan(struct bucket_plan *plan)
 {
     free(plan->spans);
     free(plan->reused);
+    free(plan->prefixed);
     *plan = (struct bucket_plan){.spans = NULL};
 }
 
@@ -95,6 +108,7 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
     }
     if (!replica_id_is_zero(&plan->origin) && plan->reused_n > 1)
         qsort(plan->reused, plan->reused_n, sizeof *plan->reused, compare_sources);
+    bucket_upload_pack_sort_prefixes(plan);
     upload->volume = volume;
     upload->done = done;
     upload->context = context;
@@ -215,16 +229,19 @@ static bool is_over(struct gossip_bucket *bucket, struct upload *upload)
 
 /* For transfers */
 
+int bucket_upload_again(struct upload *upload, const struct replica_extent *extent)
+{
+    const struct bucket_span span = {extent->content, extent->first, extent->count};
+    upload->packer.left_bytes += bucket_upload_pack_bytes(&span);
+    upload->total_bytes += bucket_upload_pack_bytes(&span) - replica_extent_size(extent);
+    return append_span(&upload->plan, span);
+}
+
 int bucket_upload_instead(struct upload *upload, size_t first, size_t n)
 {
     int rv = 0;
-    for (size_t i = first; i < first + n && rv == 0; i++) {
-        const struct replica_extent *extent = &upload->plan.reused[i].extent;
-        const struct bucket_span span = {extent->content, extent->first, extent->count};
-        upload->packer.left_bytes += bucket_upload_pack_bytes(&span);
-        upload->total_bytes += extent->is_hole ? bucket_upload_pack_bytes(&span) : 0;
-        rv = append_span(&upload->plan, span);
-    }
+    for (size_t i = first; i < first + n && rv == 0; i++)
+        rv = bucket_upload_again(upload, &upload->plan.reused[i].extent);
     return rv;
 }
 
@@ -343,6 +360,16 @@ static int add_copy(struct gossip_bucket *bucket, struct upload *upload)
     return rv;
 }
 
+/* How many of n locations fit into one request. */
+static size_t count_inherited(const struct replica_location *locations, size_t n)
+{
+    size_t fitting = 0, parts = 0;
+    while (fitting < n &&
+           (parts += replica_catalog_parts(&locations[fitting])) <= BUCKET_REGISTER_INHERITED_MAX)
+        fitting++;
+    return fitting;
+}
+
 static int add_transfer(struct gossip_bucket *bucket, struct upload *upload)
 {
     size_t n = upload->plan.reused_n - upload->reused;
@@ -355,7 +382,7 @@ static int add_transfer(struct gossip_bucket *bucket, struct upload *upload)
         return add_new(bucket, upload);
     if (!replica_id_is_zero(&upload->plan.origin))
         return add_copy(bucket, upload);
-    n = n < BUCKET_REGISTER_INHERITED_MAX ? n : BUCKET_REGISTER_INHERITED_MAX;
+    n = count_inherited(&upload->plan.reused[upload->reused], n);
     rv = bucket_upload_transfer_add_reused(bucket, upload, n, NULL);
     upload->reused += n;
     return rv;

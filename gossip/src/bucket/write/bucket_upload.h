@@ -23,6 +23,12 @@ uint64_t bucket_upload_pack_bytes(const struct bucket_span *span);
 /* The callback is not invoked. Does nothing if there is no such upload. */
 void bucket_upload_cancel(struct gossip_bucket *bucket, struct bucket_volume *volume, const void *context);
 
+/* The last chunk of that content begins with bytes that the bucket has. */
+struct bucket_prefixed {
+    struct replica_content_id content;
+    struct replica_prefix prefix;
+};
+
 /* What an upload does. A zeroed struct is an empty plan. */
 struct bucket_plan {
     struct bucket_span *spans;
@@ -31,6 +37,10 @@ struct bucket_plan {
      * origin, whose objects are copied. The slots of those that a voter refuses are uploaded instead. */
     struct replica_location *reused;
     size_t reused_n, reused_capacity;
+    /* These bytes are left out of the spans, unless a voter refuses them. */
+    struct bucket_prefixed *prefixed;
+    size_t prefixed_n, prefixed_capacity;
+    bool has_claimed_prefix;  /* Its new locations are claims, even if this node gets a seat meanwhile. */
     struct replica_id origin; /* the volume from which missing pieces are fetched; zero: this one */
     /* The upload ends before this node has applied its locations. */
     bool is_hasty;
@@ -40,6 +50,8 @@ struct bucket_plan {
 /* Each adds to a plan, or extends the previous entry if the new one continues it. Errors: NOMEM. */
 int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span);
 int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location);
+int bucket_upload_add_prefix(struct bucket_plan *plan, const struct replica_content_id *content,
+                             const struct replica_prefix *prefix);
 void bucket_upload_close_plan(struct bucket_plan *plan);
 /* Uploads all slots of the plan's spans, whatever locations they have already. Pieces that are not in this store are
  * fetched first, one object's worth at a time. After a success, the locations are committed. After a failure, some of

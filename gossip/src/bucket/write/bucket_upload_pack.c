@@ -4,6 +4,7 @@
 #include "replica/merkle.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 /* Objects shrink to this fraction of what is left, so that many connections are busy until the end … */
 #define TAIL_OBJECTS 16
@@ -71,6 +72,30 @@ static struct replica_extent next_extent(const struct bucket_span *span, uint32_
     return extent;
 }
 
+static int compare_prefixed(const void *a, const void *b)
+{
+    return replica_content_id_compare(a, b); /* The content is the first member. */
+}
+
+void bucket_upload_pack_sort_prefixes(struct bucket_plan *plan)
+{
+    if (plan->prefixed_n > 1)
+        qsort(plan->prefixed, plan->prefixed_n, sizeof *plan->prefixed, compare_prefixed);
+}
+
+/* Returns whether the extent has got one. */
+static bool set_prefix(const struct bucket_plan *plan, struct replica_extent *extent)
+{
+    if (plan->prefixed_n == 0 || extent->first + 1 != replica_extent_slots(extent->content.length))
+        return false;
+    const struct bucket_prefixed *found =
+        bsearch(&extent->content, plan->prefixed, plan->prefixed_n, sizeof *found, compare_prefixed);
+    if (found != NULL)
+        extent->prefix = found->prefix;
+    assert(replica_extent_is_sound(extent));
+    return found != NULL;
+}
+
 /* The ids of a content share an object with its first chunk, so that one request can begin to read it. */
 static bool fits(const struct packer *packer, const struct replica_extent *extent, bool is_chunk,
                  bool continues)
@@ -79,6 +104,7 @@ static bool fits(const struct packer *packer, const struct replica_extent *exten
     if (packer->extents_n == 0)
         return true;
     if (packer->bytes + size > REPLICA_OBJECT_DATA_MAX ||
+        packer->prefix_parts + extent->prefix.n > BUCKET_REGISTER_INHERITED_MAX ||
         (!continues && packer->extents_n == BUCKET_REGISTER_LOCATIONS_MAX))
         return false;
     return extent->is_hole || packer->bytes < packer->target_bytes || (is_chunk && packer->ends_with_ids);
@@ -94,6 +120,7 @@ static int append(struct packer *packer, const struct replica_extent *extent, bo
         packer->extents[packer->extents_n++] = *extent;
     }
     packer->bytes += replica_extent_size(extent);
+    packer->prefix_parts += extent->prefix.n;
     packer->taken += extent->count;
     return 0;
 }
@@ -108,7 +135,8 @@ static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const 
     const uint64_t size = replica_extent_size(&extent);
     const bool is_chunk = piece.kind == REPLICA_PIECE_CHUNK;
     const int rv = is_chunk ? is_hole(bucket, packer, &span->content, piece.index, &extent.is_hole) : 0;
-    const bool continues = packer->taken > 0 && packer->extents_n > 0 &&
+    const bool has_prefix = set_prefix(&upload->plan, &extent);
+    const bool continues = !has_prefix && packer->taken > 0 && packer->extents_n > 0 &&
                            packer->extents[packer->extents_n - 1].is_hole == extent.is_hole;
     if (rv != 0) {
         *ret_missing = (struct bucket_span){span->content, extent.first, 1};
@@ -122,8 +150,7 @@ static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const 
         return 1;
     packer->ends_with_ids = !is_chunk;
     packer->left_bytes -= size;
-    if (extent.is_hole)
-        upload->total_bytes -= size;
+    upload->total_bytes -= size - replica_extent_size(&extent);
     return append(packer, &extent, continues);
 }
 

@@ -46,7 +46,8 @@ int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *
     transfer->object.index_size = transfer->index.size;
     packer->extents = NULL;
     packer->extents_n = packer->extents_capacity = 0;
-    packer->bytes = 0;
+    transfer->has_prefixes = packer->prefix_parts > 0;
+    packer->bytes = packer->prefix_parts = 0;
     return transfer->index.failed ? REPLICA_E_NOMEM : 0;
 }
 
@@ -104,6 +105,17 @@ static bool is_transient(const struct transfer *transfer, int code)
             transfer->stage != TRANSFER_FETCHING);
 }
 
+/* A voter has refused the object, probably because a prefix lies in a retired or missing one. */
+static int repeat_without_prefixes(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    int rv = 0;
+    transfer->upload->plan.prefixed_n = 0;
+    for (size_t i = 0; rv == 0 && i < transfer->extents_n; i++)
+        rv = bucket_upload_again(transfer->upload, &transfer->extents[i]);
+    bucket_upload_transfer_remove(bucket, transfer);
+    return rv;
+}
+
 static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
                    const struct bucket_answer *answer)
 {
@@ -116,6 +128,8 @@ static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
         start_over(bucket, transfer, UPLOAD_BUSY_PAUSE_MS);
     } else if (may_retry && (is_busy || is_transient(transfer, code))) {
         schedule(bucket, transfer, transfer->stage, UPLOAD_BUSY_PAUSE_MS);
+    } else if (transfer->has_prefixes && transfer->stage == TRANSFER_REGISTERING && code == REPLICA_E_STALE) {
+        rv = repeat_without_prefixes(bucket, transfer);
     } else if (may_retry && transfer->extents_n > 0 && needs_new_object(transfer, code)) {
         transfer->lacks_derived = transfer->lacks_derived || code == REPLICA_E_ABSENT;
         start_over(bucket, transfer, 0);
@@ -174,6 +188,7 @@ static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transf
                                             .ticket = {transfer->object.id, transfer->nonce},
                                             .index = transfer->index.data,
                                             .index_size = transfer->index.size,
+                                            .is_claim = transfer->upload->plan.has_claimed_prefix,
                                             .inherited = reused_of(transfer)};
     return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_REGISTER), bucket_wire_register, &request,
                       on_registered, transfer);

@@ -14,6 +14,7 @@ struct packer {
     struct replica_extent *extents;
     size_t extents_n, extents_capacity;
     uint64_t bytes, target_bytes; /* of that object's data */
+    size_t prefix_parts;          /* of its extents */
     bool ends_with_ids;
     struct replica_buffer ids; /* of one page of that span's content; empty: none */
     uint32_t page;
@@ -47,6 +48,7 @@ struct transfer {
     struct replica_buffer index;
     size_t checked;     /* extents whose pieces have been looked for */
     size_t fetches;     /* in flight */
+    bool has_prefixes;
     bool has_fetched;   /* It holds space in the store until its PUT ends. */
     bool lacks_derived; /* The shell could not produce a piece of a derived content. */
     uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE], salt[GOSSIP_BUCKET_SALT_SIZE];
@@ -87,6 +89,8 @@ void bucket_upload_fail(struct gossip_bucket *bucket, struct upload *upload, int
 void bucket_upload_note_registering(struct gossip_bucket *bucket, const struct upload *upload);
 /* Adds the slots of these reused locations to the spans. Errors: NOMEM. */
 int bucket_upload_instead(struct upload *upload, size_t first, size_t n);
+/* The same for one extent that has been counted in the total. */
+int bucket_upload_again(struct upload *upload, const struct replica_extent *extent);
 /* Requests the chunks that bring these slots, or as many of them as one request can; *ret_count says how many. */
 int bucket_upload_fetch(struct gossip_bucket *bucket, const struct upload *upload, struct bucket_span span,
                         bucket_done_fn *done, void *context, uint32_t *ret_count);
@@ -95,6 +99,8 @@ bool bucket_upload_is_busy(const struct gossip_bucket *bucket, int code, uint64_
 
 /* bucket_upload_pack.c */
 
+/* Before the first object is packed. */
+void bucket_upload_pack_sort_prefixes(struct bucket_plan *plan);
 /* Continues to fill upload->packer with the extents of the next object, of which there must be one. Errors: AGAIN,
  * ABSENT (the slot *ret_missing has to be fetched first), NOMEM. */
 int bucket_upload_pack(struct gossip_bucket *bucket, struct upload *upload, struct bucket_span *ret_missing);

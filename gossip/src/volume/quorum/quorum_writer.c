@@ -58,6 +58,7 @@ void quorum_writer_free(struct commit *commit)
     replica_buffer_close(&commit->position);
     replica_buffer_close(&commit->ops);
     replica_rewind_completion_close(&commit->completion);
+    replica_buffer_close(&commit->marking.ops);
     replica_buffer_close(&commit->proposal);
     replica_buffer_close(&commit->done.lost);
     replica_buffer_close(&commit->origin_contents);
@@ -163,6 +164,8 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     replica_buffer_close(&commit->position);
     replica_buffer_close(&commit->ops);
     replica_rewind_completion_close(&commit->completion);
+    replica_buffer_close(&commit->marking.ops);
+    commit->marking = (struct commit_marking){.offset = 0};
     replica_buffer_close(&commit->proposal);
     memset(commit->answers, 0, sizeof commit->answers);
     memset(&commit->id, 0, sizeof commit->id);

@@ -88,6 +88,12 @@ struct commit_sequence {
 };
 
 /* One view's commit in flight. */
+struct commit_marking {
+    size_t offset;             /* of the next op in the commit's list */
+    size_t copied;             /* the end of the last op that was marked */
+    struct replica_buffer ops; /* what replaces the list up to there */
+};
+
 struct commit {
     struct replica_id view, volume, id;
     enum commit_role role; /* Unless it is plain, it has one caller without a token, for its timeout. */
@@ -113,6 +119,7 @@ struct commit {
     struct replica_buffer position; /* BUILDING */
     struct replica_buffer ops;
     struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
+    struct commit_marking marking;               /* BUILDING: follows the completion */
     bool listed;                                 /* ops has all */
     bool is_given;                               /* The caller supplied the ops. */
     struct replica_id origin;                    /* with origin_contents, as in struct replica_op_list */
@@ -317,5 +324,9 @@ void quorum_writer_beside_note(struct commit *commit, const struct attached_volu
                                const struct replica_vector *held, struct gossip_update *update);
 /* … and whether one of them is not applied here yet. */
 bool quorum_writer_beside_awaits(const struct commit *commit, const struct attached_volume *attached);
+
+/* quorum_writer_extends.c. Returns AGAIN until all ops have been examined. */
+int quorum_writer_extends_mark(const struct gossip_quorum *quorum, struct commit *commit,
+                               const struct replica_volume *replica, struct gossip_update *update);
 
 #endif

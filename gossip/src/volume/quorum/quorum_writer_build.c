@@ -256,13 +256,15 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
     int rv = 0;
-    if (commit->completion.offset == 0)
+    if (commit->completion.offset == 0 && commit->marking.offset == 0)
         rv = replica_view_commit_ops(view, &commit->position, BUILD_OPS_MAX, &commit->ops, &commit->op_count,
                                      &commit->byte_count);
     update->reads += BUILD_OPS_MAX / 2;
-    if (rv == 0 && attached != NULL && commit->op_count > 0)
+    if (rv == 0 && attached != NULL && commit->op_count > 0 && commit->marking.offset == 0)
         rv = replica_rewind_complete_ops(attached->volume, &commit->completion, &commit->ops,
                                          &commit->op_count);
+    if (rv == 0 && attached != NULL)
+        rv = quorum_writer_extends_mark(quorum, commit, attached->volume, update);
     if (rv != 0 && rv != REPLICA_E_AGAIN)
         return rv;
     if ((commit->ops.size > REPLICA_OPS_SIZE_MAX || commit->parted) &&

@@ -41,7 +41,7 @@ static bool has_content(const struct replica_entry *entry)
 }
 
 /* The snapshot of the view may be older than its own last commit, so the newest applied version is taken. A file of one
- * chunk has no unchanged chunks. */
+ * chunk can reuse only a version that it extends. */
 static int add_op(struct gossip_quorum *quorum, const struct commit *commit, struct bucket_volume *volume,
                   const struct replica_op *op, struct gossip_update *update)
 {
@@ -50,7 +50,7 @@ static int add_op(struct gossip_quorum *quorum, const struct commit *commit, str
     struct replica_version previous;
     int rv = REPLICA_E_NOTFOUND;
     replica_version_init(&previous);
-    if (content->length > REPLICA_CHUNK_SIZE) {
+    if (content->length > REPLICA_CHUNK_SIZE || op->extends) {
         struct replica_volume *replica = attached_volume_find(quorum->table, &commit->volume)->volume;
         rv = replica_map_get(replica_volume_map(replica), &name, replica_volume_state(replica)->applied_seq,
                              &previous);

@@ -127,11 +127,12 @@ int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verif
     assert(at < body->size);
     if (at >= bytes->size) {
         const size_t size = seek_piece(body, at);
-        const int rv = body->piece.size == 0 ? load_piece(body, size, verifies) : 0;
+        const size_t skipped = (size_t)replica_extent_prefix_size(&body->order->extents[body->extent].prefix);
+        const int rv = body->piece.size == 0 ? load_piece(body, skipped + size, verifies) : 0;
         if (rv != 0)
             return rv;
         bytes = &body->piece;
-        at -= body->piece_at;
+        at = skipped + (at - body->piece_at);
     }
     *ret_bytes = bytes->data + at;
     *ret_n = bytes->size - (size_t)at;

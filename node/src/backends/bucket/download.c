@@ -192,6 +192,17 @@ static void store_piece(struct download *download, struct slot_cursor cursor, co
     }
 }
 
+/* The order's bytes stay as they were, in case the range is requested again. */
+static void store_behind_prefix(struct download *download, const void *bytes, size_t n)
+{
+    struct replica_buffer *chunk = &download->task->order->bytes;
+    download->code = replica_buffer_append(chunk, bytes, n);
+    if (download->code != 0)
+        return;
+    store_piece(download, download->next, chunk->data, chunk->size);
+    chunk->size -= n;
+}
+
 /* Moves the cursor past holes and past the end of its extent. False: no slot is left. */
 static bool find_next_slot(struct download *download)
 {
@@ -226,7 +237,10 @@ static int receive_bytes(void *context, uint64_t from, const void *data, size_t 
                 break;
             bytes = piece->data;
         }
-        store_piece(download, download->next, bytes, (size_t)size);
+        if (slot.prefix.n > 0)
+            store_behind_prefix(download, bytes, (size_t)size);
+        else
+            store_piece(download, download->next, bytes, (size_t)size);
         download->next.slot++;
         piece->size = 0;
     }

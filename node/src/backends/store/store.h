@@ -22,7 +22,7 @@
 
 #include <stdatomic.h>
 
-#define NODE_STORE_VERSION      6 /* docs/internals/storage-format.md, "Versions" */
+#define NODE_STORE_VERSION      7 /* docs/internals/storage-format.md, "Versions" */
 #define NODE_STORE_VERSION_MIN  2 /* the first one that was released */
 #define NODE_STORE_CURVE_SIZE   32
 #define NODE_STORE_MESSAGE_HINT "see docs/guides/damage.md, \"A damaged store\""

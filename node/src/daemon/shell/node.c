@@ -284,6 +284,8 @@ static int build(struct node *node, char **ret_message)
         rv = node_scrub_start(node);
     if (rv == 0)
         rv = node_gather_start(node);
+    if (rv == 0)
+        rv = node_fold_start(node);
     return rv != 0 ? rv : start_services(node, NODE_START_MAP, ret_message);
 }
 
@@ -412,6 +414,7 @@ void node_destroy(struct node **node)
     assert(!gone->stepping);
     gone->ending = true;
     node_gather_stop(gone);
+    node_fold_stop(gone);
     node_http_destroy(&gone->metrics); /* the loop runs once more, and it shows what is about to go */
     gone->assembly->end(gone->parts, NODE_END_STEPS);
     if (gone->loop != NULL) {
@@ -434,6 +437,7 @@ void node_destroy(struct node **node)
     if (gone->loop != NULL) {
         node_scrub_close(gone);
         node_gather_close(gone);
+        node_fold_close(gone);
         node_notice_close(gone);
         node_tick_close(gone);
         node_make_space_close(gone);

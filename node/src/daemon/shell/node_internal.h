@@ -13,6 +13,7 @@
  *   node_map.c       syncs of the map
  *   node_damage.c    contents that were found damaged
  *   node_drafts.c    drafts from one life to the next, and their end
+ *   node_fold.c      old versions of growing files share their bytes
  *   node_gather.c    contents whose chunks lie in the files of others are put together
  *   node_join.c      resolving --join names
  *   node_keys.c      the key file and the transport, exchanged while the node runs
@@ -312,6 +313,7 @@ struct node {
     bool healing;
 
     struct node_gather *gather;
+    struct node_fold *fold;
     struct node_wipe *wipe;          /* NULL: none is running */
     struct node_scrub *scrub;        /* NULL: not wanted */
     uint64_t scrubbed_bytes, scrubs; /* since the start */
@@ -455,6 +457,11 @@ void node_damage_look(struct node *node); /* opens the store anew if directories
 void node_damage_close(struct node *node);
 void node_damage_found(void *context, const struct replica_content_id *content,
                        const char *where); /* any thread */
+
+/* node_fold.c */
+int node_fold_start(struct node *node);
+void node_fold_stop(struct node *node); /* before its worker is waited for */
+void node_fold_close(struct node *node);
 
 /* node_gather.c */
 int node_gather_start(struct node *node);

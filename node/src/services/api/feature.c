@@ -3,9 +3,10 @@
 
 #include <string.h>
 
-static const char *const NAMES[] = {"versions", "buckets", "safeguards", "lifetimes"}; /* by bit */
+static const char *const NAMES[] = {"versions", "buckets", "safeguards",
+                                    "lifetimes", [6] = "appends"}; /* by bit */
 #define NAMES_N (sizeof NAMES / sizeof NAMES[0])
-_Static_assert(GOSSIP_FEATURES == (1u << NAMES_N) - 1, "every feature has a name");
+_Static_assert(GOSSIP_FEATURES >> (NAMES_N - 1) == 1, "the newest feature has a name");
 
 static void on_enabled(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)
 {
@@ -40,7 +41,7 @@ void api_feature_pack(struct api_pack *out, uint32_t features)
 {
     api_pack_list(out, "features");
     for (size_t i = 0; i < NAMES_N; i++)
-        if ((features >> i & 1) != 0)
+        if ((features >> i & 1) != 0 && NAMES[i] != NULL)
             api_pack_cstr(out, NULL, NAMES[i]);
     api_pack_end(out);
 }

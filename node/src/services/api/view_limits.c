@@ -23,8 +23,11 @@ static uint64_t measure_change(void)
         .mtime_ns = INT64_MIN,
         .size = REPLICA_CONTENT_SIZE_MAX,
         .blob = {.kind = REPLICA_BLOB_CONTENT, .content = {.length = REPLICA_CONTENT_SIZE_MAX}}};
-    const struct replica_op op = {
-        .target = REPLICA_TARGET_PATH, .path = {"", 0}, .base = {.hlc = UINT64_MAX}, .entry = entry};
+    const struct replica_op op = {.target = REPLICA_TARGET_PATH,
+                                  .path = {"", 0},
+                                  .base = {.hlc = UINT64_MAX},
+                                  .extends = true,
+                                  .entry = entry};
     struct replica_buffer out;
     uint64_t size;
     replica_buffer_init(&out);

@@ -42,7 +42,8 @@ int replica_contents_read_ids(struct replica_contents *contents, const struct re
     if (id->length <= REPLICA_CHUNK_SIZE)
         return replica_buffer_append(ret_ids, id->root, sizeof id->root);
     if (replica_contents_is_derived(contents, id))
-        return contents->ops->derived_page(contents, id, page, ret_ids);
+        return contents->ops->derived_piece(contents, id, (struct replica_piece){REPLICA_PIECE_PAGE, page},
+                                            ret_ids);
     return replica_contents_read_piece(contents, id, (struct replica_piece){REPLICA_PIECE_PAGE, page},
                                        ret_ids);
 }

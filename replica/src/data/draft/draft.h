@@ -258,8 +258,8 @@ int draft_derive_read(struct replica_draft *draft, uint32_t chunk, void *data, s
 bool draft_derived_exists(struct replica_contents *contents, const struct replica_content_id *id);
 bool draft_derived_base(struct replica_contents *contents, const struct replica_content_id *id,
                         struct replica_content_id *ret_base);
-int draft_derived_page(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
-                       struct replica_buffer *ret_ids);
+int draft_derived_piece(struct replica_contents *contents, const struct replica_content_id *id,
+                        struct replica_piece piece, struct replica_buffer *ret_data);
 bool draft_derived_is_full(struct files *files);
 /* Writes the record, and registers the content. ids: of all chunks. Errors: NOSPACE, IO, NOMEM. */
 int draft_derived_add(struct replica_draft *draft, const struct replica_derived *derived,

@@ -308,14 +308,15 @@ int replica_derived_read(struct replica_contents *contents, const struct replica
     return rv == REPLICA_E_NOTFOUND ? REPLICA_E_ABSENT : rv;
 }
 
-int draft_derived_page(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
-                       struct replica_buffer *ret_ids)
+int draft_derived_piece(struct replica_contents *contents, const struct replica_content_id *id,
+                        struct replica_piece piece, struct replica_buffer *ret_data)
 {
-    uint8_t *ids = replica_buffer_reserve(ret_ids, REPLICA_PAGE_CHUNKS * sizeof(struct replica_hash));
-    if (ids == NULL)
+    uint8_t *data = replica_buffer_reserve(ret_data, piece.kind == REPLICA_PIECE_CHUNK
+                                                         ? REPLICA_CHUNK_SIZE
+                                                         : REPLICA_PAGE_CHUNKS * sizeof(struct replica_hash));
+    if (data == NULL)
         return REPLICA_E_NOMEM;
-    return replica_derived_read(contents, id, (struct replica_piece){REPLICA_PIECE_PAGE, page}, ids,
-                                &ret_ids->size);
+    return replica_derived_read(contents, id, piece, data, &ret_data->size);
 }
 
 bool draft_derived_base(struct replica_contents *contents, const struct replica_content_id *id,

@@ -57,7 +57,7 @@ int replica_draft_store_open(struct replica_disk *disk, const struct replica_con
     files->ops = store_ops;
     files->ops.is_derived = draft_derived_exists;
     files->ops.derived_base = draft_derived_base;
-    files->ops.derived_page = draft_derived_page;
+    files->ops.derived_piece = draft_derived_piece;
     files->ops.destroy = destroy;
     files->store.base.ops = &files->ops;
     files->store.on_sync_error = draft_sync_fail_inode;

@@ -219,6 +219,7 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
     atomic_store(&store->capacity, options->capacity);
     pthread_mutex_init(&store->sync_lock, NULL);
     pthread_mutex_init(&store->reclaim_lock, NULL);
+    pthread_mutex_init(&store->fold_lock, NULL);
     pthread_mutex_init(&store->pack_lock, NULL);
     pthread_mutex_init(&store->lock, NULL);
     pthread_cond_init(&store->changed, NULL);
@@ -239,6 +240,7 @@ void store_close(struct store *store)
     pthread_mutex_destroy(&store->lock);
     pthread_mutex_destroy(&store->pack_lock);
     pthread_mutex_destroy(&store->reclaim_lock);
+    pthread_mutex_destroy(&store->fold_lock);
     pthread_mutex_destroy(&store->sync_lock);
 }
 

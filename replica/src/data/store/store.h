@@ -13,6 +13,7 @@
  *   store_evict.c    eviction, removal, and holds
  *   store_read.c     reading; reader.c adds a fast path for whole contents
  *   store_gather.c   reading through, and making whole
+ *   store_fold.c     tail files, which the versions of a growing file share
  *   store_damage.c   what happens to damaged contents
  *   store_wipe.c     destroying the bytes that no map refers to
  *   store_sync.c     durability
@@ -25,9 +26,10 @@
  *   3. Outside packs, chunk i always lies at offset i MiB. Only a file's owner writes to it, and an owner that gives up a
  *      chunk which others still use gives up the file. Nobody else therefore uses the slots of an owner's absent chunks.
  *   4. File numbers are never used twice. An exposed file is never written or punched.
+ *   5. A tail file is the exception to 3: it has no owner, and grows at its end.
  *
  * Bytes are read and written without the lock. A reader then compares the item's epoch, and a writer the item's own file,
- * with what it saw before. Lock order: sync_lock, reclaim_lock, pack_lock, lock. Unless stated otherwise, the functions
+ * with what it saw before. Lock order: fold_lock, sync_lock, reclaim_lock, pack_lock, lock. Unless stated otherwise, the functions
  * below expect the caller to hold `lock`; those that take a `struct replica_contents` are operations, and take it. */
 #ifndef REPLICA_SRC_CONTENTS_STORE_H
 #define REPLICA_SRC_CONTENTS_STORE_H
@@ -129,6 +131,7 @@ struct store_file {
     uint64_t number;
     bool is_exposed; /* It was handed out. */
     bool is_shared;  /* It has records of its users. */
+    bool is_tail;    /* Its users have prefixes of one chunk. `bytes` is the longest that there has been. */
     uint64_t bytes;  /* that maps refer to */
     uint64_t wasted; /* that no map refers to, but that cannot be punched */
 };
@@ -158,6 +161,8 @@ struct store {
     uint64_t missing; /* replica_contents_status */
     uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */
     _Atomic uint64_t capacity, releasing, temporaries;
+    pthread_mutex_t
+        fold_lock; /* Held by a fold, and by a wipe, which would miss what a fold adds to a file. */
     pthread_mutex_t sync_lock, reclaim_lock;
     pthread_mutex_t pack_lock;              /* Held while a pack is appended to or punched. */
     uint64_t pack_size;                     /* by pack_lock */

@@ -94,7 +94,8 @@ static int check_file(void *context, const uint8_t *key, const uint8_t *value, s
         const struct extent *extent = &census->extents[census->at];
         const bool repeats = census->at > 0 && compare_extents(extent - 1, extent) == 0;
         assert(!repeats || file.is_shared);
-        used += repeats ? 0 : extent->bytes;
+        assert(!file.is_tail || extent->bytes <= file.bytes);
+        used += repeats ? 0 : file.is_tail ? file.bytes : extent->bytes;
     }
     assert(file.number < census->store->totals.next_file);
     assert(used == file.bytes + count_unsaved(census->store, file.number));

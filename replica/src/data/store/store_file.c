@@ -13,7 +13,7 @@
 #define FILE_NUMBERS 3
 #define BLOCK_SIZE   4096 /* of the usual file systems */
 
-enum { FILE_EXPOSED = 1, FILE_SHARED = 2 };
+enum { FILE_EXPOSED = 1, FILE_SHARED = 2, FILE_TAIL = 4 };
 
 /* Names */
 
@@ -129,6 +129,7 @@ int store_file_get(struct store *store, uint64_t number, struct store_file *ret_
     *ret_file = (struct store_file){.number = number,
                                     .is_exposed = numbers[0] & FILE_EXPOSED,
                                     .is_shared = numbers[0] & FILE_SHARED,
+                                    .is_tail = numbers[0] & FILE_TAIL,
                                     .bytes = numbers[1],
                                     .wasted = numbers[2]};
     return 0;
@@ -137,7 +138,8 @@ int store_file_get(struct store *store, uint64_t number, struct store_file *ret_
 void store_file_put(struct store *store, const struct store_file *file)
 {
     const struct store_key key = file_key(file->number);
-    const uint64_t flags = (file->is_exposed ? FILE_EXPOSED : 0u) | (file->is_shared ? FILE_SHARED : 0u);
+    const uint64_t flags = (file->is_exposed ? FILE_EXPOSED : 0u) | (file->is_shared ? FILE_SHARED : 0u) |
+                           (file->is_tail ? FILE_TAIL : 0u);
     store_record_put_numbers(store, &key, (uint64_t[]){flags, file->bytes, file->wasted}, FILE_NUMBERS);
 }
 

@@ -289,7 +289,7 @@ static bool release_unused(struct store *store, const struct store_item *item, c
     bool punches;
     for (uint32_t i = 0; i < page->n; i++)
         bytes += store_bit(unused, i) ? chunk_size(item, page, i) : 0;
-    if (bytes >= file->bytes && file->number != store->totals.pack) {
+    if ((bytes >= file->bytes || (file->is_tail && bytes > 0)) && file->number != store->totals.pack) {
         store_file_delete(store, file);
         return false;
     }

@@ -1,7 +1,7 @@
 /* The wipe (replica/contents_wipe.h).
  *
  * An own file has only its owner's bytes. Any other file is a closed pack or has lost its owner, so nothing is written to it
- * any more, and a range that no map refers to stays unused. One snapshot of the records therefore shows the *gaps* of these
+ * while folding is locked out, and a range that no map refers to stays unused. One snapshot of the records therefore shows the *gaps* of these
  * files. Gaps have usually been punched. If one still has data, a copy without the gaps replaces the file under the same
  * name. No map changes, and whoever has the old file open keeps reading it. */
 #include "data/store/store.h"
@@ -284,8 +284,10 @@ int replica_contents_wipe(struct replica_contents *contents, replica_progress *p
                         .context = context,
                         .data = malloc(REPLICA_CHUNK_SIZE)};
     int rv = wipe.data == NULL ? REPLICA_E_NOMEM : store_damage_prune_quarantine(wipe.store);
+    pthread_mutex_lock(&wipe.store->fold_lock);
     if (rv == 0)
         rv = wipe_data_files(&wipe);
+    pthread_mutex_unlock(&wipe.store->fold_lock);
     free(wipe.ranges);
     free(wipe.data);
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;

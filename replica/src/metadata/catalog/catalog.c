@@ -44,6 +44,15 @@ void replica_catalog_object_key(const struct replica_id *object, char ret_key[RE
     replica_id_format(object, ret_key + sizeof REPLICA_CATALOG_DATA - 1);
 }
 
+struct replica_object_range replica_catalog_part(const struct replica_location *location, uint32_t i)
+{
+    const struct replica_extent *extent = &location->extent;
+    if (i < extent->prefix.n)
+        return extent->prefix.parts[i];
+    return (struct replica_object_range){location->object, (uint32_t)extent->offset,
+                                         (uint32_t)replica_extent_size(extent)};
+}
+
 /* Values */
 
 void replica_catalog_code_location(struct replica_codec *c, struct replica_location *location)
@@ -55,6 +64,7 @@ void replica_catalog_code_location(struct replica_codec *c, struct replica_locat
     replica_codec_id(c, &location->object);
     replica_codec_uint(c, &location->extent.offset, UINT32_MAX);
     replica_codec_id(c, &location->claimant);
+    extent_code_prefix(c, &location->extent.prefix);
     replica_codec_require(c, replica_extent_is_sound(&location->extent));
     replica_codec_end_exact(c);
 }
@@ -269,14 +279,17 @@ static int take_location(struct scan *scan, struct replica_path name, const stru
 {
     struct replica_pack_reader reader = value_of(version);
     struct replica_location location;
-    int rv;
+    int rv = 0;
     (void)name;
     if (replica_catalog_read_location(&reader, &location) != 0 ||
         (scan->content != NULL && !replica_content_id_equal(scan->content, &location.extent.content)))
         return 0;
-    rv = look_up_retirement(scan, &location.object, &scan->of_object);
     location.stamp = version->stamp;
-    location.is_retired = !replica_stamp_is_zero(&scan->of_object.stamp);
+    for (uint32_t i = 0; rv == 0 && !location.is_retired && i < replica_catalog_parts(&location); i++) {
+        const struct replica_id object = replica_catalog_part(&location, i).object;
+        rv = look_up_retirement(scan, &object, &scan->of_object);
+        location.is_retired = !replica_stamp_is_zero(&scan->of_object.stamp);
+    }
     if (rv == 0 && replica_extent_slots(location.extent.content.length) > 1) {
         const struct replica_id id = replica_catalog_content_id(&location.extent.content);
         rv = look_up_retirement(scan, &id, &scan->of_content);

@@ -16,6 +16,8 @@
 
 /* The four fields that a location shares with an item of an object's index. */
 void extent_code(struct replica_codec *c, struct replica_extent *extent);
+/* The optional last field of both. */
+void extent_code_prefix(struct replica_codec *c, struct replica_prefix *prefix);
 /* The value of an object's entry. The id is in its name. */
 void catalog_code_object(struct replica_codec *c, struct replica_object *object);
 

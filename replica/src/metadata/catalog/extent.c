@@ -10,7 +10,9 @@
 #include <stdlib.h>
 
 #define MAGIC       "remora object"
-#define VERSION     1
+#define VERSION          1
+#define VERSION_PREFIXES 2 /* Only an index that needs it has this version. */
+#define PART_SIZE        (REPLICA_ID_SIZE + 8)
 #define INDEX_ITEMS 3
 
 static uint32_t root_slots(uint64_t length)
@@ -58,19 +60,40 @@ static uint64_t bytes_before(uint64_t length, uint32_t slot)
     return hashes * REPLICA_HASH_SIZE + replica_min((slot - id_slots_before) * REPLICA_CHUNK_SIZE, length);
 }
 
+uint64_t replica_extent_prefix_size(const struct replica_prefix *prefix)
+{
+    uint64_t size = 0;
+    for (uint32_t i = 0; i < prefix->n; i++)
+        size += prefix->parts[i].size;
+    return size;
+}
+
 uint64_t replica_extent_size(const struct replica_extent *extent)
 {
     const uint64_t length = extent->content.length;
     if (extent->is_hole)
         return 0;
-    return bytes_before(length, extent->first + extent->count) - bytes_before(length, extent->first);
+    return bytes_before(length, extent->first + extent->count) - bytes_before(length, extent->first) -
+           replica_extent_prefix_size(&extent->prefix);
+}
+
+static bool is_prefix_sound(const struct replica_extent *extent)
+{
+    const struct replica_prefix *prefix = &extent->prefix;
+    for (const struct replica_object_range *part = prefix->parts; part < prefix->parts + prefix->n; part++)
+        if (part->size == 0 || replica_id_is_zero(&part->object) ||
+            (uint64_t)part->offset + part->size > REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX)
+            return false;
+    return !extent->is_hole && extent->first + 1 == replica_extent_slots(extent->content.length) &&
+           replica_extent_prefix_size(prefix) < extent->content.length % REPLICA_CHUNK_SIZE;
 }
 
 bool replica_extent_is_sound(const struct replica_extent *extent)
 {
     const uint64_t length = extent->content.length;
     if (length > REPLICA_CONTENT_SIZE_MAX || extent->count == 0 ||
-        (uint64_t)extent->first + extent->count > replica_extent_slots(length))
+        (uint64_t)extent->first + extent->count > replica_extent_slots(length) ||
+        (extent->prefix.n > 0 && !is_prefix_sound(extent)))
         return false;
     if (extent->is_hole)
         return extent->first >= id_slots(length) && extent->offset == 0;
@@ -110,10 +133,42 @@ void extent_code(struct replica_codec *c, struct replica_extent *extent)
     replica_codec_bool(c, &extent->is_hole);
 }
 
+void extent_code_prefix(struct replica_codec *c, struct replica_prefix *prefix)
+{
+    uint8_t packed[REPLICA_PREFIX_PARTS_MAX * PART_SIZE];
+    const uint8_t *bytes = packed;
+    size_t size = 0;
+    if (!replica_codec_has_more(c, prefix->n > 0))
+        return;
+    for (uint32_t i = 0; i < prefix->n; i++, size += PART_SIZE) {
+        memcpy(packed + size, prefix->parts[i].object.bytes, REPLICA_ID_SIZE);
+        replica_u64_encode((uint64_t)prefix->parts[i].offset << 32 | prefix->parts[i].size,
+                           packed + size + REPLICA_ID_SIZE);
+    }
+    replica_codec_bin(c, &bytes, &size, sizeof packed);
+    if (!replica_codec_is_decoding(c) || !replica_codec_require(c, size > 0 && size % PART_SIZE == 0))
+        return;
+    for (prefix->n = 0; prefix->n < size / PART_SIZE; prefix->n++, bytes += PART_SIZE) {
+        const uint64_t range = replica_u64_decode(bytes + REPLICA_ID_SIZE);
+        prefix->parts[prefix->n] =
+            (struct replica_object_range){.offset = (uint32_t)(range >> 32), .size = (uint32_t)range};
+        memcpy(prefix->parts[prefix->n].object.bytes, bytes, REPLICA_ID_SIZE);
+    }
+}
+
+static uint64_t choose_version(const struct replica_extent *extents, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (extents[i].prefix.n > 0)
+            return VERSION_PREFIXES;
+    return VERSION;
+}
+
 static void code_index_item(struct replica_codec *c, struct replica_extent *extent)
 {
     replica_codec_begin(c);
     extent_code(c, extent);
+    extent_code_prefix(c, &extent->prefix);
     replica_codec_end_exact(c);
 }
 
@@ -123,7 +178,7 @@ uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, str
     assert(n <= REPLICA_OBJECT_EXTENTS_MAX);
     replica_pack_array(out, INDEX_ITEMS);
     replica_pack_cstr(out, MAGIC);
-    replica_pack_uint(out, VERSION);
+    replica_pack_uint(out, choose_version(extents, n));
     replica_pack_array(out, n);
     for (size_t i = 0; i < n; i++)
         REPLICA_ENCODE(out, code_index_item, &extents[i]);
@@ -144,7 +199,7 @@ int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_e
     replica_pack_read_uint(&reader, UINT64_MAX, &version);
     if (reader.failed || replica_bytes_compare(magic, magic_n, MAGIC, sizeof MAGIC - 1) != 0)
         return REPLICA_E_MALFORMED;
-    if (version != VERSION)
+    if (version != VERSION && version != VERSION_PREFIXES)
         return REPLICA_E_VERSION;
     if (items != INDEX_ITEMS || replica_pack_read_array(&reader, REPLICA_OBJECT_EXTENTS_MAX, &n) != 0 ||
         n == 0)
@@ -155,7 +210,8 @@ int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_e
     while (read < n && REPLICA_READ(&reader, code_index_item, &extents[read]) == 0 &&
            replica_extent_is_sound(&extents[read]))
         read++;
-    if (read < n || set_offsets(extents, n, reader.offset) - reader.offset > REPLICA_OBJECT_DATA_MAX) {
+    if (read < n || version != choose_version(extents, n) ||
+        set_offsets(extents, n, reader.offset) - reader.offset > REPLICA_OBJECT_DATA_MAX) {
         free(extents);
         return REPLICA_E_MALFORMED;
     }

@@ -2,6 +2,8 @@
  * Prefixes in the map kv:
  *   e volume target-key 00 inverted-seq   a version that won when it was applied
  *   f volume target-key 00 inverted-seq   a version that lost when it was applied
+ *   g volume target-key 00 inverted-seq   the successor of that version extends it
+ *   h volume seq target-key               … since that place, and the store has yet to fold it
  *   x volume target-key                   this target has versions that did not build on each other
  *   j volume commit target-key            … and this commit wrote one of them
  *   r content volume target-key 00 stamp [base]  a version refers to that content; base: of a removed object
@@ -111,6 +113,15 @@ int map_reference_is_kept(const struct replica_map *map, const uint8_t *key, siz
 /* Whether any name has this content now. */
 int map_reference_is_current(const struct replica_map *map, const struct replica_content_id *content,
                              bool *ret_is_current);
+
+/* replica/map_extended.h. The first records that the op extends the version before it, and returns whether it does. The others
+ * take the key of a version's record. */
+bool map_extended_put(const struct replica_map *map, const struct replica_apply *apply,
+                      const struct replica_op *op, const struct replica_version *before,
+                      struct replica_kv_batch *pending);
+int map_extended_is(const struct replica_map *map, const uint8_t *key, size_t n, bool *ret_is);
+void map_extended_forget(const uint8_t *key, size_t n, uint64_t replaced_seq,
+                         struct replica_kv_batch *pending);
 
 /* Whether both are files with the same bytes, whatever else differs. */
 bool map_apply_keeps_bytes(const struct replica_entry *one, const struct replica_entry *other);

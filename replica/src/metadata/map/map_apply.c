@@ -427,7 +427,7 @@ int map_apply_over(const struct replica_map *map, const struct replica_apply *ap
     if (was_live) {
         map_apply_count(totals, &name, &before->stamp, &before->entry, false);
         if ((op->tombstone || !map_apply_keeps_bytes(&before->entry, &op->entry)) &&
-            !replica_tag_is_target(&name))
+            !replica_tag_is_target(&name) && !map_extended_put(map, apply, op, before, pending))
             totals->history_bytes += before->entry.size;
     }
     if (!op->tombstone)

@@ -4,6 +4,7 @@
 #include "metadata/map/map.h"
 
 #include "replica/error.h"
+#include "replica/map_extended.h"
 #include "replica/tag.h"
 
 #include <assert.h>
@@ -15,6 +16,7 @@ struct sweeping {
     struct replica_kv_cursor *inner; /* for lookups */
     struct replica_kv_batch *pending;
     size_t *reads;
+    bool has_extended; /* Otherwise no version needs that lookup. */
 };
 
 /* A directory's tombstone is what its entry is shown by while anything lives below it; an object's, while a
@@ -155,11 +157,22 @@ static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n
                          const struct replica_version *version)
 {
     const bool has_data = !version->tombstone && version->entry.size > 0;
+    bool is_extended = false;
     int rv = 0;
     if (superseded == UINT64_MAX)
         return sweep_newest(sweeping, key, n, version);
+    if (sweeping->has_extended && !is_of_tag(key, n)) {
+        *sweeping->reads += 1;
+        rv = map_extended_is(sweeping->map, key, n, &is_extended);
+    }
+    if (rv != 0)
+        return rv;
+    if (is_extended && (superseded <= sweeping->sweep->contents_seq || superseded <= sweeping->sweep->seq))
+        map_extended_forget(key, n, superseded, sweeping->pending);
     if (superseded > sweeping->sweep->contents_seq)
-        return has_data && !is_of_tag(key, n) ? count_version(sweeping, key, n, superseded, version) : 0;
+        return has_data && !is_extended && !is_of_tag(key, n)
+                   ? count_version(sweeping, key, n, superseded, version)
+                   : 0;
     if (has_data && version->entry.blob.kind == REPLICA_BLOB_CONTENT)
         rv = note_expired(sweeping, key, n, superseded, version);
     return rv != 0 ? rv : forget_superseded(sweeping, key, n, version);
@@ -279,6 +292,7 @@ int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max
     assert(max > 0); /* else no call comes any further */
     if (rv != 0)
         return rv;
+    rv = replica_map_extended_any(map, &sweeping.has_extended);
     while (rv == 0 && sweep->stage < sizeof PREFIXES) {
         char prefix = PREFIXES[sweep->stage];
         rv = prefix == 'x' || prefix == 'j' ? sweep_marks(&sweeping, prefix, &left)

@@ -49,15 +49,18 @@ static void lower_history(struct replica_totals *totals, uint64_t bytes)
     totals->history_bytes -= bytes < totals->history_bytes ? bytes : totals->history_bytes;
 }
 
-/* The size of the history excludes a version whose successor has the same bytes, or whose data was freed. */
+/* The size of the history excludes a version whose successor begins with its bytes, or whose data was freed. */
 static int subtract_history(struct replica_purge_pass *pass, const struct purge_item *item)
 {
     const struct replica_entry *entry = &item->version->entry;
     const struct replica_id bytes = purge_digest_of_bytes(entry);
     bool counts = map_newest_is(&pass->newest, item->key, item->key_n, MAP_NOW) ||
                   !replica_id_equal(&bytes, &pass->last_erased);
-    int rv = 0;
+    bool is_extended = false;
+    int rv = map_extended_is(&pass->volume->map, item->key, item->key_n, &is_extended);
     pass->last_erased = bytes;
+    if (rv != 0 || is_extended)
+        return rv;
     if (counts && entry->blob.kind == REPLICA_BLOB_CONTENT)
         rv = map_reference_is_kept(&pass->volume->map, item->key, item->key_n, item->version, &counts);
     if (counts) {

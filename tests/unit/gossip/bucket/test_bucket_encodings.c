@@ -133,6 +133,9 @@ static void registrations_have_their_reference_encodings(void **state)
         "92019197c428130e4e1274e021c489f39416204b198b7749ba3485420d1c9ef3e0f45e70230f00000000006000000502"
         "c2c41070eb5de66a094659afe9018bcfe56f573fc41000000000000000000000000000000000");
     assert_int_equal(request.inherited.n, 1);
+    EXPECT_CALL(bucket_wire_register, &request,
+                "9500c410804b89a47650e4780ef8018bcfe583f9c410b9eaa6b79f8c2165efa00afe310195bec40100c3");
+    assert_true(request.is_claim);
     assert_int_equal(BUCKET_METHOD_COPY, 4);
     EXPECT_CALL(
         bucket_wire_copy, &copy,

@@ -1,6 +1,8 @@
 /* The map: what users see of it, and history. */
 #include "map_fixture.h"
 
+#include "replica/map_extended.h"
+
 /* Shown rules */
 
 static void an_empty_volume_is_a_directory(void **state)
@@ -422,6 +424,34 @@ static void what_is_put_again_takes_no_history(void **state)
     assert_history(fixture, 2508);
 }
 
+static void extend(struct fixture *fixture, uint8_t commit, uint8_t base, uint64_t size)
+{
+    const struct replica_entry entry = support_content_file(commit, size);
+    struct replica_op op = op_on("log", &entry, base, base);
+    op.extends = true;
+    apply_ops(fixture, commit, commit, &op, 1);
+}
+
+/* The mark counts only if the op replaces its own base with a longer file. */
+static void an_append_takes_no_history(void **state)
+{
+    struct fixture *fixture = *state;
+    struct map_sweep expiry = {.seq = 5, .contents_seq = 5};
+    bool any;
+    put(fixture, 1, 1, "log", support_content_file(1, 1000));
+    extend(fixture, 2, 1, 2000);
+    extend(fixture, 3, 2, 3000);
+    assert_history(fixture, 0);
+    extend(fixture, 4, 2, 4000);
+    extend(fixture, 5, 4, 4000);
+    assert_history(fixture, 7000);
+    assert_int_equal(map_sweep(&fixture->map, &expiry, SIZE_MAX, &(size_t){0}, &fixture->batch), 0);
+    support_apply(fixture->kv, &fixture->batch);
+    assert_int_equal(replica_map_extended_any(&fixture->map, &any), 0);
+    assert_false(any);
+    assert_int_equal(replica_map_extended_take(&fixture->map, UINT64_MAX, 0, NULL, NULL), 0);
+}
+
 static void damage_is_told(void **state)
 {
     struct fixture *fixture = *state;
@@ -458,6 +488,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_lost_is_named_behind_many_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(a_version_is_found_by_its_commit, setup, teardown),
         cmocka_unit_test_setup_teardown(references_are_found_by_content, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_append_takes_no_history, setup, teardown),
         cmocka_unit_test_setup_teardown(what_is_put_again_takes_no_history, setup, teardown),
         cmocka_unit_test_setup_teardown(damage_is_told, setup, teardown),
     };

@@ -51,6 +51,7 @@ static void ops_of_every_kind(void **state)
          "db4b50dfced593bf"},
         {{.tombstone = true, .entry = support_directory(0755)}, "3af3fe03fb2c69d1"},
         {{.tombstone = true, .base = {10, {{11}}}}, "adf817d5f8c893e6"},
+        {{.extends = true, .entry = support_content_file(2, 3000)}, "690f23964d7e05c6"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
@@ -135,6 +136,33 @@ static void descriptions_in_messages_and_buckets(void **state)
     assert_reference(&index, "7595acc29da8cd7d");
 }
 
+/* The largest location fits into an inline file. A prefix leaves at least one byte of a short last chunk. */
+static void locations_with_a_prefix(void **state)
+{
+    struct replica_location location = {
+        .extent = {.content.length = ((uint64_t)1 << 39) + 601, .count = 1, .offset = 1 << 20},
+        .object = {{5}}};
+    struct replica_extent *extent = &location.extent;
+    struct replica_buffer index = {0}, value = {0};
+    (void)state;
+    extent->first = replica_extent_slots(extent->content.length) - 1;
+    for (uint8_t i = 1; i <= REPLICA_PREFIX_PARTS_MAX; i++)
+        extent->prefix.parts[extent->prefix.n++] = (struct replica_object_range){{{i}}, i, 100};
+    assert_int_equal(replica_extent_size(extent), 1);
+    replica_catalog_edit_pack_location(&value, &location);
+    assert_in_range(value.size, 1, REPLICA_INLINE_MAX);
+    replica_buffer_close(&value);
+    ASSERT_ENCODING(replica_catalog_edit_pack_location, replica_catalog_read_location, location,
+                    "2415e969d1d33afe");
+    replica_extent_index_pack(extent, 1, &index);
+    assert_reference(&index, "013038046794c335");
+    extent->content.length--;
+    assert_false(replica_extent_is_sound(extent));
+    extent->content.length++;
+    extent->first--;
+    assert_false(replica_extent_is_sound(extent));
+}
+
 static void assert_records(struct replica_kv *kv, const char *reference)
 {
     struct replica_scan scan = REPLICA_SCAN(kv, "", 0);
@@ -173,6 +201,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ops_of_every_kind),
+        cmocka_unit_test(locations_with_a_prefix),
         cmocka_unit_test(deltas_with_each_optional_field),
         cmocka_unit_test(descriptions_in_messages_and_buckets),
         TEST(the_records_of_a_volume_and_a_view),

@@ -1,0 +1,15 @@
+/* append: recognizing a version of a file that begins with all bytes of an earlier one. Pure. */
+#ifndef REPLICA_APPEND_H
+#define REPLICA_APPEND_H
+
+#include "replica/contents.h"
+
+/* Fewer bytes are stored again, because sharing them would cost a file or a request. */
+#define REPLICA_APPEND_SHARED_MIN 2048
+
+/* Whether `longer` is `shorter` followed by at least one byte. It needs the ids of both, and reads at most one chunk of
+ * `longer`, which may be derived. The result is false if the store lacks any of these. *reads grows with the work. */
+bool replica_append_extends(struct replica_contents *contents, const struct replica_content_id *longer,
+                            const struct replica_content_id *shorter, size_t *reads);
+
+#endif

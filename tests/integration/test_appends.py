@@ -1,0 +1,109 @@
+"""An append costs about what was appended, in the bucket and on the voters."""
+import json
+import os
+import pathlib
+import unittest
+
+import buckets
+import extract_bucket
+import remora
+from bucket_cluster import BucketCluster
+
+MIB = 1 << 20
+STEP, APPENDS = 1000, 12
+PREVIOUS = os.environ.get("REMORA_PREVIOUS")
+# The voters upload the first two from their backlog, and the writer uploads the last one.
+SIZES = {"small": 100_000, "medium": MIB + 500_000, "large": 2 * MIB + 500_000}
+
+
+class Appends(unittest.TestCase):
+    def begin(self, *options: str, voters: int = 1) -> None:
+        self.at = pathlib.Path(self.enterContext(remora.scratch()))
+        self.key = self.at / "key"
+        remora.run("keygen", "--encryption", str(self.key), check=True)
+        self.server = self.enterContext(buckets.Minio())
+        self.cluster = self.enterContext(BucketCluster(voters, ["--bucket-key", str(self.key)], self.server))
+        self.cluster.create("v", *options)
+        self.writer = self.cluster.add_cache("writer", "--bucket-direct-size", "2M")
+        self.files = {name: os.urandom(size) for name, size in SIZES.items()}
+        self.append(self.writer, 2)
+        remora.wait_for("the feature is enabled", lambda: "appends" in self.info(self.writer)["features"])
+
+    def info(self, node: remora.Node) -> dict:
+        return json.loads(node.cli("volume", "info", "v", "--json").stdout)
+
+    def append(self, node: remora.Node, times: int) -> None:
+        for _ in range(times):
+            for name in self.files:
+                self.files[name] += os.urandom(STEP)
+                node.cli("put", "-f", "v", "-", name, input=self.files[name])
+            node.cli("volume", "bucket", "v", "--wait")
+
+    def assert_files(self, node: remora.Node, version: str = "v", without: int = 0) -> None:
+        for name, data in self.files.items():
+            self.assertTrue(node.cli("cat", version, name).stdout == data[:len(data) - without], f"{name} on {node.name}")
+
+    def data_bytes(self) -> int:
+        return sum(self.cluster.objects("v/data/").values())
+
+    def new_node(self, name: str) -> remora.Node:
+        return remora.Node(str(self.at), name, remora.free_ports(1)[0], ["--bucket-key", str(self.key)], self.server.environment())
+
+    def test_encrypted_logs_cost_little_and_can_be_recovered(self) -> None:
+        self.begin("--encrypt")
+        voter, before = self.cluster[1], self.data_bytes()
+        self.append(self.writer, APPENDS - 1)
+        self.writer.cli("tag", "v", "earlier")
+        self.append(self.writer, 1)
+        self.assertLess(self.data_bytes() - before, 3 * APPENDS * STEP * len(SIZES))
+        self.assertEqual(self.info(voter)["history_size"], 0)
+        # The first, the tagged and the current version have their own last chunks, and the others share one.
+        remora.wait_for("the versions are folded", lambda: voter.taken("contents") < 4 * MIB)
+        self.assert_files(voter, "v@earlier", STEP)
+        self.writer.stop()
+        self.assert_files(self.cluster.add_cache("reader"))
+        voter.cli("volume", "verify", "v")
+        voter.stop()
+
+        for key in self.cluster.objects("v/"):
+            (self.at / key).parent.mkdir(parents=True, exist_ok=True)
+            (self.at / key).write_bytes(self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read())
+        extract_bucket.extract(extract_bucket.EncryptedPrefix(self.at / "v", self.key), self.at / "out")
+        self.assertTrue({path.name: path.read_bytes() for path in (self.at / "out").iterdir()} == self.files)
+        heir = self.new_node("heir").start()
+        heir.wait_cluster()
+        heir.cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
+        self.assert_files(heir)
+        self.assert_files(heir, "v@earlier", STEP)
+
+    def test_clone_needs_no_object_of_its_origin(self) -> None:
+        self.begin()
+        self.append(self.writer, 2)
+        self.writer.cli("volume", "clone", "v", "copy", "--bucket", "s3://bucket/copy")
+        self.writer.cli("volume", "bucket", "copy", "--wait")
+        self.writer.stop()
+        for key in self.cluster.objects("v/data/"):
+            self.server.s3.delete_object(Bucket="bucket", Key=key)
+        self.cluster[1].cli("volume", "verify", "copy")
+        self.assert_files(self.cluster.add_cache("reader"), "copy")
+
+    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+    def test_previous_release_reads_and_appends_but_does_not_recover(self) -> None:
+        self.begin(voters=3)
+        self.append(self.writer, 3)
+        self.writer.stop()
+        older, heir = self.cluster.add("older", "--bucket-direct-size", "2M"), self.new_node("heir")
+        older.environment = {"AWS_ENDPOINT_URL": self.server.url}
+        for node in older, heir:
+            node.program = PREVIOUS
+            node.start().wait_cluster()
+        self.assert_files(older)
+        self.append(older, 2)
+        older.stop()
+        self.assert_files(self.cluster.add_cache("reader"))
+        refusal = heir.cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force", check=None)
+        self.assertIn(b"newer release", refusal.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

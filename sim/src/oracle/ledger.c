@@ -164,7 +164,9 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
         seen->dot.actor.epoch < volume->minting; /* whatever the cut has, somebody had stored before */
     if (seen->ops == NULL)
         oracle_mark(world, WORLD_MARK_COMMIT_OF_MANY);
-    if (hash_table_get(&world->oracle->refused, &seen->stamp.commit) != NULL)
+    /* A former sequencer that has missed the cut may mint what its successor has refused. Nobody applies that dot. */
+    if (hash_table_get(&world->oracle->refused, &seen->stamp.commit) != NULL &&
+        !(seen->lost && seen->conditions != NULL))
         world_fail(world, "node %zu stored a commit that had been given up, its drafts thawed", node);
     name_commit(world, node, seen);
     commit_minted(world, node, seen);

@@ -32,6 +32,8 @@ static void add_work(struct drawing *drawing, enum plan_kind kind)
     step.values[FIELD_BYTES] = draw_bytes(drawing);
     step.values[FIELD_FILL] =
         chance(drawing, 10) ? 1 : draw(drawing, 2, 1000000); /* the same bytes, now and then */
+    if (step.values[FIELD_FILL] % 2 == 0)
+        step.values[FIELD_FILL] += PLAN_FILL_SIMILAR;
     if (kind == STEP_VOTERS)
         step.values[FIELD_NODES] = draw_work_voters(drawing);
     plan_add(drawing->plan, &step);

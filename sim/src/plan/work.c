@@ -159,6 +159,8 @@ static void ask_bucket(struct run *run, size_t node, const struct replica_id *id
 
 /* Files */
 
+#define SIMILAR_STRIDE 200 /* bytes between the words in which similar fills differ */
+
 /* Equal fills give equal bytes, also of unequal lengths up to the shorter. */
 static uint8_t *fill(int64_t seed, size_t n)
 {
@@ -166,11 +168,13 @@ static uint8_t *fill(int64_t seed, size_t n)
     struct gossip_random random;
     if (bytes == NULL)
         abort();
-    gossip_random_init(&random, (uint64_t)seed, 0);
+    gossip_random_init(&random, (uint64_t)(seed > PLAN_FILL_SIMILAR ? PLAN_FILL_SIMILAR : seed), 0);
     for (size_t i = 0; i < n; i += sizeof(uint64_t)) {
         const uint64_t word = htole64(gossip_random_next(&random));
         memcpy(bytes + i, &word, sizeof word);
     }
+    for (size_t i = 0; seed > PLAN_FILL_SIMILAR && i < n; i += SIMILAR_STRIDE)
+        memcpy(bytes + i, &(uint32_t){htole32((uint32_t)seed)}, sizeof(uint32_t));
     return bytes;
 }
 

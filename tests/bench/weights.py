@@ -138,7 +138,6 @@ class Fleet:
             for host in self.servers:
                 for path in (self.steps / "step-10").iterdir():
                     command("cmp", path, self.place(host) / "step-10" / path.name)
-        remora.directories.setdefault(str(self.work), [])
         remora.clear(str(self.work))
         for host in self.hosts:
             host.shape(0)

@@ -121,7 +121,7 @@ class Differences(unittest.TestCase):
     def test_a_volume_with_a_bucket(self) -> None:
         self.begin(cluster=BucketCluster(1))
         self.weights = bytearray(self.random.randbytes(24 * MIB))
-        server = self.add("server")
+        server = self.add("server", "--zone", "far")
         for _ in range(3):
             self.publish()
             self.load(server)

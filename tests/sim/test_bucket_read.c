@@ -98,6 +98,44 @@ static void each_zone_downloads_a_file_once(void **state)
     test_bucket_end(&test);
 }
 
+static void put_readers_apart(void *context, size_t node, struct gossip_peer_options *options)
+{
+    test_read_configure(context, node, options);
+    options->self.zone = node < READER ? "east" : "west";
+}
+
+/* Returns what four readers have downloaded from the bucket. */
+static uint64_t deploy(struct test_bucket *test, const uint8_t *bytes, size_t n)
+{
+    const uint64_t before = test_read_downloaded(test, 4);
+    struct world *world = test->three.world;
+    struct replica_content_id id;
+    assert_int_equal(world_edit_put(world, WRITER, &test->three.views[WRITER], "model", bytes, n), 0);
+    assert_int_equal(world_view_commit(world, WRITER, &test->three.views[WRITER]), 0);
+    replica_merkle_content(bytes, n, &id);
+    test_read_reload_readers(test, 4);
+    assert_in_range(test_read_fetch_on_all(test, 4, &id), 0, 2000 /* ms */);
+    return test_read_downloaded(test, 4) - before;
+}
+
+static void another_zone_prefers_only_differences_to_the_bucket(void **state)
+{
+    const size_t n = 16 * MIB;
+    uint8_t *bytes = malloc(n);
+    struct test_bucket test;
+    (void)state;
+    test_read_begin_with(&test, 4, GBIT, put_readers_apart);
+    test_fill(bytes, n, 1);
+    assert_in_range(deploy(&test, bytes, n), n, n + n / 10);
+    for (size_t i = 0; i < n; i += 200)
+        bytes[i]++;
+    assert_in_range(deploy(&test, bytes, n), 0, n / 100);
+    test_fill(bytes, n, 2);
+    assert_in_range(deploy(&test, bytes, n), n / 2, n + n / 10);
+    test_bucket_end(&test);
+    free(bytes);
+}
+
 static void a_cache_group_downloads_each_stripe_at_its_owner(void **state)
 {
     const size_t size = 32 * MIB;
@@ -195,6 +233,7 @@ int main(void)
         cmocka_unit_test(sixteen_readers_download_a_file_once),
         cmocka_unit_test(sequential_readers_download_a_file_once),
         cmocka_unit_test(each_zone_downloads_a_file_once),
+        cmocka_unit_test(another_zone_prefers_only_differences_to_the_bucket),
         cmocka_unit_test(a_cache_group_downloads_each_stripe_at_its_owner),
         cmocka_unit_test(the_writer_serves_its_file_unless_it_is_slow),
         cmocka_unit_test(a_stuck_or_dead_reader_loses_its_ranges),

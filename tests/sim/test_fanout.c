@@ -64,6 +64,22 @@ static void the_same_seed_gives_the_same_run(void **state)
     fanout_result_close(&other);
 }
 
+static void differences_reach_another_zone_faster_than_its_link(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    begin(&options);
+    options.size = 1024 * MIB;
+    options.rate = 12500000000; /* 100 Gbit/s */
+    options.between = 1;
+    options.zones = 2;
+    options.apart = true;
+    options.difference = 15300;
+    const struct fanout_summary summary = run_and_forget(&options);
+    assert_true(summary.last < 0.1);
+    assert_true(summary.zone < 0.025);
+}
+
 /* What has left cannot be taken back: a receiver that asks again elsewhere has it twice. Only nodes of the first versions
  * do that: those that take turns ask for a chunk when it is about to leave. */
 static void links_and_buffers_are_those_of_a_real_network(void **state)
@@ -378,6 +394,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_same_seed_gives_the_same_run),
+        cmocka_unit_test(differences_reach_another_zone_faster_than_its_link),
         cmocka_unit_test(links_and_buffers_are_those_of_a_real_network),
         cmocka_unit_test(a_long_transfer_is_near_the_bound_with_few_messages),
         cmocka_unit_test(older_nodes_take_part),

@@ -288,6 +288,7 @@ struct swarm_large {
     bool has_lost;           /* Chunks were evicted during this fetch. */
     uint32_t lost_n;         /* those of them that others were not told of */
     bool gets_differences;   /* The last chunks that arrived were small differences. */
+    bool has_got_differences, has_got_whole; /* at any time of this fetch */
     bool follows;            /* It waits for the chunks of `leader` (swarm_follow.c). */
     struct replica_content_id leader;
     uint32_t *news; /* chunks that arrived, and that not all were told of */
@@ -353,7 +354,8 @@ struct swarm_upload {
     bool far;           /* … in another zone */
     bool slow;          /* … whose link is slow: others have their turns beside it */
     bool left;          /* in swarm->unheard */
-    bool heard;         /* its receiver was quicker to tell than the shell */
+    bool has_differences; /* It has left as small differences. */
+    bool heard;           /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
     struct replica_id volume;
     struct replica_bases bases; /* They are authorized when the upload starts. */
@@ -386,6 +388,7 @@ struct swarm_pace {
     uint32_t round_trip_ms; /* of the peers, smoothed */
     uint32_t rate;          /* chunks per second, smoothed */
     uint64_t delivered;     /* chunks so far */
+    bool has_differences;   /* The last run consisted of small differences. */
     uint32_t long_left;     /* runs of short contents until no long one counts as being in flight */
 };
 
@@ -396,6 +399,7 @@ struct swarm_sample {
     uint32_t chunks;
     uint64_t took_ms;
     uint64_t delivered; /* the pace's count when the run began */
+    bool has_differences;
 };
 
 /* A reader who comes late, and for whose first chunk the link is kept free (swarm_first.c). */

@@ -11,7 +11,7 @@
 #define SHORT_LENGTH      (16 * REPLICA_CHUNK_SIZE)
 #define SHORT_SEARCHES    32
 #define SHORT_SEARCHES_MS 1000
-#define READS_PER_SEARCH  64
+#define READS_PER_CHUNK   8 /* of a search, roughly */
 #define READS_PER_CHECK   4
 #define GAIN_MAX          1024
 
@@ -32,7 +32,8 @@ static bool may_search(struct gossip_swarm *swarm, const struct replica_content_
 static bool search(struct gossip_swarm *swarm, const struct replica_id *volume,
                    const struct replica_content_id *content, struct replica_bases *ret_bases)
 {
-    swarm->update->reads += READS_PER_SEARCH;
+    swarm->update->reads += replica_min((uint64_t)READS_PER_CHUNK * replica_merkle_chunks(content->length),
+                                        GOSSIP_STEP_READS_MAX);
     return swarm->directory.bases(swarm->directory.context, volume, content, ret_bases);
 }
 
@@ -140,6 +141,11 @@ void swarm_bases_name(struct gossip_swarm *swarm, const struct swarm_holder *hol
                              &(struct gossip_permit){holder->peer->store, fetch->content, *fetch->bases});
 }
 
+bool swarm_bases_are_promising(const struct swarm_fetch *fetch)
+{
+    return fetch->bases != NULL && (fetch->large->has_got_differences || !fetch->large->has_got_whole);
+}
+
 void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                           const struct gossip_swarm_event *event)
 {
@@ -151,6 +157,8 @@ void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (fetch->large == NULL || event->piece.kind != REPLICA_PIECE_CHUNK)
         return;
     fetch->large->gets_differences = gain > 0;
+    fetch->large->has_got_differences |= gain > 0;
+    fetch->large->has_got_whole |= gain == 0 && event->bytes >= REPLICA_CHUNK_SIZE;
     /* It rises and falls like the measured rate. */
     differences->gain =
         gain > differences->gain ? (differences->gain + gain) / 2 : (7 * differences->gain + gain) / 8;

@@ -17,6 +17,8 @@ void swarm_bases_on_suggested(struct gossip_swarm *swarm, const struct swarm_hol
                               const struct replica_bases *suggested);
 /* Adds the bases to an element of an ASK, and permits the holder to use them. */
 void swarm_bases_name(struct gossip_swarm *swarm, const struct swarm_holder *holder, struct swarm_ask *ask);
+/* Whether a large fetch gets differences, or may still turn out to. Peers in any zone are then better sources than a bucket. */
+bool swarm_bases_are_promising(const struct swarm_fetch *fetch);
 /* Chunks have been stored. */
 void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                           const struct gossip_swarm_event *event);

@@ -1,6 +1,8 @@
 /* The states of an import, and the jobs through which it calls the module bucket. swarm_import.h has the overview. */
 #include "transfer/swarm_import_job.h"
 
+#include "transfer/swarm_bases.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -259,6 +261,8 @@ bool swarm_import_begin(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
         swarm_import_small_queue(swarm, fetch);
         return true;
     }
+    if (swarm->update->reads < GOSSIP_STEP_READS_MAX) /* Otherwise the first CONNECT searches. */
+        (void)swarm_bases_seek(swarm, fetch);
     if (fetch->import == NULL && swarm_import_locate(swarm, fetch, 0, &location) &&
         swarm_import_open(swarm, fetch, &location))
         (void)swarm_import_add_writer(swarm, fetch, &location);
@@ -272,7 +276,7 @@ bool swarm_import_add_writer(struct gossip_swarm *swarm, struct swarm_fetch *fet
     struct swarm_holder *holder;
     if (replica_id_is_zero(writer) || replica_id_equal(writer, &swarm->self) ||
         swarm_holder_find(fetch, writer) != NULL || swarm_peer_is_gone(swarm, writer) ||
-        swarm_zone_is_far(swarm, writer))
+        (swarm_zone_is_far(swarm, writer) && (fetch->large == NULL || !swarm_bases_are_promising(fetch))))
         return false;
     holder = swarm_holder_add(swarm, fetch, writer, fetch->volume, SWARM_UNKNOWN);
     return holder != NULL && swarm_holder_usable(swarm, holder) && !swarm_import_bypasses(swarm, holder);

@@ -5,6 +5,8 @@
  * leases whether this node takes them over. */
 #include "transfer/swarm_import_job.h"
 
+#include "transfer/swarm_bases.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -90,9 +92,15 @@ void swarm_import_reconsider(struct gossip_swarm *swarm, struct swarm_fetch *fet
 
 /* Candidates */
 
+static bool is_before_bucket(const struct swarm_holder *holder)
+{
+    return !holder->far || swarm_bases_are_promising(holder->fetch);
+}
+
 static bool is_source(const struct plan *plan, const struct swarm_holder *holder)
 {
-    return plan->reliance != ON_NOBODY && !holder->far && swarm_holder_usable(plan->swarm, holder);
+    return plan->reliance != ON_NOBODY && is_before_bucket(holder) &&
+           swarm_holder_usable(plan->swarm, holder);
 }
 
 static bool is_importer(const struct swarm_holder *holder)
@@ -451,7 +459,7 @@ static bool awaits_maps(const struct gossip_swarm *swarm, const struct swarm_fet
     if (swarm->now_ms >= fetch->import->began_ms + swarm->options.request_ms_min / 2)
         return false;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (!holder->far && !holder->is_lessee && holder->heard_ms == 0 && !holder->peer->dead &&
+        if (is_before_bucket(holder) && !holder->is_lessee && holder->heard_ms == 0 && !holder->peer->dead &&
             (holder->connecting || replica_list_is_linked(&holder->ready)))
             return true;
     return false;
@@ -489,7 +497,8 @@ static uint32_t race_peers(struct plan *plan)
 {
     struct swarm_import *import = plan->fetch->import;
     uint32_t window;
-    if (plan->relied == 0 || __builtin_popcount(plan->relied) > RACED_PEERS_MAX) {
+    if (plan->relied == 0 || plan->fetch->large->has_got_differences ||
+        __builtin_popcount(plan->relied) > RACED_PEERS_MAX) {
         import->relies_ms = 0;
         return 0;
     }

@@ -17,6 +17,8 @@
 #define LONG_SIZE    (512 * REPLICA_CHUNK_SIZE)
 /* Twice the time that one connection needs for a chunk. While connections limit the rate, their number thus doubles. */
 #define CHUNK_MS 4
+/* Differences are limited by cores and not by the link, so this many times as many runs are in flight. */
+#define DIFFERENCE_FACTOR 2
 /* A node takes about this many runs per second at most, so that their messages leave its single threads mostly idle. */
 #define RUNS_PER_S 700
 /* Among several contents, few news share a message, so a run costs more. Short runs are then avoided at a lower rate,
@@ -59,6 +61,7 @@ void swarm_pace_note(struct swarm_pace *pace, const struct swarm_sample *sample)
         pace->long_left = SWARM_PACE_MAX;
     else if (pace->long_left > 0)
         pace->long_left--;
+    pace->has_differences = sample->has_differences;
     pace->delivered += sample->chunks;
     rate = (pace->delivered - sample->delivered) * 1000 / (sample->took_ms + 1);
     pace->rate =
@@ -75,7 +78,8 @@ void swarm_pace_given(struct gossip_swarm *swarm, const struct swarm_upload *upl
                                            .peer = upload->peer,
                                            .chunks = upload->following + 1,
                                            .took_ms = swarm->now_ms - upload->began_ms,
-                                           .delivered = upload->delivered});
+                                           .delivered = upload->delivered,
+                                           .has_differences = upload->has_differences});
 }
 
 /* The path to one peer may be much slower than the node's link, so each peer has a limit of its own. Runs that would
@@ -87,7 +91,8 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
                                         .peer = peer,
                                         .chunks = request->following + 1,
                                         .took_ms = swarm->now_ms - request->asked_ms,
-                                        .delivered = request->delivered};
+                                        .delivered = request->delivered,
+                                        .has_differences = request->holder->fetch->large->gets_differences};
     const uint64_t in_time = sample.chunks * (uint64_t)GOSSIP_RUN_REPORT_MS / (sample.took_ms + 1);
     const uint64_t grown = replica_clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
@@ -97,16 +102,22 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
 
 /* The number of runs */
 
+static uint64_t factor_of(const struct swarm_pace *pace)
+{
+    return pace->has_differences ? DIFFERENCE_FACTOR : 1;
+}
+
 uint32_t swarm_pace_streams(const struct swarm_pace *pace)
 {
-    return (uint32_t)replica_clamp((uint64_t)pace->rate * (CHUNK_MS + pace->round_trip_ms) / 1000, 0,
-                                   SWARM_PACE_MAX);
+    return (uint32_t)replica_clamp(pace->rate * (factor_of(pace) * CHUNK_MS + pace->round_trip_ms) / 1000, 0,
+                                   factor_of(pace) * SWARM_PACE_MAX);
 }
 
 uint32_t swarm_pace_at_once(const struct swarm_pace *pace)
 {
     return (uint32_t)replica_clamp(SWARM_PACE_MIN - 1 + swarm_pace_streams(pace),
-                                   pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN, SWARM_PACE_MAX);
+                                   pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN,
+                                   factor_of(pace) * SWARM_PACE_MAX);
 }
 
 /* The length of runs */
@@ -147,6 +158,8 @@ static uint32_t run_for(const struct gossip_swarm *swarm, const struct swarm_fet
     if (swarm->wanted_chunks > fetch->large->chunks)
         chunks =
             replica_clamp(chunks, replica_clamp(pace->rate / SHARED_RUNS_PER_S, 0, SHARED_RUN), UINT64_MAX);
+    if (fetch->large->gets_differences) /* Messages are a much larger part of their cost. */
+        chunks = replica_max(chunks, pace->rate / SHARED_RUNS_PER_S);
     if (!swarm_fetch_is_wanted_whole(fetch))
         chunks = replica_clamp(chunks, 0,
                                gossip_swarm_window_chunks(swarm->cache_bytes) / swarm_pace_at_once(pace));

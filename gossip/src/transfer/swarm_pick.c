@@ -7,6 +7,8 @@
 
 #include "replica/error.h"
 
+#include "transfer/swarm_bases.h"
+
 #include <assert.h>
 #include <string.h>
 
@@ -96,7 +98,9 @@ static uint64_t useful(const struct gossip_swarm *swarm, const struct swarm_hold
 {
     uint64_t chunks = offered(holder, word);
     if (chunks != 0 && holder->far) /* Each zone reads a bucket itself. */
-        chunks &= swarm_import_is_active(holder->fetch) ? 0 : swarm_zone_imports(holder, word);
+        chunks &= swarm_import_is_active(holder->fetch) && !swarm_bases_are_promising(holder->fetch)
+                      ? 0
+                      : swarm_zone_imports(holder, word);
     if (chunks != 0 && holder->turns && holder->state == SWARM_WHOLE)
         chunks &= ~coming(swarm, holder->fetch, word);
     return chunks;

@@ -484,6 +484,7 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
     if (event->code == 0) {
         swarm->sent_bytes += event->bytes - event->saved_bytes;
         swarm->differences.saved_sent_bytes += event->saved_bytes;
+        upload->has_differences = event->saved_bytes > event->bytes / 2;
         /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
         if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
             pass_place_on(swarm, upload);

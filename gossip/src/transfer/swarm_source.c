@@ -3,6 +3,7 @@
 
 #include "gossip/bucket_order.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "transfer/swarm_bases.h"
 
 #define WRONG_BYTES "sends bytes that do not match their hash"
@@ -122,8 +123,9 @@ static bool pump_peer(struct gossip_swarm *swarm, struct swarm_peer *peer, bool 
             update->again = true;
             return true;
         }
-        --*budget;
+        const size_t reads = update->reads; /* A search for bases counts by its reads. */
         ask_one(swarm, holder, update);
+        *budget = replica_excess(*budget, 1 + update->reads - reads);
     }
     return false;
 }

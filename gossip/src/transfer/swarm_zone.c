@@ -24,6 +24,8 @@
 /* Importers and zones share a content in blocks. Small contents have smaller blocks, so that the shares stay even. */
 #define BLOCK_CHUNKS_MAX 16
 #define BLOCKS_MIN       256
+/* Differences need the longest runs, and uneven shares of them cost little. */
+#define DIFFERENCE_BLOCK_FACTOR (GOSSIP_RUN_MAX / BLOCK_CHUNKS_MAX)
 
 uint64_t swarm_zone_of(const struct gossip_swarm *swarm, const struct replica_id *store)
 {
@@ -232,6 +234,7 @@ static void draw(const struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     uint32_t length = 1; /* of a block, which is shared as a whole so that it can be requested as a run */
     while (length < BLOCK_CHUNKS_MAX && large->chunks / length >= 2 * BLOCKS_MIN)
         length *= 2;
+    length *= large->has_got_differences && length > 1 ? DIFFERENCE_BLOCK_FACTOR : 1;
     for (uint32_t chunk = 0; chunk < REPLICA_PAGE_CHUNKS; chunk++) {
         const uint32_t block = chunk / length;
         uint64_t first = gossip_mix(zone + block);
@@ -306,7 +309,7 @@ void swarm_zone_share(const struct gossip_swarm *swarm, struct swarm_fetch *fetc
 {
     struct swarm_large *large = fetch->large;
     const struct replica_id *other;
-    uint64_t drawn = 1;
+    uint64_t drawn = large->has_got_differences ? 2 : 1;
     decide_who_imports(swarm, fetch);
     if (large->awaits)
         return;

@@ -10,14 +10,16 @@
  * that the simulator charges in the same case. All include the kernel's time.
  *
  * `locked` is the CPU time of pwrite on ext4 with large folios, and `unlocked` the additional time for writing the same file
- * through mappings. With pages of 4 KiB, they are 500 and 560. */
+ * through mappings. With pages of 4 KiB, they are 500 and 560.
+ *
+ * `encode` and `rebuild` are the bulk threads of the trainer and the voter in `tests/bench/weights.sh DIRECTORY safetensors --threads`. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .send = 905,
     .receive = 1458,
     .locked = 350,
     .unlocked = 450,
-    .encode = 800,
-    .rebuild = 1500,
+    .encode = 650,
+    .rebuild = 1400,
     .loop = 42,
     .transport = 106,
 };

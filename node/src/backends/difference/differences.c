@@ -27,6 +27,8 @@
 #define MEASURED_MIN 64
 #define RETRY_EVERY  128 /* While the link is faster, one of so many chunks measures the coder again. */
 
+#define DERIVED_MISSES_MAX 8 /* Each miss of a derived content reads and hashes a chunk in vain. */
+
 /* Keys have no padding. */
 struct chunk_key {
     struct replica_content_id content;
@@ -170,7 +172,7 @@ static size_t run_coder(struct replica_difference_coder *coder, struct replica_c
     size_t n = 0;
     int rv;
     readers.chunk_of = &chunk.content;
-    if (replica_contents_is_derived(contents, &order->content) &&
+    if (match->misses < DERIVED_MISSES_MAX && replica_contents_is_derived(contents, &order->content) &&
         replica_derived_read(contents, &order->content, (struct replica_piece){REPLICA_PIECE_CHUNK, index},
                              bytes, &n) == 0)
         readers.chunk = bytes;

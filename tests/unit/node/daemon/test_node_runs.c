@@ -649,6 +649,77 @@ static void an_undelivered_run_is_resent(void **state)
     assert_int_equal(source.events_n, 2); /* The resend has no event. */
 }
 
+/* Differences */
+
+/* Gives both shells a base of the first two chunks, and returns the order to send these. */
+static struct gossip_upload share_base(bool is_permitted)
+{
+    struct gossip_upload order = {target.store.id, content, piece(REPLICA_PIECE_CHUNK, 0), .following = 1};
+    open_shells(NO_CHUNK);
+    ingest(source.store.contents, data + 8, 2 * MIB);
+    order.bases = (struct replica_bases){1, {ingest(target.store.contents, data + 8, 2 * MIB)}};
+    struct gossip_permit permit = {source.store.id, content, order.bases};
+    node_differences_permit(target.node.differences,
+                            &(struct gossip_update){.permits = &permit, .permits_n = is_permitted});
+    return order;
+}
+
+static size_t encode(struct shell *shell, const struct gossip_upload *order)
+{
+    static uint8_t bytes[MIB];
+    return node_differences_encode(shell->node.differences, shell->store.contents, order, 1, bytes);
+}
+
+static void differences_are_encoded_once_and_forwarded(void **state)
+{
+    struct gossip_upload order = share_base(true);
+    (void)state;
+    node_uploads_begin(&source.node, &order);
+    wait_for_chunks(&target, 2);
+    expect_one_end(2, 0);
+    assert_in_range(source.events[0].saved_bytes, 2 * MIB - 1000, 2 * MIB);
+    assert_true(encode(&source, &order) > 0 && encode(&target, &order) > 0);
+    assert_int_equal(node_differences_encoded(source.node.differences), 2);
+    assert_int_equal(node_differences_encoded(target.node.differences), 0);
+    order.bases.ids[0].root[0]++; /* This receiver may not see the cached difference's base. */
+    assert_int_equal(encode(&target, &order), 0);
+}
+
+static void differences_use_the_data_channel(void **state)
+{
+    target.end.options.handler.on_piece = NULL;
+    differences_are_encoded_once_and_forwarded(state);
+}
+
+static void a_difference_needs_a_permit(void **state)
+{
+    const struct gossip_upload order = share_base(false);
+    const uint64_t deadline = node_now_ms() + DEADLINE_MS;
+    (void)state;
+    node_uploads_begin(&source.node, &order);
+    while (target.events_n < 2 && node_now_ms() < deadline) {
+        run_posts();
+        usleep(500);
+    }
+    assert_int_equal(target.events[1].code, REPLICA_E_STALE);
+    assert_false(replica_contents_has(target.store.contents, &content, order.piece));
+}
+
+static void a_faster_link_gets_whole_chunks_within_its_zone(void **state)
+{
+    struct gossip_upload order = share_base(true);
+    (void)state;
+    node_differences_note_link(source.node.differences, &order.to, 64 /* chunks */, 0 /* us */);
+    for (int i = 0; i <= 65; i++) {
+        order.is_far = i == 65;
+        assert_int_equal(encode(&source, &order) == 0, i == 64);
+        node_differences_forget(source.node.differences, &content, 1);
+    }
+    order.is_far = false;
+    node_differences_note_link(source.node.differences, &order.to, 1 /* chunk */, UINT32_MAX);
+    assert_true(encode(&source, &order) > 0);
+}
+
 #define SHELLS(name) cmocka_unit_test_setup_teardown(name, prepare_shells, close_shells)
 
 int main(void)
@@ -656,6 +727,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SHELLS(a_run_is_reported_once),
         SHELLS(a_run_may_be_plain),
+        SHELLS(differences_are_encoded_once_and_forwarded),
+        SHELLS(differences_use_the_data_channel),
+        SHELLS(a_difference_needs_a_permit),
+        SHELLS(a_faster_link_gets_whole_chunks_within_its_zone),
         SHELLS(a_slow_run_is_reported_in_parts),
         SHELLS(a_run_uses_the_data_channel_with_a_short_queue),
         SHELLS(several_uploads_wait_for_the_data_channel),

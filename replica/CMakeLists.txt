@@ -1,7 +1,7 @@
 # replica is pure: the back ends that touch a disk are libraries of their own.
 file(GLOB_RECURSE REPLICA_SOURCES CONFIGURE_DEPENDS src/*.c)
 file(GLOB REPLICA_LEVELDB_SOURCES CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/io/kv/*leveldb*.c)
-file(GLOB REPLICA_FILES_SOURCES CONFIGURE_DEPENDS src/data/store/*.c src/data/draft/*.c src/data/local/*.c src/data/migrate/*.c src/io/disk/disk_posix*.c
+file(GLOB REPLICA_FILES_SOURCES CONFIGURE_DEPENDS src/data/store/*.c src/data/stream/*.c src/data/draft/*.c src/data/local/*.c src/data/migrate/*.c src/io/disk/disk_posix*.c
      src/view/draft_settle.c src/view/recovery.c)
 list(REMOVE_ITEM REPLICA_SOURCES ${REPLICA_LEVELDB_SOURCES} ${REPLICA_FILES_SOURCES})
 

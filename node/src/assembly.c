@@ -4,6 +4,7 @@
 #include "backends/store/store.h"
 #include "daemon/audit/life.h"
 #include "daemon/revocation/revoker.h"
+#include "fs/files/early.h"
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
 #include "gossip/followers.h"
@@ -20,6 +21,7 @@ struct parts {
     struct node_bench_link *bench_link; /* The first three outlive the transport, whose threads use them. */
     struct node_revoker *revoker;
     struct node_audit *audit;
+    struct node_early *early;
     struct node_files *files;
     struct node_mounts *mounts;
     struct node_overview *overview;
@@ -34,6 +36,7 @@ static void register_services(struct node *node, struct parts *parts)
     node_service_register(node, &NODE_BENCH_LINK_SERVICE, &parts->bench_link);
     node_service_register(node, &NODE_REVOKER_SERVICE, &parts->revoker);
     node_service_register(node, &NODE_AUDIT_SERVICE, &parts->audit);
+    node_service_register(node, &NODE_EARLY_SERVICE, &parts->early);
     node_service_register(node, &NODE_FILES_SERVICE, &parts->files);
     node_service_register(node, &NODE_MOUNTS_SERVICE, &parts->mounts);
     node_service_register(node, &NODE_OVERVIEW_SERVICE, &parts->overview);
@@ -106,7 +109,9 @@ static bool next_following_mount(void *mounts, size_t *cursor, struct followers_
 
 static int start_serving(struct node *node, struct parts *parts, char **ret_message)
 {
-    int rv = node_files_new(node, &parts->files);
+    int rv = node_early_new(node, &parts->early);
+    if (rv == 0)
+        rv = node_files_new(node, &parts->files);
     parts->followers = (struct gossip_followers){.rpc = gossip_peer_rpc(node_get_peer(node)),
                                                  .views = gossip_peer_views(node_get_peer(node)),
                                                  .next_mount = next_following_mount,
@@ -145,6 +150,7 @@ static void end_stage(void *context, enum node_end_stage stage)
     struct parts *parts = context;
     switch (stage) {
     case NODE_END_STEPS:
+        node_early_stop(parts->early);
         node_dashboard_destroy(&parts->dashboard);
         mirror_destroy(&parts->mirror);
         if (parts->api != NULL)
@@ -160,6 +166,7 @@ static void end_stage(void *context, enum node_end_stage stage)
     case NODE_END_REQUESTS:
         node_mounts_destroy(&parts->mounts);
         node_files_destroy(&parts->files);
+        node_early_destroy(&parts->early);
         node_overview_destroy(&parts->overview);
         node_bench_link_destroy(&parts->bench_link);
         node_revoker_destroy(&parts->revoker);

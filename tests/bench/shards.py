@@ -31,14 +31,14 @@ class SwitchMinio(buckets.Minio):
         return [word.replace("127.0.0.1:", ":") for word in command], variables
 
 
-def start_nodes(directory, hosts, server):
+def start_nodes(directory, hosts, server, voters=VOTERS):
     key = os.path.join(directory, "key")
     remora.run("keygen", key, check=True)
-    join = ",".join(f"tcp://{host.address}:{PORT}" for host in hosts[:VOTERS])
+    join = ",".join(f"tcp://{host.address}:{PORT}" for host in hosts[:voters])
     endpoint = server and f"http://{SWITCH}:{server.ports[0]}"
     nodes = []
     for i, host in enumerate(hosts):
-        role = ["--vote", "--expect", str(VOTERS)] if i < VOTERS else []
+        role = ["--vote", "--expect", str(voters)] if i < voters else []
         node = remora.Node(directory, host.name, PORT, ["--key", key, "--join", join, *role])
         if server:
             node.environment = server.environment(endpoint) if role else {"AWS_ENDPOINT_URL": endpoint}

@@ -81,6 +81,7 @@ struct gossip_peer_event {
     const struct gossip_peer_request *request;
     struct replica_id view;
     uint64_t draft;
+    bool has_base; /* SETTLED: as in an OFFER */
     struct replica_blob blob;
     uint64_t size;
     const int64_t *mtime_ns; /* of the draft; NULL: not known */

@@ -25,6 +25,8 @@ enum gossip_peer_request_kind {
      * voters → nothing, at once. In a volume with a bucket, all written contents are offered, and go there instead;
      * `content` is the version that they replace, if any */
     GOSSIP_PEER_OFFER,
+    /* volume, stream, first: the same for a span of a file that is still being written (replica/stream.h) */
+    GOSSIP_PEER_SEND_SPAN,
     /* volume, content, first, count (0: all) → when present: nothing, or for a whole content a struct
      * gossip_progress. Of a content that is larger than
      * contents_limit only ranges of a few chunks, and what was read of it goes first. BUSY: all the space is
@@ -112,6 +114,9 @@ struct gossip_peer_request {
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     bool is_warm; /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
+    uint64_t stream;
+    bool
+        has_base; /* OFFER: the contents travel as differences, so they go to the voters even in a volume with a bucket */
     bool is_write; /* MAKE_SPACE */
     bool dry_run;  /* RELEASE, TAKE_OVER: only reports */
     const struct replica_content_id

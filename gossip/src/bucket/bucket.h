@@ -39,6 +39,7 @@
 struct bucket_volume {
     struct replica_id id;
     struct replica_list uploads; /* from the oldest on */
+    struct replica_list streams; /* likewise */
     struct bucket_stages *stages;
     struct bucket_registrar *registrar;
     struct bucket_reads *reads;

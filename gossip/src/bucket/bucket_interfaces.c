@@ -3,6 +3,7 @@
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
 #include "bucket/write/bucket_conflicts.h"
+#include "bucket/write/bucket_early.h"
 #include "bucket/write/bucket_stage.h"
 #include "volume/replication/attached_volume.h"
 
@@ -78,5 +79,6 @@ const struct quorum_bucket_ops bucket_interfaces_quorum = {
     .stage_end = bucket_stage_end,
     .stage_insist = bucket_stage_insist,
     .stage_note_written = bucket_stage_note_written,
+    .early_add = bucket_early_add,
     .reseed = bucket_backlog_reseed,
 };

@@ -17,6 +17,7 @@
 #include "replica/error.h"
 #include "retention/holdings.h"
 #include "transfer/swarm.h"
+#include "volume/quorum/quorum_early.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -120,6 +121,8 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
 {
     struct gossip_peer *peer = context;
     bool refers = false;
+    if (replica_span_is(content))
+        return quorum_early_serves(&peer->quorum, volume, content);
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
             (retention_reasons_refer(&peer->retention, volume, content, &refers) == 0 && refers));
@@ -315,6 +318,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->swarm->control = peer->control;
     peer->quorum.make_space = make_space_for_quorum;
     peer->quorum.note_lapsed = note_lapsed;
+    peer->quorum.early.swarm = peer->swarm;
+    peer->quorum.early.evict = make_space;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : make_retention(peer, options);

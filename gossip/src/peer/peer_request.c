@@ -7,6 +7,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "volume/local/takeover.h"
+#include "volume/quorum/quorum_early.h"
 
 /* This node may have the records of a version whose data the voters have deleted, so they are asked for their horizon
  * during the reload. If that request is refused, the caller has its answer. */
@@ -116,8 +117,11 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
 {
     const struct gossip_peer_request *request = event->request;
     struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
-    for (size_t i = 0; i < request->offered_n; i++)
+    for (size_t i = 0; i < request->offered_n; i++) {
         retention_usage_write(&peer->retention, &request->volume, &request->offered[i]);
+        if (volume != NULL && request->has_base && bucket_stage_note_base(volume, &request->offered[i]) != 0)
+            return REPLICA_E_NOMEM;
+    }
     if (volume == NULL)
         quorum_offer_send(&peer->quorum, &request->volume, request->offered, request->offered_n, event->time,
                           update);
@@ -230,6 +234,10 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return withdraw(peer, event, update);
     case GOSSIP_PEER_OFFER:
         return offer(peer, event, update);
+    case GOSSIP_PEER_SEND_SPAN:
+        gossip_update_answer(update, event->request->token, 0, NULL, false);
+        return quorum_early_send(&peer->quorum, &event->request->volume, event->request->stream,
+                                 event->request->first, event->time.now_ms, update);
     case GOSSIP_PEER_FETCH:
     case GOSSIP_PEER_WAS_READ:
         return fetch(peer, event, update);

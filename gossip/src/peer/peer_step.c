@@ -9,9 +9,10 @@
  * is dropped with the whole update. */
 #include "peer/peer.h"
 
-#include "bucket/bucket.h"
+#include "bucket/write/bucket_stage.h"
 #include "cluster/control/control.h"
 #include "replica/error.h"
+#include "replica/span.h"
 #include "retention/purge.h"
 #include "volume/quorum/quorum_admission.h"
 #include "volume/replication/activity.h"
@@ -192,10 +193,16 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_BEHIND:
         return to_control(peer, GOSSIP_CONTROL_EVENT_BEHIND, event, NULL, note, update);
     case GOSSIP_NOTE_WANT:
+        if (peer->quorum.early.fetches_n > 0) /* The spans of this content are not needed any more. */
+            update->again = true;
         return to_swarm(peer, GOSSIP_SWARM_EVENT_WANT, event, note, update);
     case GOSSIP_NOTE_UNWANT:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_UNWANT, event, note, update);
     case GOSSIP_NOTE_HAVE:
+        if (replica_span_is(&note->content)) { /* No commit may count it. The next span is due. */
+            update->again = true;
+            return 0;
+        }
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_HAVE, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_HAVE, event, note, update);
     case GOSSIP_NOTE_PIECE:
@@ -411,6 +418,11 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     if (is_content && view != NULL)
         retention_usage_write(&peer->retention, &replica_view_info(view)->options.volume,
                               &event->blob.content);
+    struct bucket_volume *volume = is_content && view != NULL && event->has_base
+                                       ? bucket_find(peer->bucket, &replica_view_info(view)->options.volume)
+                                       : NULL;
+    if (volume != NULL && bucket_stage_note_base(volume, &event->blob.content) != 0)
+        return REPLICA_E_NOMEM;
     if (!is_content ||
         replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||
         replica_contents_is_derived(peer->contents, &event->blob.content))
@@ -422,7 +434,7 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
 static int piece(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK)
+    if (event->code == 0 && event->piece.kind == REPLICA_PIECE_CHUNK && !replica_span_is(&event->content))
         retention_usage_arrive(&peer->retention, &event->content,
                                (struct replica_range){event->piece.index, event->following + 1});
     return to_swarm(peer, GOSSIP_SWARM_EVENT_PIECE, event, NULL, update);

@@ -3,6 +3,7 @@
 #include "retention/purge.h"
 
 #include "transfer/swarm_fetches.h"
+#include "volume/quorum/quorum_early.h"
 
 #define PURGE_STEP_CONTENTS 100     /* Each costs a few reads. */
 #define PURGE_GARBAGE_MAX   1000000 /* 40 MB. With more, the scan pauses until these have been removed. */
@@ -11,8 +12,10 @@
 /* Offers promise nothing, but they keep their contents for minutes after the commit. */
 int retention_purge_contents_forget_offers(const struct purge_step *step)
 {
-    if (replica_purge_state(step->attached->volume)->needs_wipe)
+    if (replica_purge_state(step->attached->volume)->needs_wipe) {
         quorum_offer_forget(step->retention->quorum, &step->job->volume, step->update);
+        return quorum_early_purge(step->retention->quorum, &step->job->volume, step->update);
+    }
     return 0;
 }
 

@@ -91,6 +91,7 @@ enum swarm_message {
 #define SWARM_FEATURE_FETCHES 2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
 #define SWARM_FEATURE_IMPORTS 8u /* the sender reads from the bucket what no peer has: swarm_import.h */
 #define SWARM_FEATURE_SEEKS   16u /* The sender knows no path of the content, and asks for bases. */
+#define SWARM_FEATURE_INHERITED 32  /* CONNECT: the chunks in its bitmap were sent early */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
 #define SWARM_WISHES_MAX 64
@@ -258,6 +259,9 @@ struct swarm_large {
     uint32_t page_low; /* pages below are complete */
     uint32_t ids_low;  /* of pages below the ids of all chunks are here */
     bool root, root_asked;
+    bool
+        is_heir; /* It inherits early data once all its ids are here (replica/span.h), so these come first. */
+    bool has_inherited;
     bool others_named;                  /* a holder has named receivers */
     uint32_t looks;                     /* how often swarm_holder_look_due has looked at it */
     uint64_t *have, *asked;             /* a bit per chunk */
@@ -633,6 +637,8 @@ static inline uint32_t swarm_lead(const struct swarm_large *large)
 /* The end of the pages from which chunks are chosen. It may lie beyond the last page. */
 static inline uint32_t swarm_pages_end(const struct swarm_large *large)
 {
+    if (large->is_heir)
+        return large->pages;
     return large->page_low + SWARM_WINDOW_PAGES + large->scale / 4;
 }
 
@@ -850,6 +856,9 @@ void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_
 /* Whether that receiver is given ids of chunks now. If not, others have them soon, and pass them on. */
 bool swarm_ledger_gives_ids(struct gossip_swarm *swarm, const struct replica_content_id *content,
                             const struct replica_id *store);
+/* Counts the chunks of a receiver's bitmap as given, so that turns name the others. */
+void swarm_ledger_note_inherited(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                                 bool far, const uint8_t *bitmap, size_t n);
 void swarm_ledger_expire(struct gossip_swarm *swarm);
 void swarm_ledger_close_all(struct gossip_swarm *swarm);
 

@@ -39,6 +39,8 @@ static void raise_page_low(struct swarm_fetch *fetch)
     while (fetch->large->ids_low < fetch->large->pages &&
            swarm_bit(fetch->large->pages_have, fetch->large->ids_low))
         fetch->large->ids_low++;
+    if (fetch->large->ids_low == fetch->large->pages)
+        fetch->large->is_heir = false;
     while (fetch->large->page_low < fetch->large->pages && page_is_complete(fetch, fetch->large->page_low))
         fetch->large->page_low++;
 }
@@ -136,7 +138,7 @@ static void answer_filled(const struct swarm_waiter *waiter, struct gossip_updat
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                     struct gossip_update *update)
 {
-    if (replica_contents_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
+    if (replica_contents_transfer_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
         return false;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         answer_filled(waiter, update);
@@ -196,15 +198,27 @@ void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch 
     }
 }
 
+/* With the last ids, any page may have inherited early data. A new CONNECT tells the holders about these chunks. */
+static void find_inherited(struct gossip_swarm *swarm, struct swarm_fetch *fetch, bool is_heir)
+{
+    swarm_arrival_find_shared(swarm, fetch);
+    fetch->large->has_inherited = is_heir;
+    REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
+        holder->connected = holder->connected && !is_heir;
+}
+
 /* The ids of a page's chunks are here, so that others may have them from this node. */
 static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t page,
                      struct gossip_update *update)
 {
     uint32_t before = fetch->large->ids_low;
+    const bool is_heir = fetch->large->is_heir;
     if (swarm_follow_decide(swarm, fetch))
         swarm_arrival_find_shared(swarm, fetch);
     scan_page(swarm, fetch, page);
     raise_page_low(fetch);
+    if (before < fetch->large->pages && fetch->large->ids_low == fetch->large->pages)
+        find_inherited(swarm, fetch, is_heir);
     if (fetch->large->ids_low > before)
         swarm_news_of_ids(swarm, fetch, update);
 }

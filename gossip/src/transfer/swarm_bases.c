@@ -2,6 +2,7 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/span.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static bool may_search(struct gossip_swarm *swarm, const struct replica_content_
         differences->period_end_ms = swarm->now_ms + SHORT_SEARCHES_MS;
         differences->searches = 0;
     }
-    if (swarm->directory.bases == NULL || content->length <= LENGTH_MIN ||
+    if (swarm->directory.bases == NULL || content->length <= LENGTH_MIN || replica_span_is(content) ||
         (content->length < SHORT_LENGTH && differences->searches >= SHORT_SEARCHES))
         return false;
     differences->searches += content->length < SHORT_LENGTH;

@@ -3,6 +3,7 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/span.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -132,6 +133,7 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
     }
     if (fetch->large == NULL)
         return fetch;
+    fetch->large->is_heir = replica_span_is_heir(swarm->contents, content);
     if (swarm->wanted_chunks == 0)
         swarm->job_chunks = 0;
     swarm->wanted_chunks += fetch->large->chunks;
@@ -260,13 +262,13 @@ static int known_at_once(const struct gossip_swarm *swarm, const struct gossip_s
     uint32_t chunks;
     if (event->content.length > REPLICA_CONTENT_SIZE_MAX)
         return REPLICA_E_TOOBIG;
-    if (replica_contents_state(swarm->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
+    if (replica_contents_transfer_state(swarm->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
         return 0;
     chunks = replica_merkle_chunks(event->content.length);
     if (event->kind != GOSSIP_SWARM_EVENT_WANT && event->count > 0 && event->first >= chunks)
         return REPLICA_E_INVALID;
     if (event->kind == GOSSIP_SWARM_EVENT_WAS_READ &&
-        replica_contents_state(swarm->contents, &event->content) != REPLICA_CONTENTS_PARTIAL)
+        replica_contents_transfer_state(swarm->contents, &event->content) != REPLICA_CONTENTS_PARTIAL)
         return 0; /* it has gone since */
     return 1;
 }
@@ -308,7 +310,7 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (holder != NULL && volume == fetch->volume) /* The source is a writer or a voter. */
         holder->may_read = true;
     if (made && fetch->large != NULL &&
-        replica_contents_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
+        replica_contents_transfer_state(swarm->contents, &fetch->content) == REPLICA_CONTENTS_PARTIAL) {
         swarm_arrival_scan(swarm, fetch);
     } else if (has_lost_chunk(swarm, fetch, event)) {
         swarm_arrival_restart(swarm, fetch, update);

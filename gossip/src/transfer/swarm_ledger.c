@@ -92,7 +92,7 @@ static void renew(struct gossip_swarm *swarm, struct swarm_ledger *ledger)
 /* Whether a later reader of the content could still be referred to a receiver. */
 static bool is_useful(const struct gossip_swarm *swarm, const struct swarm_ledger *ledger)
 {
-    if (replica_contents_state(swarm->contents, &ledger->content) == REPLICA_CONTENTS_ABSENT)
+    if (replica_contents_transfer_state(swarm->contents, &ledger->content) == REPLICA_CONTENTS_ABSENT)
         return false;
     for (size_t i = 0; i < ledger->n; i++)
         if (swarm_holder_is_alive(swarm, &ledger->stores[i]))
@@ -204,6 +204,28 @@ void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_
         round->low = first;
 }
 
+static bool allocate_round(struct round *round, uint32_t chunks)
+{
+    if (round->given == NULL &&
+        (round->given = calloc(2 * swarm_bit_words(chunks), sizeof(uint64_t))) != NULL)
+        round->asked = round->given + swarm_bit_words(chunks);
+    return round->given != NULL;
+}
+
+void swarm_ledger_note_inherited(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                                 bool far, const uint8_t *bitmap, size_t n)
+{
+    struct swarm_ledger *ledger = find_ledger(swarm, content);
+    const uint32_t chunks = replica_merkle_chunks(content->length);
+    struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
+    if (round == NULL || round->repeats || !allocate_round(round, chunks))
+        return;
+    for (size_t i = 0; i < n && 8 * i < chunks; i++) {
+        round->asked[i / 8] |= (uint64_t)bitmap[i] << i % 8 * 8;
+        round->given[i / 8] |= round->asked[i / 8];
+    }
+}
+
 /* Finds the first chunk that was not given. */
 static bool seek(struct round *round, uint32_t chunks)
 {
@@ -252,10 +274,7 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
     struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
     assert(runs > 0);
     *ret_first = 0;
-    if (round != NULL && round->given == NULL &&
-        (round->given = calloc(2 * swarm_bit_words(chunks), sizeof(uint64_t))) != NULL)
-        round->asked = round->given + swarm_bit_words(chunks);
-    if (round == NULL || round->given == NULL)
+    if (round == NULL || !allocate_round(round, chunks))
         return run; /* not remembered: any will do */
     if (!seek(round, chunks) && !begin_round(swarm, ledger, far))
         return 0;

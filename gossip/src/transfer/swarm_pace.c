@@ -10,6 +10,7 @@
 #include "transfer/swarm.h"
 
 #include "replica/number.h"
+#include "replica/span.h"
 
 /* Six keep a real link some 5 % fuller than four, but the beginning takes about ten chunks' time longer,
  * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
@@ -57,7 +58,7 @@ void swarm_pace_note(struct swarm_pace *pace, const struct swarm_sample *sample)
     const uint32_t round_trip_ms = (uint32_t)replica_clamp(
         sample->peer->round_trip_ms, 0, replica_clamp(sample->took_ms, 0, ROUND_TRIP_MS_MAX));
     uint64_t rate;
-    if (sample->content->length >= LONG_SIZE)
+    if (sample->content->length >= LONG_SIZE || replica_span_is(sample->content))
         pace->long_left = SWARM_PACE_MAX;
     else if (pace->long_left > 0)
         pace->long_left--;

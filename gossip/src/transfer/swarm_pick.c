@@ -6,6 +6,7 @@
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
+#include "replica/span.h"
 
 #include "transfer/swarm_bases.h"
 
@@ -93,6 +94,18 @@ static uint64_t coming(const struct gossip_swarm *swarm, const struct swarm_fetc
     return chunks;
 }
 
+/* The first holder of a span is its writer, whose link is needed for the next spans. */
+static bool spares_writer(const struct gossip_swarm *swarm, const struct swarm_holder *writer)
+{
+    if (&writer->in_fetch != writer->fetch->holders.first || !replica_span_is(&writer->fetch->content))
+        return false;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &writer->fetch->holders, in_fetch)
+        if (holder != writer && holder->state == SWARM_WHOLE && !holder->far &&
+            swarm_holder_usable(swarm, holder))
+            return true;
+    return false;
+}
+
 /* Those of the chunks offered that had better come from this holder. Complete ones give what nobody else has. */
 static uint64_t useful(const struct gossip_swarm *swarm, const struct swarm_holder *holder, size_t word)
 {
@@ -102,7 +115,7 @@ static uint64_t useful(const struct gossip_swarm *swarm, const struct swarm_hold
                       ? 0
                       : swarm_zone_imports(holder, word);
     if (chunks != 0 && holder->turns && holder->state == SWARM_WHOLE)
-        chunks &= ~coming(swarm, holder->fetch, word);
+        chunks &= spares_writer(swarm, holder) ? 0 : ~coming(swarm, holder->fetch, word);
     return chunks;
 }
 
@@ -354,7 +367,7 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
             return true;
     if (end > large->chunks)
         end = large->chunks;
-    if (low >= end)
+    if (low >= end || large->is_heir)
         return false;
     if (from == SWARM_FROM_ANY || is_named_in_vain(swarm, holder, from)) {
         if (!pick_first(swarm, holder, low, end, &low))

@@ -309,7 +309,7 @@ struct gossip_swarm_have gossip_swarm_report_have(const struct gossip_swarm *swa
     if (from != NULL && (fetch == NULL || !swarm_fetch_wants(swarm, fetch, volume)) &&
         !swarm->directory.belongs(swarm->directory.context, volume, content))
         return have;
-    have.whole = replica_contents_state(swarm->contents, content) >= REPLICA_CONTENTS_FILLED;
+    have.whole = replica_contents_transfer_state(swarm->contents, content) >= REPLICA_CONTENTS_FILLED;
     if (!have.whole && fetch != NULL && fetch->large != NULL)
         have.chunks = fetch->large->have;
     return have;

@@ -64,6 +64,7 @@ void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
         .volume = swarm->volumes[holder->volume], .content = fetch->content, .ids = fetch->large->ids_low};
     set_bitmap(swarm, &connect, fetch->large->have, fetch->large->chunks);
     connect.features = announce_features(swarm, fetch, holder) |
+                       (fetch->large->has_inherited ? SWARM_FEATURE_INHERITED : 0) |
                        (swarm_bases_seek(swarm, holder->fetch) ? SWARM_FEATURE_SEEKS : 0);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_connect, &connect);
     send(swarm, &holder->peer->store, SWARM_CONNECT, update);

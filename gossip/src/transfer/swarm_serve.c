@@ -83,7 +83,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     struct replica_bases suggested = {0};
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
-        enum replica_contents_state here = replica_contents_state(swarm->contents, content);
+        enum replica_contents_state here = replica_contents_transfer_state(swarm->contents, content);
         if (here >= REPLICA_CONTENTS_FILLED || swarm_serve_derives(swarm, volume, content))
             state = SWARM_WHOLE;
         else if (here == REPLICA_CONTENTS_PARTIAL)
@@ -99,6 +99,9 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         others_n = swarm_ledger_others(swarm, content, &from->store, others);
         if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
+        if (state == SWARM_WHOLE && features & SWARM_FEATURE_INHERITED)
+            swarm_ledger_note_inherited(swarm, content, swarm_zone_is_far(swarm, &from->store), bitmap,
+                                        bitmap_n);
     }
     /* Without a place for the asker it would never hear what arrives here: it had better ask the others. */
     if (state == SWARM_PARTIAL && fetch != NULL &&
@@ -240,7 +243,7 @@ static bool has_run(const struct gossip_swarm *swarm, const struct swarm_item *i
 {
     struct replica_piece piece = {(enum replica_piece_kind)item->kind, item->index};
     if (item->following > 0 &&
-        replica_contents_state(swarm->contents, &item->content) >= REPLICA_CONTENTS_FILLED)
+        replica_contents_transfer_state(swarm->contents, &item->content) >= REPLICA_CONTENTS_FILLED)
         return true;
     for (; piece.index <= item->index + item->following; piece.index++)
         if (!replica_contents_has(swarm->contents, &item->content, piece))

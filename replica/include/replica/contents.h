@@ -113,6 +113,7 @@ struct replica_contents_ops {
     int (*sharing)(struct replica_contents *contents, const struct replica_content_id *id, uint32_t page,
                    struct replica_sharing *ret_sharing); /* replica/sharing.h */
     const struct replica_unproven_ops *unproven; /* replica/contents_unproven.h; only a voter needs them */
+    const struct replica_stream_ops *streams;    /* replica/span.h; may be NULL */
     void (*destroy)(struct replica_contents *contents);
 };
 
@@ -126,6 +127,10 @@ enum replica_contents_state replica_contents_state(struct replica_contents *cont
  * return, and also stands for an error. */
 void replica_contents_states(struct replica_contents *contents, const struct replica_content_id *const *ids,
                              size_t n, enum replica_contents_state *ret_states);
+
+/* The state for the purpose of a transfer. It differs only for a span (replica/span.h), which is FILLED at most. */
+enum replica_contents_state replica_contents_transfer_state(struct replica_contents *contents,
+                                                            const struct replica_content_id *id);
 
 /* Whether this store can produce the content's pieces on request, whatever its state: replica/contents_derived.h. */
 bool replica_contents_is_derived(struct replica_contents *contents, const struct replica_content_id *id);

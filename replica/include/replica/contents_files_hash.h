@@ -24,6 +24,9 @@ struct replica_file_reading {
      * reading. May be NULL. */
     int (*progress)(void *context, uint64_t bytes);
     void *context;
+    /* Learns of each chunk after `take`, on any of the threads. id is NULL without ids. May be NULL. */
+    void (*observe)(void *observer, uint32_t chunk, const struct replica_hash *id, uint64_t checksum);
+    void *observer;
 };
 
 /* ids: an array of as many as the length has chunks (replica/merkle.h); NULL: they are not hashed.

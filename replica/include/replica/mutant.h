@@ -291,6 +291,12 @@
     X(SURVEY_OF_MEMBERS_ONLY, "a purge waits for the recorded readers")                                      \
     X(RETURN_WITHOUT_PURGE, "a cache that returns purges before it serves")                                  \
     X(PURGE_WITHOUT_FENCE, "a writer that has missed a purge cannot commit")
+#define REPLICA_MUTANT_TABLE_EARLY(X)                                                                        \
+    X(INHERIT_REWRITTEN_CHUNKS, "a content inherits only the early chunks whose ids it has")                 \
+    X(LOCATE_REWRITTEN_CHUNKS, "a chunk that was rewritten after its early upload is uploaded again")        \
+    X(KEEP_SILENT_STREAMS, "a voter drops the early data of a silent writer")                                \
+    X(KEEP_STREAMS_WHEN_FULL, "early data yields its space to commits")                                      \
+    X(KEEP_PURGED_STREAMS, "a purge drops early data")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(USE_ANY_BASE, "the base of a difference belongs to the volume of the request")                         \
     X(KEEP_FAILED_BASE, "chunks travel whole after a difference has failed")                                 \
@@ -312,6 +318,7 @@
     REPLICA_MUTANT_TABLE_POINTS(X)                                                                           \
     REPLICA_MUTANT_TABLE_LOCK(X)                                                                             \
     REPLICA_MUTANT_TABLE_PURGE(X)                                                                            \
+    REPLICA_MUTANT_TABLE_EARLY(X)                                                                            \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

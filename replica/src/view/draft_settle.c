@@ -56,6 +56,8 @@ int replica_draft_settle(struct replica_contents *contents, uint64_t number,
     if (rv != 0)
         return rv;
     rv = settle(draft, settling);
+    if (rv == 0 && settling->blob.kind == REPLICA_BLOB_CONTENT)
+        stream_source_bind(draft->files, draft_hashes_stream(draft), &settling->blob.content);
     replica_draft_close(&draft);
     return rv;
 }

@@ -55,6 +55,7 @@ struct world_options {
     uint32_t commit_timeout_ms; /* without progress; of commits and reloads */
     uint32_t
         invariants_every; /* A peer's own invariants are checked after one in so many steps; 0: after each. */
+    bool sends_early;     /* The data of large puts leaves before their commits: sim/early.h. */
     struct world_bucket *bucket; /* borrowed; NULL: no volume may have a bucket */
     void *context;               /* of the functions below; each may be NULL */
     void (*trace)(void *context, const char *line);

@@ -304,6 +304,12 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PURGE_BY_LOG_ONLY] = "test_world_purge/nodes_that_were_away_purge_when_they_return",
     [REPLICA_MUTANT_PURGE_WITHOUT_FENCE] =
         "test_world_purge/an_uncommitted_rename_does_not_bring_the_data_back",
+    [REPLICA_MUTANT_INHERIT_REWRITTEN_CHUNKS] = "test_world_early/voters_inherit_no_rewritten_chunks",
+    [REPLICA_MUTANT_LOCATE_REWRITTEN_CHUNKS] = "test_world_early/a_rewritten_chunk_is_uploaded_again",
+    [REPLICA_MUTANT_KEEP_SILENT_STREAMS] = "test_world_early/the_data_of_a_lost_writer_expires",
+    [REPLICA_MUTANT_KEEP_STREAMS_WHEN_FULL] = "test_world_early/a_commit_gets_the_space_of_early_data",
+    [REPLICA_MUTANT_KEEP_PURGED_STREAMS] =
+        "test_world_early/a_purge_drops_early_data_and_keeps_a_stale_writer_out",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights_quorum/a_voters_word_needs_a_voters_credential",
 };

@@ -22,7 +22,7 @@ static bool has_mapped(struct replica_contents *contents, const struct replica_c
     replica_pack_read_uint(reader, SWARM_BAD, &holding);
     replica_pack_read_bin(reader, GOSSIP_MESSAGE_SIZE_MAX, &bits, &n);
     if (holding == SWARM_WHOLE)
-        return replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED;
+        return replica_contents_transfer_state(contents, content) >= REPLICA_CONTENTS_FILLED;
     for (size_t i = 0; i < 8 * n; i++)
         if ((bits[i / 8] >> i % 8 & 1) != 0 && !has_chunk(contents, content, i))
             return false;
@@ -42,7 +42,7 @@ static bool has_news(struct replica_contents *contents, const struct replica_con
         replica_pack_read_uint(reader, UINT32_MAX, &index);
         has = has && has_chunk(contents, content, index);
     }
-    return has && (!whole || replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED);
+    return has && (!whole || replica_contents_transfer_state(contents, content) >= REPLICA_CONTENTS_FILLED);
 }
 
 static int is_location(void *context, const struct replica_location *location)

@@ -48,6 +48,7 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
       "ms that voters keep the proposal of a silent writer; 0: as shipped")                                  \
     X(GROUP, "group", 0, 1, 0, "all nodes form a cache group")                                               \
     X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
+    X(EARLY, "early", 0, 1, 0, "the data of large files leaves before their commits")                        \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \
     X(LOCKS, "locks", 0, 100, 15, "per cent of the seeds whose plans have programs that take file locks")    \
     X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \

@@ -178,6 +178,7 @@ static struct world *make_world(struct run *run)
     options.link.delay.min_ms = (uint32_t)settings[SETTING_DELAY_MIN];
     options.link.delay.max_ms = (uint32_t)settings[SETTING_DELAY_MAX];
     options.disk.sync.min_ms = (uint32_t)settings[SETTING_SYNC_MIN];
+    options.sends_early = settings[SETTING_EARLY] != 0;
     options.disk.sync.max_ms = (uint32_t)settings[SETTING_SYNC_MAX];
     options.commit_timeout_ms = (uint32_t)settings[SETTING_PATIENCE];
     options.snapshot_entries = (uint32_t)settings[SETTING_SNAPSHOT];

@@ -75,12 +75,14 @@ static int fill_draft(struct replica_draft *draft, const struct world_call *put)
 int drafts_write(struct node *node, struct world_call *put)
 {
     struct disk *disk = &node->disk;
-    struct replica_draft *draft;
-    int rv = replica_draft_new_small(disk->contents, 0, &draft);
+    struct replica_draft *draft = node->open_draft;
+    int rv = draft != NULL ? 0 : replica_draft_new_small(disk->contents, 0, &draft);
     if (rv != 0)
         return rv;
     put->draft = replica_draft_number(draft);
-    rv = fill_draft(draft, put);
+    rv = node->open_draft != NULL ? early_rewrite(draft, put->bytes, put->size) : fill_draft(draft, put);
+    node->open_draft = NULL;
+    early_hash(node, put->size);
     replica_draft_close(&draft);
     if (rv != 0) {
         (void)replica_draft_files_remove(disk->contents, put->draft);

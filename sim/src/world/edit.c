@@ -104,6 +104,7 @@ static void write_draft(struct world_call *call)
         ask_for_edit(world, call);
     else if (rv != REPLICA_E_NOSPACE || !space_wait(node, &call->space_waiter))
         call->code = storage_ends_life(world, call->node, 0) ? WORLD_GONE : rv;
+    early_send(world, call->node, &call->view);
 }
 
 static void on_space(struct replica_space_waiter *waiter, int code)

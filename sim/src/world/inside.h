@@ -205,6 +205,8 @@ struct node {
     uint64_t evictions, punches; /* as last seen, for marks */
     struct space space;
     bool is_flush_planned;
+    struct replica_draft *open_draft; /* of world_early_write */
+    struct replica_buffer notices;    /* of spans that the peer has not heard of yet */
     uint64_t first_draft;             /* of this life */
     struct replica_buffer lost_names; /* that drafts have lost since the last sync began */
     struct replica_buffer unnamed;    /* numbers of the drafts that go when that sync ends */
@@ -446,5 +448,13 @@ void call_gone(struct world *world, size_t node, bool but_fetches);
 bool edit_touches(const struct world_call *call, const char *path);
 /* The path that it leaves something at. */
 const char *edit_target(const struct world_call *call);
+
+/* early.c */
+void early_open(struct node *node);
+void early_close(struct node *node);
+void early_hash(struct node *node, size_t written); /* Does the work of the hashers. */
+void early_send(struct world *world, size_t at, const struct replica_id *view_id);
+/* Gives a draft these bytes with as few writes as possible, and syncs it. */
+int early_rewrite(struct replica_draft *draft, const uint8_t *bytes, size_t size);
 
 #endif

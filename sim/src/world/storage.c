@@ -85,8 +85,10 @@ int storage_open(struct node *node)
     node->is_flush_planned = false;
     node->evictions = 0;
     node->punches = stats_of(node)->punches;
-    if (rv == 0)
+    if (rv == 0) {
+        early_open(node);
         inspect(node, true);
+    }
     return rv;
 }
 
@@ -99,6 +101,7 @@ void storage_close(struct node *node)
     range_release_all(node->world, (size_t)(node - node->world->nodes));
     space_close(node);
     drafts_close(node);
+    early_close(node);
     replica_contents_destroy(&node->disk.contents);
     if (stats_of(node)->handles != 0)
         world_fail(node->world, "node %zu leaks an open file", (size_t)(node - node->world->nodes));

@@ -12,11 +12,13 @@
  * Invariant: voters count the claims within a commit's deps. So when a stage is done, no content that this node has
  * written is covered within its deps only with the help of another node's claims. Voters also count the losses within the
  * deps, so a lost content that this node has is treated as if another node had claimed it. An upload extends the deps beyond
- * what the scan has seen, so it includes every written content that is not covered, even if the volume references it. */
+ * what the scan has seen, so it includes every written content that is not covered, even if the volume references it. A stage
+ * that leaves differences to the voters catches up instead, and scans them again. */
 #include "bucket/write/bucket_stage.h"
 
 #include "bucket/format/bucket_wire.h"
 #include "bucket/write/bucket_confirm.h"
+#include "bucket/write/bucket_early.h"
 #include "replica/mutant.h"
 #include "replica/table.h"
 #include "retention/retention.h"
@@ -33,6 +35,8 @@
 #define KEEP_SHARE         8     /* KEEP is repeated so many times in a grace period, … */
 #define KEEP_MS_MAX        60000 /* … and before the first round of a voter that has restarted. */
 #define INSIST_MS          10000
+#define FULL_MS            3600000 /* after the voters were full, for which no file goes to them as differences */
+#define CATCH_UPS_MAX      3       /* of a stage; it then uploads its differences too */
 #define WRITTEN_MAX        (1 << 19) /* more than one commit has; the oldest are forgotten */
 #define OFFERS_RUNNING_MAX 4         /* stages of offers; further offers collect in the next one */
 #define OFFERED_MAX        (1 << 19) /* contents of that one; further ones wait for their commit */
@@ -61,6 +65,7 @@ struct item {
     bool is_claimed_by_others;
     bool
         is_rewritten; /* The volume has it outside the bucket, so it needs an upload only if the stage is ahead. */
+    bool is_difference; /* It is left to the voters. */
     bool is_planned; /* It is no longer this stage's concern once the upload has succeeded. */
 };
 
@@ -78,6 +83,8 @@ struct stage {
     bool has_rewritten; /* Such items do not count in new_bytes. */
     /* Its deps may have claims and losses that this node has not applied, so it leaves nothing to the voters. */
     bool is_ahead;
+    bool has_differences, has_unseen; /* of this scan; the latter: the deps go beyond what it has seen */
+    unsigned catch_ups;
     bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */
     uint64_t releases; /* of the volume, when the scan began */
@@ -96,6 +103,7 @@ struct written {
     struct replica_slot node; /* Its hash stands for the content. */
     struct written *newer;
     uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
+    bool has_base;
     bool is_scanned;      /* since it was last written, so it needs no further confirmation */
 };
 
@@ -111,7 +119,7 @@ struct bucket_stages {
     /* Wall time: when the oldest upload began whose offers no commit has taken; 0: none. */
     uint64_t offered_ms;
     uint64_t last_offered_ms; /* when the newest such upload began */
-    uint64_t pause_ms, paused_until_ms, insist_until_ms, confirm_from_ms, keep_at_ms;
+    uint64_t pause_ms, paused_until_ms, insist_until_ms, confirm_from_ms, keep_at_ms, full_until_ms;
 };
 
 static uint64_t hash_content(const struct replica_content_id *content)
@@ -165,6 +173,14 @@ int bucket_stage_note_written(struct bucket_volume *volume, const struct replica
     return 0;
 }
 
+int bucket_stage_note_base(struct bucket_volume *volume, const struct replica_content_id *content)
+{
+    const int rv = bucket_stage_note_written(volume, content);
+    if (rv == 0)
+        find_written(volume->stages, content)->has_base = true;
+    return rv;
+}
+
 /* Contents that are being uploaded */
 
 static struct stage *find_uploader(const struct bucket_stages *stages,
@@ -187,7 +203,7 @@ static void begin_scan(struct gossip_bucket *bucket, struct stage *stage)
     stage->phase = SCANNING;
     stage->at = stage->kept = 0;
     stage->new_bytes = 0;
-    stage->has_claimed = stage->has_rewritten = stage->has_deferred = false;
+    stage->has_claimed = stage->has_rewritten = stage->has_deferred = stage->has_differences = false;
     stage->releases = stage->volume->stages->releases;
     bucket->update->again = true;
 }
@@ -323,6 +339,8 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
     (void)replica_vector_join(&stage->status.deps, &registered);
     stage->is_ahead = true;
     stage->phase = stage->has_deferred ? WAITING : DONE;
+    if (stage->phase == DONE && stage->has_differences && !is_offer(stage))
+        begin_scan(bucket, stage);
     return 0;
 }
 
@@ -430,6 +448,8 @@ static int plan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
     const struct stage *uploader = find_uploader(stage->volume->stages, &item->content);
     uint32_t chunk;
     int rv;
+    if (item->is_difference)
+        return 0;
     if (item->owner == NULL && uploader != NULL) {
         item->is_planned = uploader == stage;
         stage->has_deferred = stage->has_deferred || uploader != stage;
@@ -524,6 +544,18 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
     return rv;
 }
 
+/* Voters that were full lately have probably evicted the base, and older ones take no differences. */
+static bool goes_as_difference(const struct gossip_bucket *bucket, const struct stage *stage,
+                               const struct item *item, const struct written *written)
+{
+    return written != NULL && written->has_base && stage->catch_ups < CATCH_UPS_MAX &&
+           !item->is_claimed_by_others && !item->is_rewritten && !stage->status.has_insisted &&
+           bucket->time.now_ms >= stage->volume->stages->full_until_ms &&
+           !bucket_early_has(bucket, stage->volume, &item->content) &&
+           !quorum_has_older_voter(bucket->quorum, bucket_entry(bucket, stage->volume),
+                                   GOSSIP_FEATURE_LIFETIMES);
+}
+
 static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)
 {
     const struct bucket_stages *stages = stage->volume->stages;
@@ -535,17 +567,20 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
         written->is_scanned = true;
     if (written != NULL && written->uploaded_in == stages->generation && !stage->status.has_insisted &&
         stage->status.code == 0) {
-        stage->is_ahead = true;
+        stage->is_ahead = stage->has_unseen = true;
         (void)replica_vector_join(&stage->status.deps, &stages->unapplied);
         return 0;
     }
     rv = needs_upload(bucket, stage, item, &needs);
     if (rv != 0 || !needs)
         return rv;
+    item->is_difference = goes_as_difference(bucket, stage, item, written);
     if (stage->status.code == 0 && find_uploader(stage->volume->stages, &item->content) != NULL) {
         stage->has_deferred = true;
     } else if (item->is_rewritten) {
         stage->has_rewritten = true;
+    } else if (item->is_difference) {
+        stage->has_differences = true;
     } else {
         stage->new_bytes += item->content.length;
         stage->has_claimed = stage->has_claimed || item->is_claimed_by_others;
@@ -563,12 +598,25 @@ static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct 
             bucket->time.now_ms >= stage->volume->stages->paused_until_ms);
 }
 
-static void end_scan(struct gossip_bucket *bucket, struct stage *stage)
+static int scan_again(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    (void)answer;
+    begin_scan(bucket, context);
+    return 0;
+}
+
+static int end_scan(struct gossip_bucket *bucket, struct stage *stage)
 {
     stage->n = stage->kept;
     stage->at = 0;
     stage->phase = is_worth_uploading(bucket, stage) ? PLANNING : stage->has_deferred ? WAITING : DONE;
     stage->status.is_fatal = stage->status.code != 0 && stage->has_claimed;
+    if (stage->phase != DONE || !stage->has_differences || !stage->has_unseen || is_offer(stage))
+        return 0;
+    stage->phase = CATCHING_UP;
+    stage->catch_ups++;
+    return bucket_upload_run(bucket, stage->volume, &(struct bucket_plan){.catches_up = true}, scan_again,
+                             stage);
 }
 
 static int end_planning(struct gossip_bucket *bucket, struct stage *stage)
@@ -582,7 +630,8 @@ static int end_planning(struct gossip_bucket *bucket, struct stage *stage)
         stage->volume->stages->offered_ms = stage->began_ms;
     if (is_offer(stage))
         stage->volume->stages->last_offered_ms = bucket->time.now_ms;
-    return bucket_upload_run(bucket, stage->volume, &stage->plan, on_uploaded, stage);
+    const int rv = bucket_early_subtract(bucket, stage->volume, &stage->plan);
+    return rv != 0 ? rv : bucket_upload_run(bucket, stage->volume, &stage->plan, on_uploaded, stage);
 }
 
 /* Continues SCANNING or PLANNING. */
@@ -597,6 +646,7 @@ static int work(struct gossip_bucket *bucket, struct stage *stage)
         rv = replica_catalog_count_lost(replica_volume_map(replica),
                                         replica_volume_state(replica)->applied_seq, &lost_n);
         stage->has_losses = lost_n > 0;
+        stage->has_unseen = !replica_vector_covers(applied, &stage->status.deps);
         (void)replica_vector_join(&stage->status.deps, applied);
         stage->volume->stages->generation +=
             replica_vector_covers(applied, &stage->volume->stages->unapplied);
@@ -609,7 +659,7 @@ static int work(struct gossip_bucket *bucket, struct stage *stage)
         stage->at += rv == 0;
     }
     if (rv == 0 && phase == SCANNING)
-        end_scan(bucket, stage);
+        rv = end_scan(bucket, stage);
     else if (rv == 0)
         rv = end_planning(bucket, stage);
     if (stage->phase == SCANNING || stage->phase == PLANNING)
@@ -663,10 +713,12 @@ bool bucket_stage_status(const struct bucket_volume *volume, const struct replic
 
 void bucket_stage_insist(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
-    if (open_stages(volume) == NULL)
+    if (open_stages(volume) == NULL) {
         bucket->update->failed = true;
-    else
-        volume->stages->insist_until_ms = bucket->time.now_ms + INSIST_MS;
+        return;
+    }
+    volume->stages->insist_until_ms = bucket->time.now_ms + INSIST_MS;
+    volume->stages->full_until_ms = bucket->time.now_ms + FULL_MS;
 }
 
 /* Offers */
@@ -737,7 +789,9 @@ static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volu
     uint64_t since_ms;
     if (bucket->time.now_ms >= stages->last_offered_ms + bucket->options.grace_ms)
         stages->offered_ms = 0;
-    since_ms = stages->offered_ms;
+    since_ms = bucket_early_since_ms(volume);
+    if (stages->offered_ms != 0 && (since_ms == 0 || stages->offered_ms < since_ms))
+        since_ms = stages->offered_ms;
     REPLICA_LIST_EACH (const struct stage, stage, &stages->all, link)
         if (stage->began_ms != 0 && (since_ms == 0 || stage->began_ms < since_ms))
             since_ms = stage->began_ms;
@@ -749,6 +803,8 @@ static int keep_objects(struct gossip_bucket *bucket, struct bucket_volume *volu
 static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
     size_t offers = 0;
+    if (volume->streams.n > 0 && open_stages(volume) == NULL)
+        return REPLICA_E_NOMEM;
     if (volume->stages == NULL)
         return 0;
     REPLICA_LIST_EACH (struct stage, stage, &volume->stages->all, link) {

@@ -33,6 +33,8 @@ void bucket_stage_insist(struct gossip_bucket *bucket, struct bucket_volume *vol
 
 /* A program on this node has written the content, as opposed to renaming or copying it. Errors: NOMEM. */
 int bucket_stage_note_written(struct bucket_volume *volume, const struct replica_content_id *content);
+/* The same, and the content travels to the voters as small differences, so they upload it after the commit. Errors: NOMEM. */
+int bucket_stage_note_base(struct bucket_volume *volume, const struct replica_content_id *content);
 /* The same, and a commit will reference these contents soon, so that their upload may begin. previous: the content that they replace; length 0: none. Errors: NOMEM. */
 int bucket_stage_offer(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct replica_content_id *contents, size_t n,

@@ -2,6 +2,7 @@
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "bucket/owner/bucket_owner.h"
+#include "bucket/write/bucket_early.h"
 #include "replica/merkle.h"
 #include "volume/quorum/quorum.h"
 
@@ -52,12 +53,8 @@ static bool continues(const struct replica_location *last, const struct replica_
            replica_id_equal(&last->claimant, &next->claimant);
 }
 
-int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location)
+static int append_reused(struct bucket_plan *plan, const struct replica_location *location)
 {
-    if (plan->reused_n > 0 && continues(&plan->reused[plan->reused_n - 1], location)) {
-        plan->reused[plan->reused_n - 1].extent.count += location->extent.count;
-        return 0;
-    }
     if (replica_grow(&plan->reused, plan->reused_n, &plan->reused_capacity, sizeof *location) != 0)
         return REPLICA_E_NOMEM;
     plan->reused[plan->reused_n++] = *location;
@@ -76,8 +73,20 @@ int bucket_upload_add_prefix(struct bucket_plan *plan, const struct replica_cont
     return 0;
 }
 
+int bucket_upload_add_reused(struct bucket_plan *plan, const struct replica_location *location)
+{
+    if (plan->reused_n > 0 && continues(&plan->reused[plan->reused_n - 1], location)) {
+        plan->reused[plan->reused_n - 1].extent.count += location->extent.count;
+        return 0;
+    }
+    return append_reused(plan, location);
+}
+
 void bucket_upload_close_plan(struct bucket_plan *plan)
 {
+    if (plan->awaited != NULL)
+        free(plan->awaited->spans);
+    free(plan->awaited);
     free(plan->spans);
     free(plan->reused);
     free(plan->prefixed);
@@ -128,7 +137,7 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
  * commits. So a cache pulls nothing while its last objects are registered, and after that only if there is no crowd. */
 static bool may_be_quiet(const struct gossip_bucket *bucket, const struct upload *upload)
 {
-    return upload->plan.is_hasty &&
+    return upload->plan.is_hasty && upload->plan.registered == NULL &&
            !gossip_control_has_seat(bucket->control, &upload->volume->id, &bucket->self);
 }
 
@@ -206,11 +215,38 @@ static int end_upload(struct gossip_bucket *bucket, struct upload *upload)
     return ended.done == NULL ? 0 : ended.done(bucket, ended.context, &answer);
 }
 
+static bool awaits_early(const struct upload *upload)
+{
+    return upload->plan.awaited != NULL && upload->plan.awaited->spans_n > 0;
+}
+
+/* The plan's last entries may have been sent already, so nothing is merged with them. */
+static int inherit_early(struct gossip_bucket *bucket, struct upload *upload)
+{
+    struct bucket_plan found = {.spans = NULL}, *plan = &upload->plan;
+    int rv = bucket_early_resolve(bucket, upload->volume, plan->awaited, &found);
+    if (rv == REPLICA_E_AGAIN)
+        return 0;
+    for (size_t i = 0; rv == 0 && i < found.spans_n; i++) {
+        upload->packer.left_bytes += bucket_upload_pack_bytes(&found.spans[i]);
+        upload->total_bytes += bucket_upload_pack_bytes(&found.spans[i]);
+        rv = append_span(plan, found.spans[i]);
+    }
+    for (size_t i = 0; rv == 0 && i < found.reused_n; i++) {
+        upload->total_bytes += replica_extent_size(&found.reused[i].extent);
+        rv = append_reused(plan, &found.reused[i]);
+    }
+    plan->awaited->spans_n = 0;
+    bucket_upload_close_plan(&found);
+    return rv;
+}
+
 static bool is_over(struct gossip_bucket *bucket, struct upload *upload)
 {
     const struct replica_volume_state *state = replica_volume_state(bucket_replica(bucket, upload->volume));
-    if (upload->transfers.n > 0 || (upload->code == 0 && (upload->reused < upload->plan.reused_n ||
-                                                          upload->packer.span < upload->plan.spans_n)))
+    if (upload->transfers.n > 0 ||
+        (upload->code == 0 && (awaits_early(upload) || upload->reused < upload->plan.reused_n ||
+                               upload->packer.span < upload->plan.spans_n)))
         return false;
     if (upload->apply_until_ms == 0)
         pull(bucket, upload);
@@ -445,7 +481,9 @@ static int tick(struct gossip_bucket *bucket, struct bucket_volume *volume)
     REPLICA_LIST_EACH (struct upload, upload, &volume->uploads, link) {
         if (refusal != 0 && upload->code == 0)
             bucket_upload_fail(bucket, upload, refusal, reason);
-        if (upload->code == 0)
+        if (upload->code == 0 && awaits_early(upload))
+            rv = inherit_early(bucket, upload);
+        if (upload->code == 0 && rv == 0)
             rv = add_transfers(bucket, upload, &load);
         if (rv == 0)
             rv = run_transfers(bucket, upload, &load);
@@ -463,7 +501,8 @@ struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume 
     struct bucket_upload_progress progress = {.bytes = 0};
     if (upload == NULL)
         return progress;
-    progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes, upload->is_packer_waiting};
+    progress = (struct bucket_upload_progress){upload->bytes, upload->total_bytes,
+                                               upload->is_packer_waiting || awaits_early(upload)};
     REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link)
         if (transfer->stage != TRANSFER_ASKING && transfer->stage != TRANSFER_REGISTERING)
             progress.is_moving = true;

@@ -46,6 +46,10 @@ struct bucket_plan {
     bool is_hasty;
     /* It registers an empty list, too. So it ends only when this node has applied all that a voter had. */
     bool catches_up;
+    struct bucket_plan
+        *awaited; /* owned, or NULL. Its spans are chunks that early uploads bring (bucket_early.h). */
+    /* Borrowed, and only set for an early upload. Its `reused` get the locations of each object that is registered. */
+    struct bucket_plan *registered;
 };
 /* Each adds to a plan, or extends the previous entry if the new one continues it. Errors: NOMEM. */
 int bucket_upload_add_span(struct bucket_plan *plan, struct bucket_span span);

@@ -37,6 +37,13 @@ static uint64_t choose_size(const struct gossip_bucket *bucket, const struct pac
                  REPLICA_OBJECT_DATA_MAX);
 }
 
+/* The spans of a stream grow with their file already, so only a small setting divides them. */
+static uint64_t choose_early_size(const struct gossip_bucket *bucket)
+{
+    return bucket->options.object_bytes < OBJECT_BYTES_MIN ? bucket->options.object_bytes
+                                                           : REPLICA_OBJECT_DATA_MAX;
+}
+
 /* A short last chunk is never a hole, because its id would have to be computed for every file. */
 static int is_hole(struct gossip_bucket *bucket, struct packer *packer,
                    const struct replica_content_id *content, uint32_t chunk, bool *ret_is)
@@ -143,7 +150,9 @@ static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const 
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_ABSENT;
     }
     if (packer->extents_n == 0) {
-        packer->target_bytes = choose_size(bucket, packer, span->content.length);
+        packer->target_bytes = upload->plan.registered != NULL
+                                   ? choose_early_size(bucket)
+                                   : choose_size(bucket, packer, span->content.length);
         packer->objects_n++;
     }
     if (!fits(packer, &extent, is_chunk, continues))

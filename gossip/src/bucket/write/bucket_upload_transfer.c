@@ -93,13 +93,16 @@ static bool needs_new_object(const struct transfer *transfer, int code)
         return code == REPLICA_E_STALE || code == REPLICA_E_NOTFOUND || code == REPLICA_E_MISMATCH;
     if (transfer->stage == TRANSFER_PUTTING && (code == REPLICA_E_DENIED || code == REPLICA_E_MISMATCH))
         return true;
-    return code == REPLICA_E_ABSENT && transfer->stage != TRANSFER_FETCHING;
+    return code == REPLICA_E_ABSENT && transfer->stage != TRANSFER_FETCHING &&
+           transfer->upload->plan.registered == NULL;
 }
 
 /* The shell does not repeat a request that has stalled, and a long upload meets some. If the bucket has taken nothing yet,
  * it is probably down, and the commit should go to the voters soon. */
 static bool is_transient(const struct transfer *transfer, int code)
 {
+    if (code == REPLICA_E_STALE && transfer->reused_n > 0 && transfer->upload->plan.awaited != NULL)
+        return true; /* The voter may not have applied the last early object yet. */
     return code == REPLICA_E_INDETERMINATE ||
            (code == REPLICA_E_UNAVAILABLE && transfer->upload->has_stored &&
             transfer->stage != TRANSFER_FETCHING);
@@ -158,6 +161,17 @@ static struct bucket_question question_of(const struct transfer *transfer, enum 
 
 /* COPYING and REGISTERING */
 
+/* The locations are this node's claims, unless it has a seat when they are inherited. */
+static int report_locations(const struct transfer *transfer)
+{
+    struct bucket_plan *registered = transfer->upload->plan.registered;
+    int rv = 0;
+    for (size_t i = 0; registered != NULL && rv == 0 && i < transfer->extents_n; i++)
+        rv = bucket_upload_add_reused(registered, &(struct replica_location){.extent = transfer->extents[i],
+                                                                             .object = transfer->object.id});
+    return rv;
+}
+
 static int on_registered(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct transfer *transfer = context;
@@ -171,8 +185,9 @@ static int on_registered(struct gossip_bucket *bucket, void *context, const stru
     transfer->upload->has_stored = transfer->upload->has_stored || transfer->stage == TRANSFER_COPYING;
     transfer->upload->registrar = answer->from;
     transfer->upload->bytes += transfer->bytes;
+    const int rv = report_locations(transfer);
     bucket_upload_transfer_remove(bucket, transfer);
-    return 0;
+    return rv;
 }
 
 static struct bucket_locations reused_of(const struct transfer *transfer)
@@ -327,7 +342,8 @@ static int fetch_extent(struct gossip_bucket *bucket, struct transfer *transfer,
     const uint32_t end = extent->first + extent->count;
     int rv = 0;
     bucket->update->reads++;
-    if (extent->is_hole || replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED ||
+    if (extent->is_hole || replica_span_is(content) ||
+        replica_contents_state(contents, content) >= REPLICA_CONTENTS_FILLED ||
         (!transfer->lacks_derived && replica_contents_is_derived(contents, content)))
         return 0;
     for (uint32_t slot = extent->first, count = 1; slot < end && rv == 0; slot += count) {

@@ -8,6 +8,7 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_early.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -51,6 +52,7 @@ void gossip_quorum_close(struct gossip_quorum *quorum)
         quorum_reader_end_remove(quorum, quorum->reloads[0]);
     quorum_group_close(quorum);
     quorum_admission_close(quorum);
+    quorum_early_close(quorum);
     free(quorum->commits);
     free(quorum->reloads);
     replica_buffer_close(&quorum->layers.position);
@@ -221,6 +223,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
     assert(quorum->failed == 0 || event->kind == GOSSIP_QUORUM_EVENT_OPEN ||
            event->kind == GOSSIP_QUORUM_EVENT_CANCEL);
     rv = quorum_offer_event(quorum, event, update);
+    if (rv == 0)
+        rv = quorum_early_event(quorum, event, update);
     if (rv != 0)
         return rv;
     if (event->kind == GOSSIP_QUORUM_EVENT_TIMER && !quorum->lost)

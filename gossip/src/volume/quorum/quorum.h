@@ -207,6 +207,13 @@ struct gossip_quorum {
     uint64_t offers_look_ms;
     struct replica_list admissions; /* quorum_admission.c */
     struct quorum_layers layers;
+    struct { /* quorum_early.h */
+        const struct gossip_swarm *swarm;
+        /* As make_space of gossip_swarm_directory, with make_space_context. */
+        int (*evict)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
+        struct replica_list sources, writers;
+        size_t copies_n, fetches_n;
+    } early;
 };
 
 void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum_options *options,
@@ -215,7 +222,7 @@ void gossip_quorum_init(struct gossip_quorum *quorum, const struct gossip_quorum
                         struct replica_views *views, const struct gossip_principal *self, uint64_t seed);
 void gossip_quorum_close(struct gossip_quorum *quorum);
 void quorum_voter_close(struct attached_voting *voting);
-/* A commit or an operator needs space, so the leases of dead writers end now. Returns whether proposals are about to be
+/* A commit or an operator needs space, so the leases of dead writers and of early data end now. Returns whether data is about to be
  * released. */
 bool quorum_lease_press(struct gossip_quorum *quorum, struct gossip_update *update);
 /* As gossip_peer_proposals. */
@@ -377,6 +384,13 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
 void quorum_offer_send(struct gossip_quorum *quorum, const struct replica_id *volume,
                        const struct replica_content_id *contents, size_t n, struct gossip_time time,
                        struct gossip_update *update);
+struct quorum_offer;
+/* Completes the message, and sends it to the other seats. */
+void quorum_offer_broadcast(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                            struct quorum_offer *message, struct gossip_update *update);
+/* Finds out whether the volume references an offered content, and otherwise whether a view does. */
+int quorum_offer_find_use(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                          const struct replica_content_id *content, bool *ret_committed, bool *ret_refers);
 int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                          struct replica_pack_reader *reader, const struct gossip_volume *volume,
                          struct gossip_update *update);

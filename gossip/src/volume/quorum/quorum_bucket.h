@@ -3,6 +3,7 @@
 #define GOSSIP_SRC_QUORUM_BUCKET_H
 
 #include "gossip/control.h"
+#include "replica/span.h"
 #include "replica/volume.h"
 #include "runtime/bucket_answer.h"
 
@@ -43,6 +44,8 @@ struct quorum_bucket_ops {
                       const struct replica_id *commit);
     void (*stage_insist)(struct gossip_bucket *bucket, struct bucket_volume *volume);
     int (*stage_note_written)(struct bucket_volume *volume, const struct replica_content_id *content);
+    int (*early_add)(struct gossip_bucket *bucket, const struct replica_id *id, uint64_t number,
+                     const struct replica_span *span);                          /* bucket_early_add */
     void (*reseed)(struct gossip_bucket *bucket, struct bucket_volume *volume); /* bucket_backlog_reseed */
 };
 

@@ -15,6 +15,7 @@
 #include "gossip/older.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_early.h"
 #include "volume/quorum/quorum_group.h"
 #include "volume/quorum/quorum_sequencer.h"
 
@@ -58,7 +59,7 @@ void quorum_lease_renew(const struct gossip_quorum *quorum, struct attached_voti
 
 bool quorum_lease_press(struct gossip_quorum *quorum, struct gossip_update *update)
 {
-    bool is_freeing = false;
+    bool is_freeing = quorum_early_voter_drop(quorum, NULL, update);
     for (size_t i = 0; i < quorum->table->n && !REPLICA_MUTANT(PROPOSAL_IGNORE_PRESSURE); i++) {
         struct attached_voting *voting = quorum->table->items[i]->voting;
         if (voting == NULL)

@@ -12,7 +12,7 @@
 
 #include "gossip/scope.h"
 #include "replica/error.h"
-#include "volume/quorum/quorum_wire.h"
+#include "volume/quorum/quorum_early.h"
 
 #include <assert.h>
 #include <string.h>
@@ -26,26 +26,20 @@
 #define LOOK_STEP_MS  20  /* … and between such steps */
 _Static_assert(LOOK_CONTENTS <= OFFER_CONTENTS_MAX, "what one step takes back of a volume is one message");
 
-/* Both in one message, which earlier versions read up to what is taken back. */
-static void send_to_voters(const struct gossip_quorum *quorum, const struct replica_id *volume,
-                           const struct replica_content_id *offered, size_t offered_n,
-                           const struct replica_content_id *back, size_t back_n, struct gossip_update *update)
+void quorum_offer_broadcast(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                            struct quorum_offer *message, struct gossip_update *update)
 {
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, volume);
-    struct quorum_offer message = {.offered = (struct replica_content_id *)offered,
-                                   .offered_n = offered_n,
-                                   .back = (struct replica_content_id *)back,
-                                   .back_n = back_n};
     struct gossip_seats seats;
-    assert(offered_n <= OFFER_CONTENTS_MAX); /* more are malformed to those who read them */
-    assert(back_n <= OFFER_CONTENTS_MAX);
+    assert(message->offered_n <= OFFER_CONTENTS_MAX); /* more are malformed to those who read them */
+    assert(message->back_n <= OFFER_CONTENTS_MAX);
     if (entry == NULL || entry->deleted)
         return;
     gossip_configuration_seats(&entry->configuration, &seats);
-    message.epoch = entry->configuration.epoch;
-    message.phase = entry->configuration.phase;
+    message->epoch = entry->configuration.epoch;
+    message->phase = entry->configuration.phase;
     QUORUM_SEND_EACH(update, seats.stores, quorum_wire_other_seats(quorum, &seats), QUORUM_OFFER, volume,
-                     quorum_wire_offer, &message, false);
+                     quorum_wire_offer, message, false);
 }
 
 /* The writer */
@@ -70,9 +64,13 @@ void quorum_offer_send(struct gossip_quorum *quorum, const struct replica_id *vo
                        const struct replica_content_id *contents, size_t n, struct gossip_time time,
                        struct gossip_update *update)
 {
-    for (size_t at = 0; at < n; at += OFFER_CONTENTS_MAX)
-        send_to_voters(quorum, volume, &contents[at],
-                       n - at < OFFER_CONTENTS_MAX ? n - at : OFFER_CONTENTS_MAX, NULL, 0, update);
+    quorum_early_announce(quorum, time.now_ms, update);
+    for (size_t at = 0; at < n; at += OFFER_CONTENTS_MAX) {
+        struct quorum_offer message = {.offered = (struct replica_content_id *)&contents[at],
+                                       .offered_n =
+                                           n - at < OFFER_CONTENTS_MAX ? n - at : OFFER_CONTENTS_MAX};
+        quorum_offer_broadcast(quorum, volume, &message, update);
+    }
     for (size_t i = 0; i < n; i++)
         remember_offered(quorum, volume, &contents[i], time.now_ms);
     gossip_update_wake(update, time.now_ms + LOOK_MS);
@@ -91,19 +89,19 @@ static void send_back(const struct gossip_quorum *quorum, struct offered *back, 
                 contents[contents_n++] = back[i].content;
             else
                 back[others_n++] = back[i];
-        send_to_voters(quorum, &volume, NULL, 0, contents, contents_n, update);
+        quorum_offer_broadcast(quorum, &volume,
+                               &(struct quorum_offer){.back = contents, .back_n = contents_n}, update);
         n = others_n;
     }
 }
 
 /* What the volume names was committed: its voters keep it. */
-static int look_at(const struct gossip_quorum *quorum, const struct offered *offered, bool *ret_committed,
-                   bool *ret_refers)
+int quorum_offer_find_use(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                          const struct replica_content_id *content, bool *ret_committed, bool *ret_refers)
 {
-    int rv = replica_map_refers(quorum->table->map, &offered->volume, &offered->content, ret_committed);
-    return rv != 0 || *ret_committed
-               ? rv
-               : replica_view_table_refers(quorum->views, &offered->volume, &offered->content, ret_refers);
+    int rv = replica_map_refers(quorum->table->map, volume, content, ret_committed);
+    return rv != 0 || *ret_committed ? rv
+                                     : replica_view_table_refers(quorum->views, volume, content, ret_refers);
 }
 
 /* Looks at some of what this node has offered, and takes back what nothing names any more. */
@@ -116,7 +114,10 @@ static int take_back(struct gossip_quorum *quorum, uint64_t now_ms, struct gossi
     for (size_t looked = 0; looked < LOOK_CONTENTS && quorum->offered_at < quorum->offered_n; looked++) {
         struct offered *offered = &quorum->offered[quorum->offered_at];
         bool committed = false, refers = true;
-        int rv = now_ms < offered->at_ms + LOOK_MS ? 0 : look_at(quorum, offered, &committed, &refers);
+        int rv =
+            now_ms < offered->at_ms + LOOK_MS
+                ? 0
+                : quorum_offer_find_use(quorum, &offered->volume, &offered->content, &committed, &refers);
         update->reads += 3;
         if (rv != 0)
             return rv;
@@ -185,7 +186,8 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         offer->generation = 0;
         return 0;
     }
-    if (content->length == 0 || quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
+    if (content->length == 0 || replica_span_is(content) ||
+        quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
         replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED)
         return 0;
     if (replica_grow(&quorum->offers, quorum->offers_n, &quorum->offers_capacity, sizeof *quorum->offers) !=
@@ -213,6 +215,8 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
         return REPLICA_E_DENIED;
     if (quorum_admission_applies(quorum, &volume->id, event->message.from))
         return 0;
+    if (!replica_id_is_zero(&message.stream.salt))
+        rv = quorum_early_voter_receive(quorum, volume, &event->message.from->store, &message.stream, update);
     for (size_t i = 0; rv == 0 && i < message.offered_n; i++)
         rv = add_offer(quorum, event, &volume->id, &offered[i], update);
     for (size_t i = 0; rv == 0 && i < message.back_n; i++) { /* Only its writer may take an offer back. */

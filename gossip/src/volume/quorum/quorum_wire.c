@@ -134,6 +134,22 @@ void quorum_wire_ask(struct replica_codec *c, struct quorum_ask *ask)
         replica_codec_bool(c, &ask->is_refresh);
 }
 
+static void code_stream(struct replica_codec *c, struct quorum_stream *stream)
+{
+    replica_codec_begin(c);
+    replica_codec_id(c, &stream->salt);
+    replica_codec_uint(c, &stream->purges_n, UINT64_MAX);
+    replica_codec_uint(c, &stream->span.first, UINT32_MAX);
+    if (replica_codec_has_value(c, stream->span.id.length > 0)) {
+        replica_codec_content_id(c, &stream->span.id);
+        replica_codec_require(c, replica_span_is_sound(&stream->span));
+    }
+    if (replica_codec_has_value(c, stream->content.length > 0))
+        replica_codec_content_id(c, &stream->content);
+    replica_codec_bool(c, &stream->is_abandoned);
+    replica_codec_end(c);
+}
+
 void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer)
 {
     replica_codec_uint(c, &offer->epoch, UINT64_MAX);
@@ -141,6 +157,8 @@ void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer)
     code_contents(c, offer->offered, &offer->offered_n, OFFER_CONTENTS_MAX);
     if (replica_codec_has_more(c, true))
         code_contents(c, offer->back, &offer->back_n, OFFER_CONTENTS_MAX);
+    if (replica_codec_has_more(c, !replica_id_is_zero(&offer->stream.salt)))
+        code_stream(c, &offer->stream);
 }
 
 void quorum_wire_held(struct replica_codec *c, struct quorum_held *held)

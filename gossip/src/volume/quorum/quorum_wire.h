@@ -5,6 +5,7 @@
 
 #include "replica/condition.h"
 #include "replica/cut.h"
+#include "replica/span.h"
 #include "volume/quorum/quorum.h"
 #include "volume/replication/replication_wire.h"
 
@@ -100,10 +101,20 @@ struct quorum_ask {
 };
 void quorum_wire_ask(struct replica_codec *c, struct quorum_ask *ask);
 
+/* What an OFFER says about a file that is still being written (quorum_early.h). */
+struct quorum_stream {
+    struct replica_id salt;            /* It identifies the stream. Zero: the offer has none. */
+    uint64_t purges_n;                 /* that the writer had applied when the stream began */
+    struct replica_span span;          /* a new one; length 0: none */
+    struct replica_content_id content; /* that the file has become; length 0: none yet */
+    bool is_abandoned;
+};
+
 struct quorum_offer {
     uint64_t epoch, phase;
     size_t offered_n, back_n;
     struct replica_content_id *offered, *back; /* Decoding needs room for OFFER_CONTENTS_MAX in each. */
+    struct quorum_stream stream;
 };
 void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer);
 

@@ -12,7 +12,8 @@ from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
 from .errors import Conflict, Invalid
-from .streams import open_reader, spool
+from .staging import spool
+from .streams import open_reader
 from .view import View
 
 _log = logging.getLogger("remora")
@@ -157,9 +158,9 @@ class Edits:
         if entry["kind"] != "file":
             self._change(target, "fs.put", entries=[copy])
             return
-        in_memory = origin.view(source.volume).requires_encryption() or self.view(target.volume).requires_encryption()
+        in_memory = origin.view(source.volume).requires_encryption()
         with open_reader(origin.view(source.volume), source.path, whole=entry["complete"]) as reader:
-            descriptor = spool(b"", reader, in_memory)
+            descriptor = spool(self.view(target.volume), target.path, b"", reader, in_memory)
         try:
             self.view(target.volume).call("fs.put", [descriptor], writes=True, entries=[{**copy, "fd": 0}])
         finally:

@@ -10,11 +10,10 @@ import contextlib
 import errno
 import io
 import os
-import shutil
 import tempfile
 import weakref
 from collections.abc import Iterator
-from typing import IO, Any
+from typing import Any
 
 from .connection import Connection
 from .errors import Error, Invalid
@@ -36,15 +35,6 @@ def open_unnamed(in_memory: bool) -> int:
 def reader_of(descriptor: int) -> int:
     """Reopens a file read-only. The node reads a file fastest if no process has it open for writing."""
     return os.open(f"/proc/self/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
-
-
-def spool(begun: bytes, source: IO[bytes], in_memory: bool) -> int:
-    """Returns a descriptor of a temporary file that contains `begun` and the rest of `source`."""
-    with open(open_unnamed(in_memory), "wb") as copy:
-        copy.write(begun)
-        shutil.copyfileobj(source, copy, CHUNK)
-        copy.flush()
-        return reader_of(copy.fileno())
 
 
 def open_local(view: View, path: str) -> io.FileIO:

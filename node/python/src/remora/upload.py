@@ -12,7 +12,7 @@ from typing import IO, Any, Callable, Union
 
 from .connection import DESCRIPTORS_MAX, Call
 from .errors import Invalid
-from .streams import spool
+from .staging import spool
 from .twin import Call as Twin
 from .view import View
 
@@ -36,7 +36,7 @@ class _Sender:
         self._sent: deque[Call] = deque()
 
     def add_stream(self, entry: dict[str, Any], begun: bytes, source: IO[bytes]) -> None:
-        self.add(entry, spool(begun, source, in_memory=self._view.requires_encryption()))
+        self.add(entry, spool(self._view, entry["path"], begun, source))
 
     def add(self, entry: dict[str, Any], descriptor: int = -1) -> None:
         """Takes ownership of the descriptor."""

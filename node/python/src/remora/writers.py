@@ -26,7 +26,8 @@ import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from .streams import CHUNK, Modified, open_unnamed, reader_of, size_of
+from .staging import Staged
+from .streams import CHUNK, Modified, reader_of, size_of
 from .view import View
 from .wrappers import callers, wrappers_of
 
@@ -224,11 +225,6 @@ class _Layer:
             self.close()
 
 
-class _Temporary(io.FileIO):
-    def __del__(self) -> None:
-        """The layer above closes this file."""
-
-
 class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed` is a property there
     def __init__(self, destination: Destination) -> None:
         mode = destination.mode
@@ -236,8 +232,7 @@ class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed`
             raw = Modified(destination.view, destination.path, mode.letter == "a")
             io.BufferedRandom.__init__(self, raw, CHUNK)
         else:
-            descriptor = open_unnamed(in_memory=destination.view.requires_encryption())
-            io.BufferedRandom.__init__(self, _Temporary(descriptor, "w+b"))
+            io.BufferedRandom.__init__(self, Staged(destination.view, destination.path))
         self.destination = destination
         self.pid = os.getpid()
         self.is_abandoned = False
@@ -273,12 +268,17 @@ class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed`
                 io.BufferedRandom.close(self)
         except BaseException:
             self.raw.close()
-            self.destination.abandoned(failed=is_wanted)
+            self._give_up(failed=is_wanted)
             raise
         if is_wanted:
             self.destination.closed()
         else:
-            self.destination.abandoned(failed=False)
+            self._give_up(failed=False)
+
+    def _give_up(self, failed: bool) -> None:
+        if isinstance(self.raw, Staged):
+            self.raw.withdraw()
+        self.destination.abandoned(failed=failed)
 
     def _store(self) -> None:
         if self.destination.mode.in_place:

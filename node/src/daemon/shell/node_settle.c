@@ -10,6 +10,7 @@
  * of the volume and must store it anyway (may_derive). */
 #include "daemon/shell/node_internal.h"
 
+#include "daemon/shell/node_route.h"
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_draft_settle.h"
@@ -35,6 +36,8 @@ struct settle {
     _Atomic uint64_t read;    /* bytes so far */
     struct replica_draft_settling draft;
     int code;
+    struct node_route *route;
+    bool has_good_base;
     uint64_t expected; /* node_uncommitted_expect */
     struct replica_space_waiter space_waiter;
     unsigned fetches; /* of parts of the draft's base, so far */
@@ -53,6 +56,8 @@ static void run_settle(struct node_job *job)
 {
     struct settle *settle = (struct settle *)job;
     settle->code = replica_draft_settle(settle->node->store->contents, settle->order.draft, &settle->draft);
+    if (settle->code == 0 && settle->draft.blob.kind == REPLICA_BLOB_CONTENT)
+        settle->has_good_base = node_route_has_base(settle->route, &settle->draft.blob.content);
 }
 
 static void settle_again(void *context)
@@ -150,6 +155,7 @@ static void report(struct settle *settle)
                                       .draft = settle->order.draft,
                                       .blob = settle->draft.blob,
                                       .size = settle->draft.size,
+                                      .has_base = settle->has_good_base,
                                       .code = settle->code};
     if (settle->code == 0 && settle->draft.blob.kind == REPLICA_BLOB_CONTENT)
         node_uncommitted_add(
@@ -165,6 +171,7 @@ static void report(struct settle *settle)
     }
     node_step(node, &event);
     replica_list_remove(&node->settling, &settle->link);
+    free(settle->route);
     free(settle);
 }
 
@@ -179,7 +186,7 @@ static bool may_derive(struct node *node, const struct replica_id *volume, uint6
 
 void node_settle(struct node *node, const struct gossip_settle *order)
 {
-    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &order->view);
+    struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), &order->view);
     struct settle *settle = calloc(1, sizeof *settle);
     if (settle == NULL) { /* the commit would wait for it for ever */
         node_step_stop(node, REPLICA_E_NOMEM);
@@ -194,6 +201,7 @@ void node_settle(struct node *node, const struct gossip_settle *order)
             .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
         settle->draft.may_derive = may_derive(node, &settle->draft.derivation.volume, settle->draft.size);
     }
+    settle->route = node_route_of_draft(node, view, order->draft, settle->draft.size);
     replica_list_append(&node->settling, &settle->link);
     node_workers_submit(node->workers, &settle->job);
 }

@@ -289,6 +289,8 @@ static const struct setting SETTINGS[] = {
      "the data directory is destroyed with this node, so purges do not wait for it once it is gone"},
     {"data-plain", BOOL, AT(data_plain), 0, 0, NULL,
      "transfer file data unencrypted (it is still verified); must be the same on all nodes"},
+    {"no-early-upload", BOOL, AT(no_early_upload), 0, 0, NULL,
+     "do not upload the data of a large file while it is still being written"},
     {"no-prefetch", BOOL, AT(no_prefetch), 0, 0, NULL,
      "do not prefetch the other files of a directory that a program reads through"},
     {"log-json", BOOL, AT(log_json), 0, 0, NULL, "write the log as JSON lines"},

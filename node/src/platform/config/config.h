@@ -65,6 +65,7 @@ struct node_config {
     bool ephemeral;
     bool data_plain;
     bool keep_mounts;
+    bool no_early_upload;
     bool no_prefetch;
     bool log_json;
     int log_level;

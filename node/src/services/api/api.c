@@ -1,6 +1,7 @@
 /* Listening, who may connect, and what exists per connection. */
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
+#include "services/api/fs_intake.h"
 #include "services/api/methods.h"
 
 #include "client/socket_path.h"
@@ -140,6 +141,7 @@ static void free_session(struct api_session *session)
 {
     replica_list_remove(&session->api->sessions, &session->link);
     api_fs_hold_drop(session, NULL);
+    api_fs_intake_free_all(session);
     free(session->held);
     free(session->views);
     free(session);

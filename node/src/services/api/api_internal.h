@@ -17,6 +17,7 @@ struct api_session {
     size_t views_n, views_capacity;
     struct api_held *held; /* fs_hold.c: open files, sorted by handle */
     size_t held_n, held_capacity;
+    struct replica_list intakes;                 /* fs_intake.c */
     uint64_t handles;                            /* given out so far */
     struct replica_id locked_volume, locked_key; /* lease.c: the lease that this connection has locked */
     struct replica_link link;

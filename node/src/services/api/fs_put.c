@@ -12,9 +12,11 @@
  * then: each slice is small enough to be named before that. */
 #include "services/api/fs.h"
 
+#include "daemon/shell/node_route.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_source.h"
 #include "replica/merkle.h"
+#include "services/api/fs_intake.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -36,7 +38,11 @@ struct item {
     const uint8_t *data; /* of a file given as bytes, in the message */
     size_t data_n;
     int fd;         /* -1: none; the call's */
+    uint64_t length; /* of the descriptor's file */
     uint64_t takes; /* The bytes that it is expected to take in the store. */
+    struct api_intake *intake; /* NULL: the data leaves this node with its slice. */
+    struct node_route *route;
+    bool has_base;
     uint8_t inlined[REPLICA_INLINE_MAX];
 };
 
@@ -61,8 +67,11 @@ static void free_putting(void *state)
 {
     struct putting *putting = state;
     node_uncommitted_expect(api_node(putting->call->api), &putting->expected, 0);
-    for (size_t i = 0; i < putting->n; i++)
+    for (size_t i = 0; i < putting->n; i++) {
         replica_buffer_close(&putting->items[i].xattrs);
+        api_fs_intake_free(putting->items[i].intake);
+        free(putting->items[i].route);
+    }
     free(putting->items);
     free(putting->arena);
     free(putting);
@@ -135,6 +144,7 @@ static int check_fd(struct putting *putting, const char *path, struct item *item
         return REPLICA_E_TOOBIG;
     }
     putting->total += status.stx_size;
+    item->length = status.stx_size;
     item->takes =
         status.stx_blocks * BLOCK_SIZE < status.stx_size ? status.stx_blocks * BLOCK_SIZE : status.stx_size;
     return 0;
@@ -207,6 +217,9 @@ static int read_item(struct putting *putting, const struct replica_pack_reader *
     item->path = (struct replica_path){putting->arena + putting->arena_n, path.path.size};
     memcpy(putting->arena + putting->arena_n, path.text, path.path.size + 1);
     putting->arena_n += path.path.size + 1;
+    item->route = node_route_of_path(api_node(call->api), api_call_view(call), item->path, item->length);
+    if (item->fd >= 0)
+        item->intake = api_fs_intake_take(call, item->path, item->takes > SLICE_BYTES);
     return 0;
 }
 
@@ -290,12 +303,15 @@ static int take_bytes(struct putting *putting, struct item *item)
         return REPLICA_E_IO;
     if (item->fd >= 0 && status.st_size <= REPLICA_INLINE_MAX)
         return read_small(item, &status);
-    if (item->fd >= 0)
+    if (item->intake != NULL)
+        rv = replica_intake_finish(item->intake->copy, item->fd, on_bytes, putting, &content);
+    else if (item->fd >= 0)
         rv = replica_contents_files_ingest_fd(putting->contents, item->fd, on_bytes, putting, &content);
     else
         rv = replica_contents_ingest(putting->contents, item->data, item->data_n, &content);
     if (rv == 0)
         set_content(item, &content);
+    item->has_base = rv == 0 && node_route_has_base(item->route, &content);
     return rv;
 }
 
@@ -460,11 +476,14 @@ static void offer_slice(struct api_call *call)
     has_bucket = volume->bucket.address[0] != '\0';
     for (size_t i = putting->first; i < putting->next; i++) {
         const struct replica_blob *blob = &putting->items[i].entry.blob;
-        struct gossip_peer_request single = {
-            .kind = GOSSIP_PEER_OFFER, .volume = request.volume, .offered = &blob->content, .offered_n = 1};
+        struct gossip_peer_request single = {.kind = GOSSIP_PEER_OFFER,
+                                             .volume = request.volume,
+                                             .offered = &blob->content,
+                                             .offered_n = 1,
+                                             .has_base = putting->items[i].has_base};
         if (putting->items[i].entry.kind != REPLICA_KIND_FILE || blob->kind != REPLICA_BLOB_CONTENT)
             continue;
-        if (has_bucket && find_replaced(view, &putting->items[i], &single.content))
+        if ((has_bucket && find_replaced(view, &putting->items[i], &single.content)) || single.has_base)
             send_offer(call, single);
         else if (has_bucket || blob->content.length > GOSSIP_CARRIED_MAX)
             contents[request.offered_n++] = blob->content;

@@ -100,6 +100,8 @@ static const struct api_method METHODS[] = {
     {"fs.list", api_fs_read_list, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"fs.diff", api_fs_diff, API_ON_NODE, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"fs.put", api_fs_put, API_ON_WRITABLE, NODE_RIGHT_WRITE, true, API_GROWS, API_AUDIT_ALL},
+    {"fs.stage", api_fs_intake_stage, API_ON_WRITABLE, NODE_RIGHT_WRITE, true, API_CHANGES,
+     API_AUDIT_REFUSALS},
     {"fs.mkdir", api_fs_edit_mkdir, API_ON_WRITABLE, NODE_RIGHT_WRITE, false, API_GROWS, API_AUDIT_ALL},
     {"fs.remove", api_fs_edit_remove, API_ON_WRITABLE, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},
     {"fs.rename", api_fs_edit_rename, API_ON_WRITABLE, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},

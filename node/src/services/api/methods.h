@@ -171,6 +171,7 @@ void api_fs_restore(struct api_call *call);
 void api_fs_write(struct api_call *call); /* also fs.set */
 
 /* fs_put.c */
+void api_fs_intake_stage(struct api_call *call);
 void api_fs_put(struct api_call *call);
 
 /* volume_space.c */

@@ -5,8 +5,22 @@
 #include "replica/contents_wipe.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/span.h"
 
 #include <assert.h>
+
+static const struct replica_contents_ops *piece_ops(const struct replica_contents *contents,
+                                                    const struct replica_content_id *id)
+{
+    return contents->ops->streams != NULL && replica_span_is(id) ? contents->ops->streams->spans
+                                                                 : contents->ops;
+}
+
+enum replica_contents_state replica_contents_transfer_state(struct replica_contents *contents,
+                                                            const struct replica_content_id *id)
+{
+    return id->length == 0 ? REPLICA_CONTENTS_COMPLETE : piece_ops(contents, id)->state(contents, id);
+}
 
 enum replica_contents_state replica_contents_state(struct replica_contents *contents,
                                                    const struct replica_content_id *id)
@@ -64,7 +78,7 @@ int replica_contents_begin(struct replica_contents *contents, const struct repli
 {
     if (id->length > REPLICA_CONTENT_SIZE_MAX)
         return REPLICA_E_TOOBIG;
-    return id->length == 0 ? 0 : contents->ops->begin(contents, id);
+    return id->length == 0 ? 0 : piece_ops(contents, id)->begin(contents, id);
 }
 
 void replica_contents_end(struct replica_contents *contents, const struct replica_content_id *id)
@@ -75,7 +89,7 @@ void replica_contents_end(struct replica_contents *contents, const struct replic
 int replica_contents_reserve(struct replica_contents *contents, const struct replica_content_id *id,
                              uint64_t bytes, uint64_t *ret_lacking)
 {
-    return id->length == 0 ? 0 : contents->ops->reserve(contents, id, bytes, ret_lacking);
+    return id->length == 0 ? 0 : piece_ops(contents, id)->reserve(contents, id, bytes, ret_lacking);
 }
 
 int replica_contents_share(struct replica_contents *contents, const struct replica_content_id *id,
@@ -92,7 +106,7 @@ int replica_contents_write(struct replica_contents *contents, const struct repli
         return REPLICA_E_INVALID;
     if (n != size)
         return REPLICA_E_MISMATCH;
-    return contents->ops->write(contents, id, piece, data, n);
+    return piece_ops(contents, id)->write(contents, id, piece, data, n);
 }
 
 int replica_contents_ingest(struct replica_contents *contents, const void *data, size_t n,
@@ -118,14 +132,14 @@ int replica_contents_sync(struct replica_contents *contents)
 bool replica_contents_has(struct replica_contents *contents, const struct replica_content_id *id,
                           struct replica_piece piece)
 {
-    return contents->ops->has(contents, id, piece);
+    return piece_ops(contents, id)->has(contents, id, piece);
 }
 
 int replica_contents_read_piece(struct replica_contents *contents, const struct replica_content_id *id,
                                 struct replica_piece piece, struct replica_buffer *ret_data)
 {
     replica_buffer_clear(ret_data);
-    return contents->ops->read_piece(contents, id, piece, ret_data);
+    return piece_ops(contents, id)->read_piece(contents, id, piece, ret_data);
 }
 
 int replica_contents_read(struct replica_contents *contents, const struct replica_content_id *id,
@@ -138,7 +152,7 @@ int replica_contents_read(struct replica_contents *contents, const struct replic
     }
     if (n > id->length - offset)
         n = (size_t)(id->length - offset);
-    rv = contents->ops->read(contents, id, offset, data, n, ret_n);
+    rv = piece_ops(contents, id)->read(contents, id, offset, data, n, ret_n);
     assert(rv != 0 || *ret_n <= n);
     return rv;
 }

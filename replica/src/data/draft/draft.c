@@ -400,6 +400,7 @@ void draft_forget(struct files *files, uint64_t number)
     if (kept != NULL) {
         kept->is_forgotten = true;
         draft_hashes_end(kept);
+        stream_source_end(files, draft_hashes_stream(kept));
     }
     if (kept != NULL && !kept->kept)
         kept = NULL;

@@ -19,7 +19,7 @@
 #define REPLICA_SRC_CONTENTS_FILES_DRAFT_H
 
 #include "data/draft/draft_slab.h"
-#include "data/store/files.h"
+#include "data/stream/stream.h"
 #include "replica/contents_derived.h"
 #include "replica/contents_draft.h"
 #include "replica/contents_draft_note.h"
@@ -48,6 +48,7 @@ struct draft_hashes {
     uint32_t n;
     uint64_t queued;  /* chunks so far */
     uint64_t tickets; /* issued so far */
+    uint64_t stream;  /* replica/span.h; 0: none yet */
     bool has_ended;
 };
 
@@ -220,6 +221,7 @@ bool draft_hashes_get(struct replica_draft *draft, uint32_t index, struct replic
 /* As replica_contents_files_hash, for a file with the bytes of a draft at rest. Chunks that have a hash are not read. */
 int draft_hashes_complete(struct replica_draft *draft, const struct replica_file_reading *reading,
                           struct replica_hash *ids, uint64_t *ret_checksum);
+uint64_t draft_hashes_stream(struct replica_draft *draft);
 bool draft_hashes_are_in_use(struct replica_draft *draft); /* A chunk was queued, and they have not ended. */
 void draft_hashes_end(struct replica_draft *draft);        /* Frees them. No more are computed. */
 

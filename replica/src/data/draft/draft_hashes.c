@@ -131,6 +131,14 @@ bool draft_hashes_are_in_use(struct replica_draft *draft)
     return in_use;
 }
 
+uint64_t draft_hashes_stream(struct replica_draft *draft)
+{
+    pthread_mutex_lock(&draft->hashes.lock);
+    const uint64_t stream = draft->hashes.stream;
+    pthread_mutex_unlock(&draft->hashes.lock);
+    return stream;
+}
+
 /* Changes */
 
 /* Lock held. */
@@ -142,6 +150,8 @@ static void note_chunk(struct replica_draft *draft, uint32_t index, uint32_t wri
     chunk = look_up(&draft->hashes, index);
     if (chunk == NULL)
         return;
+    if (chunk->state == CHUNK_HASHED)
+        stream_source_note_change(draft->files, draft->hashes.stream, index);
     if (chunk->state != CHUNK_FILLING) {
         /* The hash of a queued chunk will cover this change, which an earlier sync did not. */
         if (chunk->state != CHUNK_QUEUED || !draft_sync_pin(draft))
@@ -173,7 +183,7 @@ void draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint
     pthread_mutex_unlock(&draft->hashes.lock);
 }
 
-static void truncate_group(struct draft_group *group, uint64_t size)
+static void truncate_group(struct replica_draft *draft, struct draft_group *group, uint64_t size)
 {
     for (uint32_t i = 0; i < GROUP_CHUNKS; i++) {
         struct draft_chunk *chunk = &group->chunks[i];
@@ -181,6 +191,8 @@ static void truncate_group(struct draft_group *group, uint64_t size)
                        kept = size > start ? size - start : 0;
         if (kept >= REPLICA_CHUNK_SIZE)
             continue;
+        if (chunk->state == CHUNK_HASHED)
+            stream_source_note_change(draft->files, draft->hashes.stream, group->first + i);
         chunk->state = CHUNK_FILLING;
         if (chunk->written > kept)
             chunk->written = (uint32_t)kept;
@@ -192,7 +204,11 @@ void draft_hashes_note_truncation(struct replica_draft *draft, uint64_t size)
     struct draft_hashes *hashes = &draft->hashes;
     pthread_mutex_lock(&hashes->lock);
     for (uint32_t i = position_of(hashes, size / REPLICA_CHUNK_SIZE); i < hashes->n; i++)
-        truncate_group(hashes->groups[i], size);
+        truncate_group(draft, hashes->groups[i], size);
+    if (size == 0) { /* The file is written again, with a new stream. */
+        stream_source_end(draft->files, hashes->stream);
+        hashes->stream = 0;
+    }
     pthread_mutex_unlock(&hashes->lock);
 }
 
@@ -224,6 +240,28 @@ static void end_hashing(struct draft_hashes *hashes, uint32_t index, uint64_t ti
     pthread_mutex_unlock(&hashes->lock);
 }
 
+/* Adds the chunk's span to the draft's stream if all its chunks are hashed. */
+static void complete_span(struct replica_draft *draft, uint32_t index)
+{
+    const struct replica_range range = stream_source_range(draft->files, index);
+    struct replica_stream_notice notice = {
+        .draft = draft->number, .first = range.first, .count = range.count};
+    struct stream_chunk chunks[REPLICA_SPAN_CHUNKS_MAX];
+    const struct draft_chunk *chunk;
+    char path[FILES_NAME_MAX];
+    uint32_t n = 0;
+    draft_files_path(draft->number, path);
+    pthread_mutex_lock(&draft->hashes.lock);
+    while (n < range.count && (chunk = find(&draft->hashes, range.first + n, CHUNK_HASHED)) != NULL)
+        chunks[n++] = (struct stream_chunk){chunk->id, chunk->checksum};
+    if (n > 0 && n == range.count &&
+        stream_source_add(draft->files, &draft->hashes.stream, path, range, chunks))
+        notice.stream = draft->hashes.stream;
+    pthread_mutex_unlock(&draft->hashes.lock);
+    if (notice.stream != 0)
+        draft->files->streams->notify(draft->files->streams->context, &notice);
+}
+
 /* The read fails if the file ends inside the chunk. Any other error is left for the commit to report. */
 void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *buffer)
 {
@@ -240,6 +278,7 @@ void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *
             replica_merkle_chunk(buffer, REPLICA_CHUNK_SIZE, &result.id);
     }
     end_hashing(&draft->hashes, index, ticket, &result);
+    complete_span(draft, index);
 }
 
 /* The commit */

@@ -8,6 +8,7 @@ static void destroy(struct replica_contents *contents)
     struct files *files = files_of(contents);
     const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
     draft_close_all(files);
+    stream_close_all(files);
     free(files->derived);
     store_close(&files->store);
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
@@ -66,6 +67,8 @@ int replica_draft_store_open(struct replica_disk *disk, const struct replica_con
     pthread_mutex_init(&files->slabs_lock, NULL);
     if (rv == 0)
         rv = allocate_table(&files->drafts);
+    if (rv == 0)
+        rv = stream_init(files);
     if (rv == 0)
         rv = open_directories(files);
     if (rv == 0)

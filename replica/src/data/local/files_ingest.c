@@ -1,5 +1,5 @@
 /* Bringing local files in: hashing while copying. */
-#include "data/store/files.h"
+#include "data/local/intake.h"
 
 #include "replica/contents_files_source.h"
 #include "replica/contents_files_write.h"
@@ -18,11 +18,14 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-static int hash_file(const struct replica_file_reading *reading, struct replica_hash **ret_ids,
-                     uint64_t *ret_checksum)
+/* copy: NULL if none is made. */
+static int hash_file(struct replica_intake *copy, const struct replica_file_reading *reading,
+                     struct replica_hash **ret_ids, uint64_t *ret_checksum)
 {
     struct replica_hash *ids = malloc((replica_merkle_chunks(reading->length) + 1u) * sizeof *ids);
-    int rv = ids == NULL ? REPLICA_E_NOMEM : replica_contents_files_hash(reading, ids, ret_checksum);
+    int rv = ids == NULL    ? REPLICA_E_NOMEM
+             : copy != NULL ? intake_hash(copy, reading, ids, ret_checksum)
+                            : replica_contents_files_hash(reading, ids, ret_checksum);
     if (rv == 0)
         *ret_ids = ids;
     else
@@ -33,6 +36,7 @@ static int hash_file(const struct replica_file_reading *reading, struct replica_
 /* What bringing a file in is about. */
 struct intake {
     struct files *files;
+    struct replica_intake *copy;
     int from, to;       /* to: of a copy, or -1 */
     bool shared;        /* from is in use elsewhere, and could not be reopened */
     bool cloned;        /* to is a reflink already */
@@ -46,11 +50,13 @@ struct intake {
     void *context;
 };
 
-/* About as much as will be stored: what is no hole. */
+/* About as much as has yet to be stored: what is no hole. */
 static uint64_t allocated(const struct intake *intake)
 {
     uint64_t length = (uint64_t)intake->before.st_size, blocks = (uint64_t)intake->before.st_blocks * 512;
-    return blocks < length ? blocks : length;
+    const uint64_t bytes = blocks < length ? blocks : length,
+                   copied = intake->copy->advanced * REPLICA_CHUNK_SIZE;
+    return bytes > copied ? bytes - copied : 0;
 }
 
 /* Two readings count half each. */
@@ -118,7 +124,9 @@ static int hash_source(struct intake *intake, struct replica_hash **ret_ids, uin
     int rv;
     assert(intake->to >= 0 || !intake->cloned);
     intake->readings = 0;
-    rv = hash_file(&reading, ret_ids, ret_checksum);
+    rv = intake_compare(intake->copy, &reading);
+    if (rv == 0)
+        rv = hash_file(intake->to >= 0 ? intake->copy : NULL, &reading, ret_ids, ret_checksum);
     intake->readings = 1;
     if (rv == 0 && (rv = check_still(intake, *ret_checksum)) != 0)
         free(*ret_ids);
@@ -147,7 +155,7 @@ static int begin_copy(struct intake *intake)
     assert(intake->to >= 0);
     if (!at_once)
         show_writes(intake);
-    intake->cloned = ioctl(intake->to, FICLONE, intake->from) == 0;
+    intake->cloned = intake->copy->advanced == 0 && ioctl(intake->to, FICLONE, intake->from) == 0;
     intake->frozen = intake->cloned && at_once;
     if (at_once && !intake->frozen)
         show_writes(intake);
@@ -162,19 +170,20 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
     struct files *files = intake->files;
     uint64_t length = (uint64_t)intake->before.st_size;
     struct replica_hash *ids;
-    char temporary[STORE_PATH_MAX];
     uint64_t checksum;
     int rv = store_space_check(&files->store, allocated(intake));
     if (rv == 0)
-        rv = files_make_temporary(files, temporary, &intake->to);
+        rv = intake_prepare(intake->copy, length);
     if (rv != 0)
         return rv;
+    intake->to = intake->copy->fd;
     rv = begin_copy(intake);
     store_space_set_copying(&files->store, &intake->remaining, intake->cloned ? 0 : allocated(intake));
     if (rv == 0)
         rv = hash_source(intake, &ids, &checksum);
     store_space_set_copying(&files->store, &intake->remaining, 0);
-    if (close(intake->to) != 0 && rv == 0) {
+    if (rv == 0 &&
+        close(fcntl(intake->to, F_DUPFD_CLOEXEC, 0)) != 0) { /* NFS reports write errors on close. */
         rv = replica_error_of_errno(errno);
         free(ids);
     }
@@ -183,13 +192,12 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
                        &(struct store_incoming){.ids = ids,
                                                 .checksum = checksum,
                                                 .length = length,
-                                                .path = temporary,
+                                                .path = intake->copy->path,
                                                 .progress = on_progress,
                                                 .context = intake},
                        ret_id);
         free(ids);
     }
-    (void)files_remove(files, temporary);
     return rv;
 }
 
@@ -200,6 +208,7 @@ static int find_held(struct intake *intake, struct replica_content_id *ret_id)
     struct replica_hash *ids;
     uint64_t checksum;
     int rv;
+    intake_clear(intake->copy, NULL);
     intake->to = -1;
     intake->cloned = intake->frozen = false;
     show_writes(intake);
@@ -270,21 +279,75 @@ static int ingest_source(struct intake *intake, struct replica_content_id *ret_i
                                                                  : ingest_whole(intake, ret_id);
 }
 
+static int copy_growth(struct intake *intake, uint32_t chunks)
+{
+    const struct replica_file_reading reading = {.fd = intake->from,
+                                                 .length = chunks * REPLICA_CHUNK_SIZE,
+                                                 .shared = intake->shared,
+                                                 .take = write_copy,
+                                                 .progress = on_progress,
+                                                 .context = intake};
+    struct replica_hash *ids = NULL;
+    uint64_t checksum;
+    int rv = store_space_check(&intake->files->store, allocated(intake));
+    if (rv == 0)
+        rv = intake_prepare(intake->copy, reading.length);
+    if (rv == 0)
+        rv = files_resize(intake->files, intake->copy->fd, reading.length);
+    if (rv != 0)
+        return rv;
+    intake->to = intake->copy->fd;
+    intake->copy->advanced = chunks;
+    rv = hash_file(intake->copy, &reading, &ids, &checksum);
+    free(ids);
+    return rv;
+}
+
+static struct intake open_source(struct replica_intake *copy, int fd, replica_progress *progress,
+                                 void *context)
+{
+    const int own = replica_files_source_reopen(fd);
+    assert(copy->files->is_local);
+    return (struct intake){.files = copy->files,
+                           .copy = copy,
+                           .from = own >= 0 ? own : fd,
+                           .shared = own < 0,
+                           .to = -1,
+                           .writer = REPLICA_FILE_WRITER_INIT,
+                           .progress = progress,
+                           .context = context};
+}
+
+int replica_intake_advance(struct replica_intake *copy, int fd, replica_progress *progress, void *context)
+{
+    struct intake intake = open_source(copy, fd, progress, context);
+    int rv = look_at_source(&intake);
+    const uint32_t chunks = (uint32_t)((uint64_t)intake.before.st_size / REPLICA_CHUNK_SIZE);
+    if (rv == 0 && chunks > copy->advanced && copy->files->store.can_punch)
+        rv = copy_growth(&intake, chunks);
+    if (!intake.shared)
+        close(intake.from);
+    return rv;
+}
+
+int replica_intake_finish(struct replica_intake *copy, int fd, replica_progress *progress, void *context,
+                          struct replica_content_id *ret_id)
+{
+    struct intake intake = open_source(copy, fd, progress, context);
+    const int rv = ingest_source(&intake, ret_id);
+    intake_clear(copy, rv == 0 ? ret_id : NULL);
+    if (!intake.shared)
+        close(intake.from);
+    return rv;
+}
+
 int replica_contents_files_ingest_fd(struct replica_contents *contents, int fd,
                                      int (*progress)(void *context, uint64_t bytes), void *context,
                                      struct replica_content_id *ret_id)
 {
-    const int own = replica_files_source_reopen(fd);
-    struct intake intake = {.files = files_of(contents),
-                            .from = own >= 0 ? own : fd,
-                            .shared = own < 0,
-                            .to = -1,
-                            .writer = REPLICA_FILE_WRITER_INIT,
-                            .progress = progress,
-                            .context = context};
-    assert(intake.files->is_local);
-    int rv = ingest_source(&intake, ret_id);
-    if (own >= 0)
-        close(own);
+    struct replica_intake *copy = replica_intake_new(contents, NULL, NULL);
+    const int rv =
+        copy == NULL ? REPLICA_E_NOMEM : replica_intake_finish(copy, fd, progress, context, ret_id);
+    replica_intake_destroy(&copy);
     return rv;
 }

@@ -29,6 +29,7 @@ struct files {
     unsigned slabs_n;
     struct replica_derived *derived; /* sorted by draft, and guarded by drafts_lock */
     size_t derived_n, derived_capacity;
+    struct streams *streams;
     struct draft_backlog *backlog; /* NULL: drafts are hashed only when they are committed */
 };
 

@@ -98,19 +98,21 @@ static int hash_chunk(const struct part *part)
     struct run *run = part->run;
     const struct replica_file_reading *reading = run->reading;
     size_t n = replica_merkle_chunk_size(reading->length, part->index);
+    struct replica_hash *id = run->ids == NULL ? NULL : &run->ids[part->index];
+    const uint64_t checksum =
+        run->sums && !part->zero ? replica_chunk_checksum(part->index, part->chunk, n) : 0;
+    int rv = 0;
     assert(part->index < run->chunks);
-    if (part->zero) {
-        if (run->ids != NULL)
-            replica_merkle_zero_chunk(n, &run->ids[part->index]);
-        return 0;
-    }
-    if (run->ids != NULL)
-        replica_merkle_chunk(part->chunk, n, &run->ids[part->index]);
-    if (run->sums)
-        atomic_fetch_add(&run->checksum, replica_chunk_checksum(part->index, part->chunk, n));
-    return reading->take == NULL || replica_is_zero(part->chunk, n)
-               ? 0
-               : reading->take(reading->context, part->index * REPLICA_CHUNK_SIZE, part->chunk, n);
+    if (id != NULL && part->zero)
+        replica_merkle_zero_chunk(n, id);
+    else if (id != NULL)
+        replica_merkle_chunk(part->chunk, n, id);
+    atomic_fetch_add(&run->checksum, checksum);
+    if (reading->take != NULL && !part->zero && !replica_is_zero(part->chunk, n))
+        rv = reading->take(reading->context, part->index * REPLICA_CHUNK_SIZE, part->chunk, n);
+    if (rv == 0 && reading->observe != NULL)
+        reading->observe(reading->observer, part->index, id, checksum);
+    return rv;
 }
 
 /* Takes chunk after chunk until all are taken, or somebody failed. */

@@ -133,10 +133,10 @@ static void get_totals(struct replica_contents *contents, struct replica_content
 {
     struct store *store = store_of(contents);
     pthread_mutex_lock(&store->lock);
-    *ret_totals =
-        (struct replica_contents_totals){.count = store->totals.count,
-                                         .bytes = store->totals.bytes + store->unsaved + store->reserved,
-                                         .reserved = store->reserved + store->writing};
+    *ret_totals = (struct replica_contents_totals){.count = store->totals.count,
+                                                   .bytes = store->totals.bytes + store->unsaved +
+                                                            store->streamed + store->reserved,
+                                                   .reserved = store->reserved + store->writing};
     pthread_mutex_unlock(&store->lock);
 }
 

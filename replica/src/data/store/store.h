@@ -157,6 +157,8 @@ struct store {
     struct replica_disk *disk;
     struct replica_contents_options options;
     void (*on_sync_error)(struct store *store, uint64_t inode); /* may be NULL */
+    /* A fetch has learnt the last ids of an item. It is called under the lock, and may be NULL. */
+    int (*on_ids_known)(struct store *store, struct store_item *item);
     bool can_punch;
     uint64_t missing; /* replica_contents_status */
     uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */
@@ -176,6 +178,7 @@ struct store {
     struct store_totals totals;
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
+    uint64_t streamed;          /* bytes of the spans that other nodes send early (replica/span.h) */
     struct replica_table items;
     uint64_t loaded_chunks;
     struct replica_list filled;
@@ -442,6 +445,9 @@ int store_share_each_similar(struct store *store, const struct store_page *page,
                              int (*visit)(void *context, const struct replica_content_id *id), void *context);
 int store_share(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_content_id *ret_source);
+/* Finds a large content whose first chunk has that id. Otherwise *ret_id stays as it is. No lock is needed. */
+void store_share_find_by_start(struct store *store, const struct replica_hash *first,
+                               struct replica_content_id *ret_id);
 /* Adds a page to the index of similar pages, or removes it. */
 void store_share_index(struct store *store, const struct store_item *item, struct store_page *page,
                        bool exists);
@@ -455,6 +461,7 @@ int store_share_plan(struct store *store, const struct replica_content_id *base,
 /* store_space.c. Errors: NOSPACE, IO. */
 int store_space_reserve(struct replica_contents *contents, const struct replica_content_id *id,
                         uint64_t bytes, uint64_t *ret_lacking);
+int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t *ret_lacking);
 void store_space_set_reserved(struct store *store, struct store_item *item, uint64_t bytes);
 int store_space_check_capacity(struct store *store, uint64_t bytes); /* for an ingest */
 bool store_space_is_exceeded(const struct store *store);

@@ -6,6 +6,8 @@
  * cases of 20. A chunk is shared if a similar page has it at the same position. */
 #include "data/store/store.h"
 
+#include "replica/stream.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +25,7 @@ enum { ENOUGH = 1 };
 /* The index */
 
 struct samples {
-    const struct replica_hash *ids[SAMPLES]; /* the smallest first */
+    const struct replica_hash *ids[SAMPLES + 1]; /* the smallest first; the index may add one */
     size_t n;
 };
 
@@ -65,6 +67,9 @@ void store_share_index(struct store *store, const struct store_item *item, struc
     if (item->id.length <= REPLICA_CHUNK_SIZE)
         return;
     samples = draw_samples(page);
+    /* A stream has to recognize a copy of this content by its start. */
+    if (page->index == 0 && page->n >= REPLICA_STREAM_SPAN_CHUNKS && !(page->places[0].flags & STORE_HOLE))
+        samples.ids[samples.n++] = &page->ids[0];
     for (size_t i = 0; i < samples.n; i++) {
         struct store_key key = sample_prefix(samples.ids[i]);
         store_key_content(&key, &item->id);
@@ -103,6 +108,20 @@ int store_share_each_similar(struct store *store, const struct store_page *page,
         rv = store_record_each(store, &prefix, REPLICA_CONTENT_ID_SIZE + 4, visit_sample, &lookup);
     }
     return rv;
+}
+
+static int take_first(void *ret_id, const struct replica_content_id *id)
+{
+    *(struct replica_content_id *)ret_id = *id;
+    return ENOUGH;
+}
+
+void store_share_find_by_start(struct store *store, const struct replica_hash *first,
+                               struct replica_content_id *ret_id)
+{
+    const struct store_key prefix = sample_prefix(first);
+    (void)store_record_each(store, &prefix, REPLICA_CONTENT_ID_SIZE + 4, visit_sample,
+                            &(struct lookup){0, take_first, ret_id});
 }
 
 /* The search for one page's chunks. */

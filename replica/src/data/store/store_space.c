@@ -20,7 +20,7 @@ static struct replica_space read_ledger(const struct store *store)
 {
     struct replica_space space = read_limits(store);
     space.contents = store->totals.count;
-    space.stored = store->totals.bytes + store->unsaved;
+    space.stored = store->totals.bytes + store->unsaved + store->streamed;
     space.writing = store->writing;
     space.reserved = store->reserved;
     space.copying = store->copying;
@@ -124,20 +124,23 @@ static uint64_t still_needed(const struct store_item *item)
     return excess(head->missing, item->writing) + (uint64_t)(share * (double)head->unknown);
 }
 
+int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t *ret_lacking)
+{
+    struct replica_space space = read_ledger(store);
+    const int rv = store->disk->ops->free_bytes(store->disk, &space.available);
+    if (rv != 0)
+        return rv;
+    *ret_lacking = replica_space_lacking_to_reserve(&space, bytes);
+    return *ret_lacking > 0 ? REPLICA_E_NOSPACE : 0;
+}
+
 static int reserve(struct store *store, struct store_item *item, uint64_t bytes, uint64_t *ret_lacking)
 {
     const uint64_t more = excess(bytes, item->reserved);
-    if (more > 0) {
-        struct replica_space space = read_ledger(store);
-        const int rv = store->disk->ops->free_bytes(store->disk, &space.available);
-        if (rv != 0)
-            return rv;
-        *ret_lacking = replica_space_lacking_to_reserve(&space, more);
-        if (*ret_lacking > 0)
-            return REPLICA_E_NOSPACE;
-    }
-    store_space_set_reserved(store, item, bytes);
-    return 0;
+    const int rv = more > 0 ? store_space_check_reservation(store, more, ret_lacking) : 0;
+    if (rv == 0)
+        store_space_set_reserved(store, item, bytes);
+    return rv;
 }
 
 int store_space_reserve(struct replica_contents *contents, const struct replica_content_id *id,

@@ -299,7 +299,12 @@ static int take_page(struct store *store, struct store_item *item, uint32_t inde
     if (!replica_merkle_verify_page(&item->page_ids[index], ids, n))
         return REPLICA_E_MISMATCH;
     rv = store_map_learn_page(store, item, index, ids, &page);
-    return rv != 0 ? rv : store_share_new_page(store, item, index);
+    if (rv == 0)
+        rv = store_share_new_page(store, item, index);
+    if (rv == 0 && item->is_open && !item->is_unproven && item->head.known == item->id.length &&
+        store->on_ids_known != NULL)
+        rv = store->on_ids_known(store, item);
+    return rv;
 }
 
 int store_write(struct replica_contents *contents, const struct replica_content_id *id,

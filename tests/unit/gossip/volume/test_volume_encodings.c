@@ -62,6 +62,20 @@ static void replication_digest_is_unchanged(void **state)
     assert_int_equal(m.fingerprints.n, 2);
 }
 
+static void quorum_offer_of_a_span_is_unchanged(void **state)
+{
+    struct quorum_offer m = {0};
+    (void)state;
+    EXPECT_VOLUME(quorum_wire_offer, &m,
+                  "96c4109cc3395a29128f9a75fb408ff4ee5b1d0104909096c410000102030405060708090a0b0c0d0e0f"
+                  "0308c428cf00aaf6154b9a6a1b41e6443d458569a23769bc72656d6f7261207370616e00"
+                  "0000000000200000c0c2");
+    const struct replica_span span = replica_span_make(&m.stream.salt, 8, (struct replica_hash[2]){0}, 2);
+    assert_true(replica_content_id_equal(&m.stream.span.id, &span.id));
+    assert_int_equal(m.stream.span.first, 8);
+    assert_int_equal(m.stream.purges_n, 3);
+}
+
 static void replication_pull_is_unchanged(void **state)
 {
     struct pull m = {0};
@@ -536,6 +550,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(replication_digest_is_unchanged),
+        cmocka_unit_test(quorum_offer_of_a_span_is_unchanged),
         cmocka_unit_test(replication_pull_is_unchanged),
         cmocka_unit_test(replication_deltas_is_unchanged),
         cmocka_unit_test(replication_image_pull_is_unchanged),

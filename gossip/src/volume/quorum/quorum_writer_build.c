@@ -19,6 +19,10 @@
 #define REASON_MAX     (REPLICA_PATH_MAX + 512 + GOSSIP_SPACE_ADVICE_SIZE)
 #define MIB            ((uint64_t)1 << 20)
 
+/* A larger file that was appended to is fetched as a difference, which costs a round trip. Carrying it would put all of it
+ * into the log of every node at each commit. */
+#define CARRIED_EXTENDED_MAX 8192
+
 /* SETTLING */
 
 int quorum_writer_build_settle_next(struct commit *commit, struct replica_view *view,
@@ -126,8 +130,8 @@ static int carry(void *context, const struct replica_op *op)
     struct replica_piece piece = {.kind = REPLICA_PIECE_CHUNK, .index = 0};
     if (op->tombstone || op->entry.kind != REPLICA_KIND_FILE || op->entry.blob.kind != REPLICA_BLOB_CONTENT)
         return 0;
-    if (id->length > GOSSIP_CARRIED_MAX || id->length + REPLICA_CONTENT_ID_SIZE + 16 > c->left ||
-        c->delta->carried_n == REPLICA_CARRIED_MAX)
+    if (id->length > (op->extends ? CARRIED_EXTENDED_MAX : GOSSIP_CARRIED_MAX) ||
+        id->length + REPLICA_CONTENT_ID_SIZE + 16 > c->left || c->delta->carried_n == REPLICA_CARRIED_MAX)
         return 0;
     for (size_t i = 0; i < c->delta->carried_n; i++)
         if (replica_content_id_equal(&c->delta->carried[i].id, id))

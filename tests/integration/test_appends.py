@@ -1,4 +1,4 @@
-"""An append costs about what was appended, in the bucket and on the voters."""
+"""An append costs about what was appended, in the bucket, on the voters and between nodes."""
 import json
 import os
 import pathlib
@@ -6,8 +6,10 @@ import unittest
 
 import buckets
 import extract_bucket
+import metrics
 import remora
 from bucket_cluster import BucketCluster
+from test_mount import FUSE
 
 MIB = 1 << 20
 STEP, APPENDS = 1000, 12
@@ -76,6 +78,7 @@ class Appends(unittest.TestCase):
         self.assert_files(heir)
         self.assert_files(heir, "v@earlier", STEP)
 
+    @remora.full("it needs another cluster")
     def test_clone_needs_no_object_of_its_origin(self) -> None:
         self.begin()
         self.append(self.writer, 2)
@@ -103,6 +106,63 @@ class Appends(unittest.TestCase):
         self.assert_files(self.cluster.add_cache("reader"))
         refusal = heir.cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force", check=None)
         self.assertIn(b"newer release", refusal.stderr)
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class Mounted(unittest.TestCase):
+    """The writer appends through a mount to logs that it has never read, and another cache reads each version."""
+
+    def check(self, cluster: remora.Cluster, *options: str) -> None:
+        files = {str(size): os.urandom(size) for size in (20_000, 500_000, 5 * MIB + 500_000)}
+        for name, data in files.items():
+            cluster[1].cli("put", "v", "-", name, input=data)
+        ports = remora.free_ports(2)
+        writer, reader = (cluster.add(f"cache{port}", "--metrics", f"127.0.0.1:{port}") for port in ports)
+        for node in writer, reader:
+            node.environment = cluster[1].environment
+            node.start().wait_cluster()
+        top = pathlib.Path(cluster.directory, "mount")
+        writer.cli("mount", "v", str(top), *options)
+
+        def append(times: int) -> None:
+            for name in list(files) * times:
+                files[name] += os.urandom(STEP)
+                with open(top / name, "ab") as log:
+                    log.write(files[name][-STEP:])
+                writer.cli("commit", str(top))
+                if isinstance(cluster, BucketCluster):
+                    writer.cli("volume", "bucket", "v", "--wait")
+                self.assertTrue(reader.cli("cat", "v", name).stdout == files[name], name)
+
+        def traffic() -> list[float]:
+            sent, received = (metrics.parse(metrics.get(port)[1]) for port in ports)
+            return [sent["remora_contents_sent_bytes_total"] + sent.get("remora_bucket_sent_bytes_total", 0),
+                    received["remora_bulk_received_bytes_total"] + received.get("remora_bucket_received_bytes_total", 0)]
+
+        append(2)
+        before = traffic()
+        append(6)
+        for old, new in zip(before, traffic()):
+            self.assertLess(new - old, 3 * 6 * STEP * len(files))
+        self.assertEqual(json.loads(writer.cli("volume", "info", "v", "--json").stdout)["history_size"], 0)
+        remora.wait_for("the versions are folded", lambda: cluster[1].taken("contents") < 9 * MIB)
+
+    def test_without_a_bucket(self) -> None:
+        with remora.Cluster(1) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            self.check(cluster)
+
+    @remora.full("it repeats the test above")
+    def test_shared_mount(self) -> None:
+        with remora.Cluster(1) as cluster:
+            cluster[1].cli("volume", "create", "v")
+            self.check(cluster, "--shared")
+
+    @remora.full("it repeats the test above")
+    def test_with_a_bucket(self) -> None:
+        with BucketCluster(1) as cluster:
+            cluster.create("v")
+            self.check(cluster)
 
 
 if __name__ == "__main__":

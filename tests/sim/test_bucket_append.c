@@ -101,14 +101,25 @@ static uint64_t verify(struct log *log)
     return page.bad_objects;
 }
 
+/* A voter would serve a small file itself. */
+static void evict_copies(struct log *log)
+{
+    for (size_t node = 0; node < VOTERS; node++)
+        (void)replica_contents_remove(world_peer(log->world, node)->contents, &log->versions[log->n - 1]);
+    /* The first version came with its commit. */
+    (void)replica_contents_remove(world_peer(log->world, READER)->contents, &log->versions[0]);
+}
+
 /* A cold reader gets the file from the bucket with few requests. */
 static void end(struct log *log)
 {
     world_node_crash(log->world, WRITER, false);
+    world_run_for(log->world, SETTLE_MS);
+    evict_copies(log);
     test_bucket_see(&log->test, READER, "log", log->size, SEED);
     const struct world_bucket_traffic traffic = world_bucket_traffic(log->world, READER);
     assert_true(traffic.requests[GOSSIP_BUCKET_GET] <= REPLICA_PREFIX_PARTS_MAX);
-    assert_true(traffic.requests[GOSSIP_BUCKET_FETCH] <= replica_extent_slots(log->size));
+    assert_in_range(traffic.requests[GOSSIP_BUCKET_FETCH], 1, replica_extent_slots(log->size));
     assert_int_equal(verify(log), 0);
     test_sound(log->world);
     test_bucket_end(&log->test);
@@ -190,7 +201,35 @@ static void rewritten_file_gets_no_prefix(void **state)
     world_run_for(log.world, SETTLE_MS);
     append(&log, WRITER, 1, SETTLE_MS);
     assert_int_equal(last_location(&log).extent.prefix.n, 0);
+    append(&log, WRITER, 1, SETTLE_MS);
     end(&log);
+}
+
+static uint64_t count_gets(struct log *log, uint64_t seed)
+{
+    const uint64_t before = world_bucket_traffic(log->world, READER).requests[GOSSIP_BUCKET_GET];
+    world_run_for(log->world, SETTLE_MS);
+    evict_copies(log);
+    test_bucket_see(&log->test, READER, "log", log->size, seed);
+    return world_bucket_traffic(log->world, READER).requests[GOSSIP_BUCKET_GET] - before;
+}
+
+static void follower_downloads_only_new_parts_unless_the_file_was_replaced(void **state)
+{
+    struct log log;
+    (void)state;
+    begin(&log, BY_VOTERS, NULL);
+    append(&log, WRITER, 2, SETTLE_MS);
+    assert_int_equal(count_gets(&log, SEED), last_location(&log).extent.prefix.n);
+    append(&log, WRITER, 1, 0);
+    assert_int_equal(count_gets(&log, SEED), 0);
+    log.versions[0] = test_bucket_publish(&log.test, WRITER, "log", log.size - STEP, SEED + 1);
+    world_run_for(log.world, SETTLE_MS);
+    log.size += STEP;
+    log.versions[log.n++] = test_bucket_publish(&log.test, WRITER, "log", log.size, SEED + 1);
+    assert_int_equal(count_gets(&log, SEED + 1), 1);
+    test_sound(log.world);
+    test_bucket_end(&log.test);
 }
 
 static void voter_builds_on_no_claim(void **state)
@@ -326,6 +365,7 @@ int main(void)
         cmocka_unit_test(backlog_of_many_versions_is_uploaded_once),
         cmocka_unit_test(eight_full_chunks_get_one_location),
         cmocka_unit_test(rewritten_file_gets_no_prefix),
+        cmocka_unit_test(follower_downloads_only_new_parts_unless_the_file_was_replaced),
         cmocka_unit_test(voter_builds_on_no_claim),
         cmocka_unit_test(older_voter_keeps_the_format),
         cmocka_unit_test(append_does_not_rely_on_a_missing_object),

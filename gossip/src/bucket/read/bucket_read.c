@@ -135,14 +135,12 @@ static int report_damage(const struct bucket_download *download, int code)
 }
 
 static int wait_for_url(struct bucket_download *download);
+static int start_request(struct bucket_download *download);
 
-/* After a short part, the chunk does not match its id. */
-static int take_part(struct bucket_download *download, const struct bucket_answer *answer)
+static int continue_at(struct bucket_download *download, uint32_t part)
 {
-    int rv = replica_buffer_append(&download->prefix, answer->data, answer->size);
-    download->part++;
-    if (rv == 0)
-        rv = bucket_read_start(download->reader, download);
+    download->part = part;
+    const int rv = start_request(download);
     if (rv == REPLICA_E_NOTFOUND)
         return fail(download, rv, "the volume no longer exists");
     return rv != 0 ? rv : bucket_read_flush(download->reader);
@@ -158,8 +156,16 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
         const int rv = wait_for_url(download);
         return rv != 0 ? rv : bucket_read_flush(download->reader);
     }
-    if (answer->code == 0 && part_of(download) != NULL)
-        return take_part(download, answer);
+    if (answer->code == 0 &&
+        part_of(download) != NULL) { /* After a short part, the chunk does not match its id. */
+        const int rv = replica_buffer_append(&download->prefix, answer->data, answer->size);
+        return rv != 0 ? rv : continue_at(download, download->part + 1);
+    }
+    if (answer->code == REPLICA_E_MISMATCH && download->has_guessed) {
+        download->has_guessed = false;
+        replica_buffer_clear(&download->prefix);
+        return continue_at(download, 0);
+    }
     if (report_damage(download, answer->code) != 0)
         return REPLICA_E_NOMEM;
     return answer->code == 0 ? download->done(bucket, download->context, answer)
@@ -193,12 +199,12 @@ static int send_order(struct bucket_download *download, const struct gossip_volu
     return bucket_call_shell(download->reader->bucket, order, on_result, download);
 }
 
-int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download)
+static int start_request(struct bucket_download *download)
 {
+    struct bucket_reader *reader = download->reader;
     const struct gossip_bucket *bucket = reader->bucket;
     const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
     const struct url *url;
-    download->reader = reader;
     download->may_renew = false;
     if (entry == NULL)
         return REPLICA_E_NOTFOUND;
@@ -207,6 +213,14 @@ int bucket_read_start(struct bucket_reader *reader, struct bucket_download *down
     url = find_url(reader, download);
     download->may_renew = url != NULL;
     return url != NULL ? send_order(download, entry, url) : wait_for_url(download);
+}
+
+int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download)
+{
+    download->reader = reader;
+    if (part_of(download) != NULL)
+        bucket_read_prefix_guess(reader->bucket, download);
+    return start_request(download);
 }
 
 /* URLs */

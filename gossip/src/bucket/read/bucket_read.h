@@ -46,4 +46,8 @@ struct bucket_reads {
 /* NULL: there is no memory. */
 struct bucket_reads *bucket_read_urls_state(struct bucket_volume *volume);
 
+/* bucket_read_prefix.c: takes the first parts of a new download's prefix from an earlier version of the file, if the store has
+ * one. They may turn out to be wrong. */
+void bucket_read_prefix_guess(struct gossip_bucket *bucket, struct bucket_download *download);
+
 #endif

@@ -191,6 +191,24 @@ class Races(SharedMounts):
                 log.write(b"new\n")
             self.assertEqual((read(f"{self.c}/{i}"), read(f"{self.c}/{i}.1")), (b"fresh\n", b"old\nnew\n"))
 
+    def test_writes_follow_their_files_to_the_names_of_other_written_files(self):
+        """Each pair of letters is a rename: a rotation of logs, an exchange, and a cycle of three. The other node appends too."""
+        for renames, moved in ("ht gh fg", "ght"), ("ft gf tg", "gfh"), ("ht gh fg tf", "ghf"):
+            for number, each in enumerate((map, at_once)):
+                ours, theirs = (f"{top}/{moved}{number}" for top in (self.a, self.b))
+                os.mkdir(ours)
+                for name in "fgh":
+                    write(f"{ours}/{name}", name.encode())
+                fds = [os.open(f"{ours}/{name}", os.O_WRONLY | os.O_APPEND) for name in "fgh"]
+                for fd, data in zip(fds, (b"F", b"G", b"H")):
+                    os.write(fd, data)
+                write(f"{theirs}/g", b"G", "ab")
+                for source, target in renames.split():
+                    os.rename(f"{theirs}/{source}", f"{theirs}/{target}")
+                self.assertEqual(list(each(lambda fd: errno_of(os.close, fd), fds)), [0, 0, 0], renames)
+                for top in theirs, ours:
+                    self.assertEqual([read(f"{top}/{name}") for name in moved], [b"fF", b"gGG", b"hH"], renames)
+
     def test_a_large_append_merges_into_a_large_file(self):
         base, first, second = (os.urandom(n) for n in (2500000, 1000, 3000000))
         write(f"{self.a}/f", base)

@@ -75,9 +75,10 @@ struct replica_view_displaced {
 /* Errors: NOTFOUND (the path has no displaced write), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
 int replica_view_select_displaced(struct replica_view *view, struct replica_path path,
                                   struct replica_view_displaced *ret_displaced);
-/* Moves a displaced write to the path that its file has in the snapshot. If the data has changed too, the write's base is
- * unknown there. Errors: MISMATCH (the file is not at `to`), BUSY (`to` has uncommitted changes), and those above. */
-int replica_view_select_follow(struct replica_view *view, struct replica_path from, struct replica_path to,
+/* Moves n displaced writes, each from paths[i] to paths[i + 1], where the snapshot has its file. The last path equals the first if
+ * the files have exchanged their names. If a file's data has changed too, its write's base is unknown there. Errors: MISMATCH (a
+ * file is not at its new path), BUSY (the last path has other uncommitted changes), and those above; nothing has moved then. */
+int replica_view_select_follow(struct replica_view *view, const struct replica_path *paths, size_t n,
                                struct replica_kv_batch *log);
 
 #endif

@@ -6,6 +6,7 @@
 #include "replica/view_shared.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define HEAD (1 + REPLICA_ID_SIZE) /* of a key: prefix and view */
@@ -342,29 +343,51 @@ static int rebase_moved(struct view_change *change, const struct replica_entry *
     return rv;
 }
 
-int replica_view_select_follow(struct replica_view *view, struct replica_path from, struct replica_path to,
+struct moved_write {
+    struct view_change change;
+    struct replica_version theirs; /* The change may point into it. */
+    char text[REPLICA_PATH_MAX + 1];
+};
+
+static int read_moved(struct moved_write *moved, struct replica_path from, struct replica_path to)
+{
+    struct view_change *change = &moved->change;
+    struct replica_version ancestor = {0};
+    int rv = read_displaced(change, from, moved->text, &ancestor);
+    if (rv == 0)
+        rv = view_full_path(change->view, to, moved->text, &change->name.path);
+    if (rv == 0)
+        rv = rebase_moved(change, &ancestor.entry, &moved->theirs);
+    change->write_since = change->view->info.options.snapshot + 1;
+    replica_version_close(&ancestor);
+    return rv;
+}
+
+int replica_view_select_follow(struct replica_view *view, const struct replica_path *paths, size_t n,
                                struct replica_kv_batch *log)
 {
-    char text[REPLICA_PATH_MAX + 1];
-    struct view_change change = {.view = view, .log = log, .name = {.target = REPLICA_TARGET_PATH}};
-    struct replica_version ancestor = {0}, theirs = {0};
+    struct moved_write *moved = calloc(n, sizeof *moved);
     bool is_taken = false;
-    int rv = read_displaced(&change, from, text, &ancestor);
-    if (rv == 0)
-        rv = view_full_path(view, to, text, &change.name.path);
-    if (rv == 0)
-        rv = rebase_moved(&change, &ancestor.entry, &theirs);
-    if (rv == 0)
-        rv = replica_view_shared_is_uncommitted(view, to, &is_taken);
-    if (rv == 0)
-        rv = is_taken ? REPLICA_E_BUSY : replica_view_shared_revert(view, from, log);
-    change.write_since = view->info.options.snapshot + 1;
-    if (rv == 0)
-        rv = leave_out(&change);
+    int rv = 0;
+    if (moved == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; rv == 0 && i < n; i++) {
+        moved[i].change =
+            (struct view_change){.view = view, .log = log, .name = {.target = REPLICA_TARGET_PATH}};
+        rv = read_moved(&moved[i], paths[i], paths[i + 1]);
+    }
+    if (rv == 0 && replica_bytes_compare(paths[0].text, paths[0].size, paths[n].text, paths[n].size) != 0)
+        rv = replica_view_shared_is_uncommitted(view, paths[n], &is_taken);
+    for (size_t i = 0; rv == 0 && i < n; i++)
+        rv = is_taken ? REPLICA_E_BUSY : replica_view_shared_revert(view, paths[i], log);
+    for (size_t i = 0; i < n; i++) {
+        if (rv == 0)
+            rv = leave_out(&moved[i].change);
+        replica_version_close(&moved[i].theirs);
+        view_record_close(&moved[i].change.newest);
+        view_record_close(&moved[i].change.settled);
+    }
     view_lookup_forget_all(view);
-    replica_version_close(&ancestor);
-    replica_version_close(&theirs);
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+    free(moved);
     return rv;
 }

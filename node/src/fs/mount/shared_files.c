@@ -60,7 +60,8 @@ static struct mount_unpublished *add_file(struct node_mount *mount, struct mount
     struct mount_unpublished *file = malloc(sizeof *file);
     if (file == NULL)
         return NULL;
-    *file = (struct mount_unpublished){.mount = mount, .inode = inode, .since_ms = node_now_ms()};
+    *file = (struct mount_unpublished){
+        .mount = mount, .inode = inode, .since_ms = node_now_ms(), .follow.inode = inode};
     replica_list_append(&mount->shared.unpublished, &file->link);
     inode->unpublished = file;
     inode->users++;
@@ -301,11 +302,46 @@ static void on_merged(struct mount_shared_waiter *waiter, int code)
         fail_commit(file, code, NULL, 0);
 }
 
+/* Two inodes can stand for one file. This prefers one that is not being committed. */
+static struct mount_unpublished *find_identity(struct node_mount *mount, uint64_t identity)
+{
+    struct mount_unpublished *found = NULL;
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (mount_shared_follow_identity(file->inode) == identity && !file->follow.is_lost &&
+            (found == NULL || found->is_committing))
+            found = file;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return found;
+}
+
+struct mount_shared_follow *mount_shared_files_find_follow(struct node_mount *mount, uint64_t identity)
+{
+    struct mount_unpublished *file = find_identity(mount, identity);
+    return file == NULL ? NULL : &file->follow;
+}
+
+/* Waiting for the other file's commit could deadlock, so the caller tries again after a round trip. */
+static bool commit_blocker(struct mount_unpublished *file)
+{
+    struct mount_unpublished *blocker = find_identity(file->mount, file->follow.blocker);
+    if (blocker == NULL || file->merges >= MERGES_MAX)
+        return false;
+    file->follow.blocker = 0;
+    if (!blocker->is_committing)
+        begin_commit(blocker);
+    return true;
+}
+
 static void on_followed(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
     if (code == 0 || code == REPLICA_E_AGAIN) {
         request_commit(file, true);
+        return;
+    }
+    if (code == REPLICA_E_BUSY && commit_blocker(file)) {
+        mount_shared_refresh(file->mount, waiter);
         return;
     }
     if (file->follow.is_lost)
@@ -353,7 +389,10 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
     struct mount_unpublished *file = context;
     if (!final)
         return;
-    if (code == 0) {
+    mount_shared_follow_finish_move(file->mount, &file->follow);
+    if (file->follow.has_moved && (code == 0 || code == REPLICA_E_CONFLICT)) {
+        request_commit(file, true);
+    } else if (code == 0) {
         report_overlap(file);
         end_commit(file, 0);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
@@ -378,6 +417,8 @@ static bool has_version(struct mount_unpublished *file)
 static void request_commit(struct mount_unpublished *file, bool may_merge)
 {
     struct node_mount *mount = file->mount;
+    mount_shared_follow_finish_move(mount, &file->follow);
+    file->follow.has_moved = false;
     file->must_merge = mount_shared_files_must_merge(mount, file->inode);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
                                           .view = mount->origin.view,

@@ -64,11 +64,11 @@ int mount_shared_follow_find(struct node_mount *mount, const struct mount_inode 
 /* The edit */
 
 /* While may_merge is set, the inode would stand for any file at its name. */
-static void set_may_merge(const struct mount_shared_waiter *waiter, bool may_merge)
+static void set_may_merge(struct node_mount *mount, struct mount_inode *inode, bool may_merge)
 {
-    pthread_mutex_lock(&waiter->mount->inodes.lock);
-    waiter->inode->may_merge = may_merge;
-    pthread_mutex_unlock(&waiter->mount->inodes.lock);
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->may_merge = may_merge;
+    pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 /* An empty file has no data to lose, unless its creation is the loss. Lock files are truncated and removed all the time. */
@@ -91,41 +91,107 @@ static int discard(struct mount_shared_follow *follow, const struct replica_view
     return rv;
 }
 
+/* Displaced writes, each of which belongs at the path of the next. */
+struct chain {
+    size_t n;
+    struct mount_shared_follow *files[MOUNT_SHARED_CYCLE_MAX];
+    struct replica_view_displaced displaced[MOUNT_SHARED_CYCLE_MAX];
+    struct replica_path paths[MOUNT_SHARED_CYCLE_MAX + 1];
+};
+
+static bool extend_chain(struct chain *chain, struct mount_shared_follow *file)
+{
+    if (file == NULL || file->last_path == NULL)
+        return false;
+    chain->files[chain->n++] = file;
+    chain->paths[chain->n] = (struct replica_path){file->last_path, strlen(file->last_path)};
+    return true;
+}
+
+/* Files that have exchanged their names are in each other's way, so they can only move together. */
+static bool close_cycle(struct node_mount *mount, struct replica_view *view, struct chain *chain)
+{
+    for (;;) {
+        const struct replica_path first = chain->paths[0], last = chain->paths[chain->n];
+        if (replica_bytes_compare(first.text, first.size, last.text, last.size) == 0)
+            return true;
+        if (chain->n == MOUNT_SHARED_CYCLE_MAX ||
+            replica_view_select_displaced(view, last, &chain->displaced[chain->n]) != 0 ||
+            !extend_chain(chain, mount_shared_files_find_follow(mount, chain->displaced[chain->n].identity)))
+            return false;
+    }
+}
+
+static uint64_t identity_at(struct replica_view *view, struct replica_path path)
+{
+    struct replica_version version = {0};
+    const uint64_t identity =
+        replica_view_lookup(view, path, &version) == 0 ? mount_xattr_identity(&version.entry) : 0;
+    replica_version_close(&version);
+    return identity;
+}
+
+static int move_chain(struct node_mount *mount, struct replica_view *view, struct chain *chain,
+                      struct replica_kv_batch *log)
+{
+    int rv = replica_view_select_follow(view, chain->paths, chain->n, log);
+    if (rv == REPLICA_E_BUSY) {
+        chain->files[0]->blocker = identity_at(view, chain->paths[1]);
+        if (close_cycle(mount, view, chain))
+            rv = replica_view_select_follow(view, chain->paths, chain->n, log);
+        rv = rv == REPLICA_E_MISMATCH ? REPLICA_E_BUSY : rv; /* It is another file that is gone. */
+    }
+    for (size_t i = 0; rv == 0 && i < chain->n; i++) {
+        struct mount_shared_follow *file = chain->files[i];
+        file->new_path = file->last_path;
+        file->last_path = NULL;
+        file->next_moved = chain->files[(i + 1) % chain->n];
+        if (chain->displaced[i].base.entry.kind != 0)
+            file->base = chain->displaced[i].base;
+        set_may_merge(mount, file->inode, false);
+    }
+    return rv;
+}
+
 static int run_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct mount_shared_follow *follow = context;
-    struct replica_view_displaced displaced;
-    char *to = follow->last_path;
-    int rv = replica_view_select_displaced(view, follow->path, &displaced);
+    struct node_mount *mount = follow->waiter->mount;
+    struct chain chain = {.paths = {follow->path}};
+    int rv = follow->has_moved || follow->new_path != NULL
+                 ? REPLICA_E_NOTFOUND
+                 : replica_view_select_displaced(view, follow->path, &chain.displaced[0]);
     if (rv != 0) /* AGAIN would repeat the edit. */
         return rv == REPLICA_E_BUSY ? REPLICA_E_NOTFOUND : rv;
-    rv = to == NULL
-             ? REPLICA_E_MISMATCH
-             : replica_view_select_follow(view, follow->path, (struct replica_path){to, strlen(to)}, log);
-    if (rv == 0) {
-        follow->new_path = to;
-        follow->last_path = NULL;
-        follow->base = displaced.base.entry.kind != 0 ? displaced.base : follow->base;
-    } else if (rv == REPLICA_E_MISMATCH) {
-        rv = discard(follow, &displaced, view, log);
-    }
-    if (rv == 0)
-        set_may_merge(follow->waiter, false);
+    rv = extend_chain(&chain, follow) ? move_chain(mount, view, &chain, log) : REPLICA_E_MISMATCH;
+    if (rv == REPLICA_E_MISMATCH && (rv = discard(follow, &chain.displaced[0], view, log)) == 0)
+        set_may_merge(mount, follow->inode, false);
     return rv;
 }
 
 /* A lookup may have given the new name to another inode meanwhile. */
-static void rename_inode(const struct mount_shared_waiter *waiter, const char *text)
+static void rename_inode(struct node_mount *mount, struct mount_inode *inode, const char *text)
 {
-    struct mount_inodes *inodes = &waiter->mount->inodes;
+    struct mount_inodes *inodes = &mount->inodes;
     struct replica_path dir, last;
     replica_path_split((struct replica_path){text, strlen(text)}, &dir, &last);
-    struct mount_inode *parent = mount_lookup_path(waiter->mount, dir);
+    struct mount_inode *parent = mount_lookup_path(mount, dir);
     if (parent == NULL)
         return;
-    mount_inodes_names_drop(inodes, waiter->inode);
-    mount_inodes_names_link(inodes, waiter->inode, parent, last.text);
+    mount_inodes_names_drop(inodes, inode);
+    mount_inodes_names_link(inodes, inode, parent, last.text);
     mount_inodes_leave(inodes, parent);
+}
+
+void mount_shared_follow_finish_move(struct node_mount *mount, struct mount_shared_follow *follow)
+{
+    for (; follow->new_path != NULL; follow = follow->next_moved) {
+        rename_inode(mount, follow->inode, follow->new_path);
+        set_may_merge(mount, follow->inode, true);
+        follow->has_moved = true;
+        free(follow->new_path);
+        follow->new_path = NULL;
+    }
 }
 
 static void on_edited(void *context, int code, const uint8_t *result, size_t n, bool final)
@@ -136,15 +202,11 @@ static void on_edited(void *context, int code, const uint8_t *result, size_t n, 
     (void)n;
     if (!final)
         return;
-    if (code == 0 && follow->new_path != NULL) {
-        rename_inode(waiter, follow->new_path);
-        set_may_merge(waiter, true);
-    } else if (code == 0 && follow->has_data) {
+    mount_shared_follow_finish_move(waiter->mount, follow);
+    if (code == 0 && follow->has_data && !follow->has_moved) {
         follow->is_lost = true;
         code = REPLICA_E_STALE;
     }
-    free(follow->new_path);
-    follow->new_path = NULL;
     waiter->done(waiter, code == REPLICA_E_NOTFOUND ? REPLICA_E_AGAIN : code);
 }
 

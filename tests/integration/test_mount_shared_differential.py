@@ -120,6 +120,7 @@ class Differential(SharedMounts):
             return errors
 
         errors = set().union(*at_once(run, range(9)))
+        errors.discard(("describe", "ENODATA"))  # The file was replaced between listxattr and getxattr, as can happen locally.
         self.assertEqual({error for error in errors if error[1] not in RACE_ERRORS}, set(), self.logs()[-4000:])
         for node, top in zip(self.cluster.nodes, self.tops):
             node.cli("commit", top)

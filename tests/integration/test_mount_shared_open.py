@@ -5,6 +5,7 @@ import os
 import sys
 import unittest
 
+from remora import wait_for
 from shared_mounts import SharedMounts, errno_of, read, write
 from test_mount import FUSE
 
@@ -33,6 +34,15 @@ class OpenFiles(SharedMounts):
         os.close(held)
         self.assertEqual(self.tree(), {"log": b"fresh", "log.1": b"old new more"})
         self.assertEqual(read(f"{self.a}/log"), b"fresh")
+
+    def test_a_file_that_was_linked_while_open_has_one_inode_afterwards(self):
+        write(f"{self.a}/f", b"data")
+        with open(f"{self.a}/f", "r+b", buffering=0) as file:
+            file.write(b"D")
+            os.link(f"{self.b}/f", f"{self.b}/g")
+            for name in "gf":
+                os.stat(f"{self.a}/{name}")
+        wait_for("the release", lambda: os.path.samefile(f"{self.a}/f", f"{self.a}/g"))
 
     def test_uncommitted_appends_merge_at_the_new_path(self):
         for size in 1, 100000:

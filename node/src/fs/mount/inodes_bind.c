@@ -164,10 +164,16 @@ static struct mount_inode *make(struct mount_inodes *inodes, const struct mount_
 }
 
 /* The inode of a name that is asked for again, if it stays. Elsewhere the file got a second name, under which it has
- * been looked up first: then it is that inode under both, unless somebody writes to the one of this name. */
+ * been looked up first: then it is that inode under both, unless somebody writes to the one of this name. In a shared
+ * mount both inodes would outlast all further writes, so they become one when the file is idle. */
 static bool stays(struct mount_inodes *inodes, const struct mount_inode *inode,
                   const struct mount_found *found)
 {
+    if (found->identity != 0 && inode->opens == 0 && inode->unpublished == NULL) {
+        const struct mount_inode *first = find_object(inodes, found);
+        if (first != NULL)
+            return first == inode;
+    }
     return inodes_bind_is_same(inode, found) &&
            (inode->found.object == found->object || inode->writers > 0 || find_object(inodes, found) == NULL);
 }

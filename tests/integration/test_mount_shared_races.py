@@ -69,6 +69,13 @@ class Races(SharedMounts):
             self.assertEqual(self.race(lambda top: calls[top](f"{top}/f{i}")), [0, 0, 0])
             self.assertEqual((read(f"{self.c}/f{i}"), os.stat(f"{self.c}/f{i}").st_mode & 0o777), (b"second", 0o600))
 
+    def test_a_chmod_during_the_last_close_is_committed(self):
+        for i in range(3 * ROUNDS):
+            fd = os.open(f"{self.a}/{i}", os.O_CREAT | os.O_WRONLY)
+            os.write(fd, b"data")
+            at_once(lambda call: call(), [lambda: os.close(fd), lambda: os.chmod(f"{self.a}/{i}", 0o600)])
+            self.assertEqual(os.stat(f"{self.b}/{i}").st_mode & 0o777, 0o600)
+
     def test_an_open_creation_does_not_hide_closed_data(self):
         held = self.open(f"{self.b}/log", os.O_CREAT | os.O_WRONLY | os.O_APPEND)
         os.write(held, b"b\n")

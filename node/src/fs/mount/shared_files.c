@@ -26,6 +26,7 @@
 #define CLOSE_MS 1000          /* for which a close waits for such a retry */
 
 #define MERGES_MAX 1000 /* for one commit. Each lost race is another node's progress. */
+#define REPEATS_MAX 8    /* commits in a row for attributes, so that a loop of chmod cannot block a close */
 
 struct mount_unpublished {
     struct replica_link link;
@@ -33,12 +34,14 @@ struct mount_unpublished {
     struct mount_inode *inode; /* held */
     /* Under the lock of inodes */
     uint64_t writes_begun, writes_ended;
+    uint64_t attributes_begun;     /* writes_begun at the last MOUNT_WRITE_ATTRIBUTES */
     uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
     struct mount_shared_ranges ranges;
     bool has_other_writes; /* than those in `ranges` */
     bool has_overlap;      /* mount_shared_files_note_overlap */
     /* Loop only */
     bool is_committing;
+    unsigned repeats;
     bool
         must_merge; /* A part of it was locked, so it may not replace another version, until a commit succeeds. */
     uint64_t failed_ms;    /* when the last commit ended without a quorum; 0: it did not */
@@ -80,6 +83,8 @@ int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode 
         rv = REPLICA_E_NOMEM;
     if (rv == 0)
         file->writes_begun++;
+    if (rv == 0 && kind == MOUNT_WRITE_ATTRIBUTES)
+        file->attributes_begun = file->writes_begun;
     if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_APPEND))
         file->has_other_writes = true;
     if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_RANGE) && !inode->is_overwritten) {
@@ -384,6 +389,17 @@ static void report_overlap(struct mount_unpublished *file)
         node_lost_note_overlap(mount->node, &mount->origin.view, path);
 }
 
+/* Another program's chmod relies on the file's close. If it came during that commit, the close waits for the next one. */
+static void await_attributes(struct mount_unpublished *file)
+{
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    const bool are_left = file->attributes_begun > file->writes_taken;
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    file->repeats = are_left && file->repeats < REPEATS_MAX ? file->repeats + 1 : 0;
+    while (file->repeats > 0 && file->waiters.n > 0)
+        replica_list_append(&file->next_waiters, replica_list_pop(&file->waiters));
+}
+
 static void on_committed(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     struct mount_unpublished *file = context;
@@ -394,6 +410,7 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
         request_commit(file, true);
     } else if (code == 0) {
         report_overlap(file);
+        await_attributes(file);
         end_commit(file, 0);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
         resolve_conflict(file);

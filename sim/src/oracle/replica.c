@@ -52,6 +52,13 @@ static bool is_replaced(const struct check_bytes *check, const struct replica_op
     return replaced;
 }
 
+/* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
+static bool lacks_bytes(const struct disk *disk, const struct replica_content_id *content)
+{
+    return replica_contents_state(disk->contents, content) < REPLICA_CONTENTS_FILLED &&
+           !replica_kv_memory_is_damaged(disk->log);
+}
+
 static int check_bytes(void *context, const struct replica_op *op)
 {
     const struct check_bytes *check = context;
@@ -59,9 +66,8 @@ static int check_bytes(void *context, const struct replica_op *op)
     if (content == NULL)
         return 0;
     oracle_bucket_held(check->world, check->node, check->volume, content);
-    if (replica_contents_state(check->world->nodes[check->node].disk.contents, content) <
-            REPLICA_CONTENTS_FILLED &&
-        !is_replaced(check, op) && !oracle_bucket_covers(check->replica, content))
+    if (lacks_bytes(&check->world->nodes[check->node].disk, content) && !is_replaced(check, op) &&
+        !oracle_bucket_covers(check->replica, content))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
                    (int)op->path.size, op->path.text);
     return 0;

@@ -54,6 +54,23 @@ class ToVoters(unittest.TestCase):
             self.assertTrue(voter.cli("cat", "v", "/f").stdout == b"header" + data[6:])
             self.assertIn(inode, [entry.inode() for entry in os.scandir(f"{voter.data}/contents/data/0")])
 
+    def test_all_pages_of_a_huge_file_inherit(self) -> None:
+        self.start()
+        data, offsets = os.urandom(2 * SPAN), (0, 3 << 30)
+        with self.writer.api() as api, tempfile.TemporaryFile() as file:
+            view = api.view("v")
+            for offset in offsets:
+                os.pwrite(file.fileno(), data, offset)
+            api.call("fs.stage", [file.fileno()], view=view, path="f", fd=0)
+            inode = wait_for_copy(self.voters[0], 2 * len(data))
+            os.pwrite(file.fileno(), b"late", 1 << 30)
+            api.call("fs.put", [file.fileno()], view=view, entries=[{"path": "f", "kind": "file", "fd": 0}])
+            api.commit(view)
+        remora.wait_for("the inheritance", lambda: inode in [entry.inode() for entry in os.scandir(f"{self.voters[0].data}/contents/data/0")])
+        with self.voters[0].api() as api:
+            for offset, expected in zip([*offsets, 1 << 30], [data[:4], data[:4], b"late"]):
+                self.assertEqual(api.call("fs.read", view=api.view("v"), path="f", offset=offset, length=4)["data"], expected)
+
     @remora.full("A purge waits for unreferenced data.")
     def test_a_purge_erases_the_copies(self) -> None:
         self.start()
@@ -107,6 +124,14 @@ class ToBucket(unittest.TestCase):
         self.writer.cli("put", self.volume, "-", "/other/directory/copy", input=data)
         self.writer.cli("put", "-f", self.volume, "-", "/f", input=b"header" + data[6:])
         self.expect(b"header" + data[6:], 18)
+
+    @remora.full("Only a large file has a stream.")
+    def test_the_put_of_a_large_file_uploads_each_chunk_once(self) -> None:
+        data = os.urandom(100 * MIB)
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(data)
+            self.writer.cli("put", self.volume, file.name, "/f")
+        self.expect(data, 100)
 
     def test_a_staged_file_may_still_change(self) -> None:
         with self.writer.api() as api, tempfile.TemporaryFile(buffering=0) as file:

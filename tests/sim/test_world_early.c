@@ -255,6 +255,16 @@ static void the_objects_of_a_lost_writer_are_collected(void **state)
     end();
 }
 
+static void an_idle_file_does_not_hold_up_the_collector(void **state)
+{
+    (void)state;
+    begin(TO_BUCKET, 16);
+    write_early(14 * TEST_BUCKET_GRACE_MS);
+    assert_int_equal(bucket_chunks(), 0);
+    (void)commit(SIZE);
+    end();
+}
+
 static void a_purge_wipes_early_objects(void **state)
 {
     (void)state;
@@ -349,6 +359,7 @@ int main(void)
         cmocka_unit_test(a_commit_awaits_the_spans_in_flight),
         cmocka_unit_test(a_rewritten_chunk_is_uploaded_again),
         cmocka_unit_test(the_objects_of_a_lost_writer_are_collected),
+        cmocka_unit_test(an_idle_file_does_not_hold_up_the_collector),
         cmocka_unit_test(a_purge_wipes_early_objects),
         cmocka_unit_test(a_missing_object_is_uploaded_again),
         cmocka_unit_test(a_file_with_a_base_reaches_the_bucket_through_the_voters),

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define PAUSE_MS   10000 /* of a stream, after the bucket has failed */
+#define IDLE_GRACES 8     /* A stream without new spans holds up the collector for so many grace periods. */
 #define FIRST_SLOT 1     /* of a span's chunks, after its page */
 
 struct early_upload {
@@ -18,7 +19,7 @@ struct early_upload {
 struct early_stream {
     struct replica_link link;
     uint64_t number;
-    uint64_t began_ms, paused_until_ms, bytes;
+    uint64_t began_ms, added_ms, paused_until_ms, bytes;
     struct early_upload **uploads; /* sorted by their first chunk */
     size_t n, capacity, running;
     struct replica_list queued;
@@ -76,6 +77,7 @@ int bucket_early_add(struct gossip_bucket *bucket, const struct replica_id *id, 
     *upload = (struct early_upload){.stream = stream, .span = *span};
     replica_list_append(&stream->queued, &upload->link);
     stream->bytes += span->id.length;
+    stream->added_ms = bucket->time.now_ms;
     bucket->update->again = true;
     return 0;
 }
@@ -123,7 +125,8 @@ static int tend_streams(struct gossip_bucket *bucket, struct bucket_volume *volu
     size_t running = 0;
     int rv = 0;
     REPLICA_LIST_EACH (struct early_stream, stream, &volume->streams, link)
-        if (status_of(bucket, stream).state == REPLICA_STREAM_CLOSED)
+        if (status_of(bucket, stream).state == REPLICA_STREAM_CLOSED ||
+            bucket->time.now_ms >= stream->added_ms + (uint64_t)IDLE_GRACES * bucket->options.grace_ms)
             remove_stream(bucket, volume, stream);
         else
             running += stream->running;

@@ -10,6 +10,7 @@ from typing import IO, Any
 
 from .streams import CHUNK, open_unnamed, reader_of
 from .view import View
+from .wrappers import interrupts_request
 
 _STEP = 8 << 20  # The node uploads no less at a time.
 
@@ -26,7 +27,7 @@ class Staged(io.FileIO):
     def write(self, data: Any) -> int:
         written = super().write(data)
         self._written += written
-        if self._written >= _STEP and self._is_staged is not False:
+        if self._written >= _STEP and self._is_staged is not False and not interrupts_request():
             self._written %= _STEP
             self._stage([self.fileno()], fd=0)
         return written

@@ -86,3 +86,9 @@ def wrappers_of(file: weakref.ref[Any]) -> list[weakref.ref[Any]]:
 
     visit(file)
     return ordered[:-1]
+
+
+def interrupts_request() -> bool:
+    """Whether the garbage collector has interrupted a request of this thread, so that another one would deadlock."""
+    modules_with_locks = (f"{__package__}.connection", f"{__package__}.view")
+    return any(frame.f_globals.get("__name__") in modules_with_locks for frame in callers())

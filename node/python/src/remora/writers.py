@@ -29,11 +29,10 @@ from typing import Any, NamedTuple
 from .staging import Staged
 from .streams import CHUNK, Modified, reader_of, size_of
 from .view import View
-from .wrappers import callers, wrappers_of
+from .wrappers import interrupts_request, wrappers_of
 
 _log = logging.getLogger("remora")
 
-_MODULES_WITH_LOCKS = (f"{__package__}.connection", f"{__package__}.view")
 _CLOSER = "remora-close"  # The name of a thread that closes a file for the garbage collector.
 
 # The destinations of open files. Without this reference, the garbage collector would close the view of a dropped file
@@ -218,8 +217,7 @@ class _Layer:
             self.close_dropped()
 
     def close_dropped(self) -> None:
-        if any(frame.f_globals.get("__name__") in _MODULES_WITH_LOCKS for frame in callers()):
-            # The collector has interrupted a request of this thread, and another request would deadlock.
+        if interrupts_request():
             threading.Thread(target=self.close, name=_CLOSER, daemon=False).start()
         else:
             self.close()

@@ -5,7 +5,9 @@
 #include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 #include "replica/stream.h"
+#include "replica/stream_pieces.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -91,14 +93,14 @@ static size_t seek_piece(struct node_bucket_body *body, uint64_t at)
 }
 
 static bool read_without_hashing(struct node_bucket_body *body, const struct replica_content_id *content,
-                                 uint32_t chunk, size_t size)
+                                 uint64_t offset, void *data, size_t size)
 {
     size_t n;
+    if (replica_span_is(content))
+        return replica_stream_pieces_read_unverified(body->contents, content, offset, data, size);
     if (body->reader == NULL && replica_contents_reader_open(body->contents, content, &body->reader) != 0)
         return false;
-    return replica_contents_reader_read(body->reader, body->piece.data, size, chunk * REPLICA_CHUNK_SIZE,
-                                        &n) == 0 &&
-           n == size;
+    return replica_contents_reader_read(body->reader, data, size, offset, &n) == 0 && n == size;
 }
 
 /* A chunk that was hashed a moment ago is verified by its checksum, which is ten times as fast. */
@@ -108,7 +110,7 @@ static bool read_quickly(struct node_bucket_body *body, const struct replica_con
     const uint64_t checksum =
         verifies && size == REPLICA_CHUNK_SIZE ? replica_stream_checksum(body->contents, content, chunk) : 0;
     if (replica_span_is(content) || (verifies && checksum == 0) ||
-        !read_without_hashing(body, content, chunk, size))
+        !read_without_hashing(body, content, chunk * REPLICA_CHUNK_SIZE, body->piece.data, size))
         return false;
     return !verifies || replica_chunk_checksum(chunk, body->piece.data, size) == checksum;
 }
@@ -130,6 +132,19 @@ static int load_piece(struct node_bucket_body *body, size_t size, bool verifies)
     body->piece.size = rv == 0 ? size : 0;
     body->missing = (struct gossip_upload){.content = *content, .piece = piece};
     return rv;
+}
+
+size_t node_bucket_body_read_into(struct node_bucket_body *body, uint64_t at, void *data, size_t n)
+{
+    if (at < body->order->bytes.size)
+        return 0;
+    const size_t size = seek_piece(body, at), skip = (size_t)(at - body->piece_at);
+    const struct replica_extent *extent = &body->order->extents[body->extent];
+    if (size != REPLICA_CHUNK_SIZE || body->piece.size > 0)
+        return 0;
+    const uint32_t chunk = replica_extent_piece(extent->content.length, extent->first + body->slot).index;
+    n = (size_t)replica_min(n, size - skip);
+    return read_without_hashing(body, &extent->content, chunk * REPLICA_CHUNK_SIZE + skip, data, n) ? n : 0;
 }
 
 int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verifies,

@@ -35,5 +35,8 @@ void node_bucket_body_close(struct node_bucket_body *body);
  * Errors: ABSENT, CORRUPT (found only if `verifies`, or by chance), IO, NOMEM. */
 int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verifies,
                           const uint8_t **ret_bytes, size_t *ret_n);
+/* Reads up to n bytes of a whole chunk without verifying or copying them, and returns their number. 0: use
+ * node_bucket_body_read for this position. */
+size_t node_bucket_body_read_into(struct node_bucket_body *body, uint64_t at, void *data, size_t n);
 
 #endif

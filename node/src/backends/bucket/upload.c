@@ -136,6 +136,11 @@ static int read_body(void *context, uint64_t at, void *ret_bytes, size_t n)
     struct bucket_upload *upload = context;
     for (size_t done = 0, size; done < n; done += size) {
         const uint8_t *bytes;
+        size = upload->encryptor != NULL ? 0
+                                         : node_bucket_body_read_into(&upload->body, at + done,
+                                                                      (uint8_t *)ret_bytes + done, n - done);
+        if (size > 0)
+            continue;
         upload->code = lend_object(upload, at + done, &bytes, &size);
         if (upload->code != 0)
             return EIO;

@@ -134,6 +134,7 @@ static bool has_base(struct replica_contents *contents, const struct examination
     uint8_t *bytes = examination->bases_n == 0 ? NULL : malloc(REPLICA_CHUNK_SIZE);
     const bool has = bytes != NULL &&
                      replica_stream_read(contents, examination->notice.stream, chunk, bytes) == 0 &&
+                     !replica_is_zero(bytes, REPLICA_CHUNK_SIZE) &&
                      node_base_is_among(contents, examination->bases, examination->bases_n,
                                         chunk * REPLICA_CHUNK_SIZE, bytes, REPLICA_CHUNK_SIZE);
     free(bytes);

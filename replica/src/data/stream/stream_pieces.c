@@ -3,6 +3,7 @@
 #include "data/stream/stream.h"
 
 #include "replica/contents_reader.h"
+#include "replica/stream_pieces.h"
 
 #include <assert.h>
 #include <string.h>
@@ -56,12 +57,13 @@ static enum replica_contents_state span_state(struct replica_contents *contents,
 
 /* Reading */
 
-static int read_file(const struct files *files, const struct access *access, void *data)
+static int read_file(const struct files *files, const struct access *access, size_t skip, void *data,
+                     size_t n)
 {
     int handle, rv = files_open(files, access->path, REPLICA_DISK_READ, &handle);
     if (rv != 0)
         return rv;
-    rv = files_read(files, handle, data, REPLICA_CHUNK_SIZE, access->index * REPLICA_CHUNK_SIZE);
+    rv = files_read(files, handle, data, n, access->index * REPLICA_CHUNK_SIZE + skip);
     files_close(files, handle);
     return rv;
 }
@@ -90,7 +92,7 @@ static int read_and_unlock(struct files *files, const struct stream_span *span, 
     const bool is_source = is_present && !span->stream->is_copy;
     const struct access access = is_present ? describe_access(span, i) : (struct access){.stream = 0};
     stream_unlock(files->streams);
-    int rv = is_present ? read_file(files, &access, data) : REPLICA_E_ABSENT;
+    int rv = is_present ? read_file(files, &access, 0, data, REPLICA_CHUNK_SIZE) : REPLICA_E_ABSENT;
     if (rv == REPLICA_E_NOTFOUND && is_source)
         rv = read_content(&files->store.base, &access, data);
     if (rv == 0 && replica_chunk_checksum(access.index, data, REPLICA_CHUNK_SIZE) == access.chunk.checksum)
@@ -104,6 +106,22 @@ int replica_stream_read(struct replica_contents *contents, uint64_t stream, uint
 {
     const struct stream_span *span = stream_span_at(stream_find(stream_lock(contents), stream), chunk);
     return read_and_unlock(files_of(contents), span, span == NULL ? 0 : chunk - span->first, data);
+}
+
+bool replica_stream_pieces_read_unverified(struct replica_contents *contents,
+                                           const struct replica_content_id *id, uint64_t offset, void *data,
+                                           size_t n)
+{
+    const struct replica_piece piece = {REPLICA_PIECE_CHUNK, (uint32_t)(offset / REPLICA_CHUNK_SIZE)};
+    struct streams *streams = stream_lock(contents);
+    const struct stream_span *span = stream_find_span(streams, id);
+    const struct access access =
+        has_piece(span, piece) ? describe_access(span, piece.index) : (struct access){.stream = 0};
+    stream_unlock(streams);
+    assert(offset % REPLICA_CHUNK_SIZE + n <= REPLICA_CHUNK_SIZE);
+    return access.stream != 0 &&
+           read_file(files_of(contents), &access, offset % REPLICA_CHUNK_SIZE, data, n) == 0 &&
+           span_has(contents, id, piece);
 }
 
 /* No program can open a span, so only whole chunks are read. */

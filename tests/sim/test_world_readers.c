@@ -363,6 +363,21 @@ static void the_voters_ask_a_new_reader_whether_it_is_ephemeral(void **state)
     assert_true(is_confirmed(0));
 }
 
+/* All voters record the reader before it has confirmed its description, and its confirmation never reaches voter 0. */
+static void a_voter_learns_from_the_others_that_a_dead_reader_was_ephemeral(void **state)
+{
+    (void)state;
+    begin(7);
+    world_link_cut(three.world, CACHE, 0);
+    ephemeral = 1 << CACHE;
+    restart(CACHE);
+    world_run_for(three.world, 10000);
+    world_node_crash(three.world, CACHE, false);
+    world_run_for(three.world, 2 * GOSSIP_READERS_EPHEMERAL_MS);
+    for (size_t node = 0; node < VOTERS; node++)
+        assert_int_equal(readers_of(node)->nodes_n, VOTERS);
+}
+
 /* The voters lose all of their records, as if an older release had written their stores. */
 static void a_volume_from_before_the_upgrade_has_a_gap(void **state)
 {
@@ -483,6 +498,7 @@ int main(void)
         cmocka_unit_test_teardown(many_readers_are_handed_over_listed_and_forgotten, end),
         cmocka_unit_test_teardown(a_relayed_description_makes_no_node_ephemeral, end),
         cmocka_unit_test_teardown(the_voters_ask_a_new_reader_whether_it_is_ephemeral, end),
+        cmocka_unit_test_teardown(a_voter_learns_from_the_others_that_a_dead_reader_was_ephemeral, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

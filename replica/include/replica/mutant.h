@@ -288,6 +288,7 @@
     X(CHANGE_WITHOUT_READERS, "the next voters take over the records of readers")                            \
     X(UPGRADE_WITHOUT_GAP, "a volume of an older release has unrecorded readers")                            \
     X(READERS_ARE_LEASES, "only the record of an ephemeral reader expires")                                  \
+    X(EPHEMERAL_ONLY_FIRSTHAND, "a seat learns from other seats that a recorded node is ephemeral")          \
     X(SURVEY_OF_MEMBERS_ONLY, "a purge waits for the recorded readers")                                      \
     X(RETURN_WITHOUT_PURGE, "a cache that returns purges before it serves")                                  \
     X(PURGE_WITHOUT_FENCE, "a writer that has missed a purge cannot commit")

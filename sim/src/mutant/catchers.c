@@ -259,6 +259,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_readers/the_next_voters_remember_readers_and_former_voters",
     [REPLICA_MUTANT_UPGRADE_WITHOUT_GAP] = "test_world_readers/a_volume_from_before_the_upgrade_has_a_gap",
     [REPLICA_MUTANT_READERS_ARE_LEASES] = "test_world_readers/an_offline_reader_is_awaited_across_restarts",
+    [REPLICA_MUTANT_EPHEMERAL_ONLY_FIRSTHAND] =
+        "test_world_readers/a_voter_learns_from_the_others_that_a_dead_reader_was_ephemeral",
     [REPLICA_MUTANT_SURVEY_OF_MEMBERS_ONLY] =
         "test_world_readers/an_offline_reader_is_awaited_across_restarts",
     [REPLICA_MUTANT_RETURN_WITHOUT_PURGE] = "test_world_readers/a_forgotten_node_purges_before_it_serves",

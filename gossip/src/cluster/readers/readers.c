@@ -3,6 +3,7 @@
 #include "cluster/readers/readers.h"
 
 #include "cluster/control/control.h"
+#include "cluster/readers/readers_forget.h"
 #include "replica/mutant.h"
 
 #include <stdio.h>
@@ -265,6 +266,16 @@ static void count_statement(struct gossip_readers *readers, const struct record_
         readers_table_add(readers, &message->volume, &(struct readers_entry){{.store = record->store}, true});
 }
 
+static void learn_ephemeral(struct gossip_readers *readers, const struct gossip_reader *told)
+{
+    struct readers_node *node = readers_table_node(readers, &told->store);
+    if (node == NULL || !told->is_ephemeral || REPLICA_MUTANT(EPHEMERAL_ONLY_FIRSTHAND))
+        return;
+    struct gossip_reader reader = node->reader;
+    reader.is_ephemeral = readers_forget_is_ephemeral(readers, told);
+    readers_table_update(readers, node, &reader);
+}
+
 static void take_entry(struct gossip_readers *readers, const struct record_message *message,
                        const struct replica_id *from, const struct readers_entry *entry)
 {
@@ -293,7 +304,10 @@ static int receive_records(void *context, const struct gossip_message *message, 
         if (message->type == GOSSIP_READERS_RECORD && entry.reader.offline_ms == 0 &&
             !entry.reader.is_forgotten)
             remember_node(readers, &entry.reader.store);
-        take_entry(readers, &told, from, &entry);
+        learn_ephemeral(readers, &entry.reader);
+        if (message->type == GOSSIP_READERS_RECORD || !entry.reader.is_forgotten ||
+            readers_table_node(readers, &entry.reader.store) != NULL)
+            take_entry(readers, &told, from, &entry);
     }
     readers_follow(readers, &told.volume); /* An older seat that was counted needs the gap. */
     review_held(readers);
@@ -361,12 +375,44 @@ static void repeat_records(struct gossip_readers *readers)
     }
 }
 
+static void announce_in_volume(struct gossip_readers *readers, const struct readers_volume *volume)
+{
+    for (size_t at = 0; at < volume->n;) {
+        struct replica_buffer encoded = {0};
+        size_t n = 0;
+        for (; at < volume->n && n < GOSSIP_READERS_PAGE_MAX; at++) {
+            if (!readers_table_node(readers, &volume->records[at].store)->is_news)
+                continue;
+            const struct readers_entry entry = readers_table_entry(readers, &volume->records[at]);
+            REPLICA_ENCODE(&encoded, readers_code_entry, &entry);
+            n++;
+        }
+        if (n > 0)
+            send_records(readers, GOSSIP_READERS_RECORDED, &volume->id, record_items_of(&encoded, n));
+        replica_buffer_close(&encoded);
+    }
+}
+
+/* A node may die before it has told every seat that it is ephemeral. Those seats would keep its record for ever. */
+static void announce_ephemeral(struct gossip_readers *readers)
+{
+    bool has_news = false;
+    for (size_t i = 0; i < readers->nodes_n; i++)
+        has_news |= readers->nodes[i].is_news;
+    for (size_t i = 0; has_news && i < readers->volumes_n; i++)
+        if (readers_seated(readers, &readers->volumes[i].id) != NULL)
+            announce_in_volume(readers, &readers->volumes[i]);
+    for (size_t i = 0; has_news && i < readers->nodes_n; i++)
+        readers->nodes[i].is_news = false;
+}
+
 void readers_tick(struct gossip_readers *readers)
 {
     const uint64_t now_ms = readers->running->time.now_ms;
     struct gossip_update *update = readers->running->update;
     if (readers->volumes_n > 0 && now_ms >= readers->review_ms) {
         readers_forget_review(readers);
+        announce_ephemeral(readers);
         readers->review_ms = readers_table_sweep(readers) ? now_ms + REVIEW_MS : now_ms + 1;
         gossip_update_wake(update, readers->review_ms);
     }

@@ -31,6 +31,8 @@ struct readers_node {
     size_t records_n;
     uint64_t counted_ms; /* the time up to which reader.offline_ms counts; 0: this life has not counted yet */
     uint64_t forgotten_ms; /* when this life forgot it */
+    bool
+        is_news; /* The running review has found that it is ephemeral, or has forgotten it for that reason. */
 };
 
 struct readers_record {

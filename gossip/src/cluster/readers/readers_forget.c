@@ -120,6 +120,8 @@ static void review_node(struct gossip_readers *readers, struct readers_node *nod
         ((is_known && member.state == GOSSIP_MEMBER_LEFT) ||
          (reader.offline_ms != 0 && is_offline_for(readers, node, GOSSIP_READERS_EPHEMERAL_MS))))
         reader.is_forgotten = true;
+    node->is_news |= reader.is_ephemeral &&
+                     (!node->reader.is_ephemeral || (reader.is_forgotten && !node->reader.is_forgotten));
     readers_table_update(readers, node, &reader);
 }
 

@@ -110,6 +110,19 @@ static void check_causes(struct world *world, size_t node, size_t volume, const 
         oracle_bucket_applied(world, node, delta);
 }
 
+/* The step that applies the last deltas of ended actors also removes their names from the vector, so each_new misses them. */
+static void check_ended(struct world *world, size_t node, size_t volume, const struct replica_vector *before)
+{
+    const struct replica_volume_state *state = replica_volume_state(oracle_replica(world, node, volume));
+    const struct volume_watched *watched = &world->oracle->volumes[volume];
+    for (size_t i = 0; state->applied.since > before->since && i < watched->deltas_n; i++) {
+        const struct delta_seen *delta = watched->deltas[i];
+        if (!delta->lost && delta->dot.actor.epoch < state->applied.since &&
+            !replica_vector_covers_dot(before, &delta->dot))
+            check_causes(world, node, volume, &delta->dot);
+    }
+}
+
 static void look_at_applied(struct world *world, size_t node, size_t volume,
                             const struct replica_volume_state *state, struct replica_seen *seen)
 {
@@ -123,6 +136,7 @@ static void look_at_applied(struct world *world, size_t node, size_t volume,
     if (!replica_vector_covers(&stored, &placed) ||
         !replica_vector_covers(&state->committed, &state->ordered))
         world_fail(world, "node %zu gave a place to what is not stored and committed", node);
+    check_ended(world, node, volume, &before);
     each_new(world, node, volume, &state->applied, &before, check_causes);
     snapshot_applied(world, node, volume, &before);
 }

@@ -44,7 +44,8 @@ void swarm_bases_authorize(const struct gossip_swarm *swarm, const struct replic
     size_t n = 0;
     for (size_t i = 0; i < bases->n; i++) {
         swarm->update->reads += READS_PER_CHECK;
-        if (replica_contents_state(swarm->contents, &bases->ids[i]) != REPLICA_CONTENTS_ABSENT &&
+        if ((replica_contents_state(swarm->contents, &bases->ids[i]) != REPLICA_CONTENTS_ABSENT ||
+             replica_contents_is_derived(swarm->contents, &bases->ids[i])) &&
             (swarm->directory.belongs(swarm->directory.context, volume, &bases->ids[i]) ||
              REPLICA_MUTANT(USE_ANY_BASE)))
             bases->ids[n++] = bases->ids[i];

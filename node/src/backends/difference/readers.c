@@ -1,5 +1,6 @@
 #include "backends/difference/readers.h"
 
+#include "replica/contents_derived.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -21,6 +22,27 @@ static int bring_to_front(struct difference_readers *readers, const struct repli
     return replica_contents_reader_open(readers->contents, id, &readers->open[0]);
 }
 
+/* The previous version of a log stays derived for some seconds after its commit. */
+static int read_derived_tail(struct difference_readers *readers, const struct replica_content_id *id,
+                             uint64_t offset, void *data, size_t n)
+{
+    const struct replica_piece last = {REPLICA_PIECE_CHUNK, replica_merkle_chunks(id->length) - 1};
+    struct replica_buffer *tail = &readers->tail;
+    if (offset / REPLICA_CHUNK_SIZE != last.index || !replica_contents_is_derived(readers->contents, id))
+        return REPLICA_E_ABSENT;
+    if (!replica_content_id_equal(&readers->tail_of, id)) {
+        readers->tail_of = *id;
+        replica_buffer_clear(tail);
+        if (replica_buffer_reserve(tail, REPLICA_CHUNK_SIZE) == NULL ||
+            replica_derived_read(readers->contents, id, last, tail->data, &tail->size) != 0)
+            tail->size = 0;
+    }
+    if (offset % REPLICA_CHUNK_SIZE + n > tail->size)
+        return REPLICA_E_ABSENT;
+    memcpy(data, tail->data + offset % REPLICA_CHUNK_SIZE, n);
+    return 0;
+}
+
 int difference_readers_read(void *context, const struct replica_content_id *id, uint64_t offset, void *data,
                             size_t n)
 {
@@ -34,6 +56,8 @@ int difference_readers_read(void *context, const struct replica_content_id *id, 
     rv = bring_to_front(readers, id);
     if (rv == 0)
         rv = replica_contents_reader_read(readers->open[0], data, n, offset, &got);
+    if (rv == REPLICA_E_ABSENT)
+        return read_derived_tail(readers, id, offset, data, n);
     return rv == 0 && got != n ? REPLICA_E_IO : rv;
 }
 
@@ -41,4 +65,5 @@ void difference_readers_close(struct difference_readers *readers)
 {
     replica_contents_reader_close(&readers->open[0]);
     replica_contents_reader_close(&readers->open[1]);
+    replica_buffer_close(&readers->tail);
 }

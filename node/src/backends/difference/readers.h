@@ -10,6 +10,9 @@ struct difference_readers {
     /* A chunk that is read from memory, because the store does not have it. NULL: there is none. */
     const uint8_t *chunk;
     const struct replica_content_id *chunk_of;
+    /* The last chunk of a derived base, which is what an append needs. */
+    struct replica_buffer tail;
+    struct replica_content_id tail_of;
 };
 
 /* The `read` of struct replica_difference_chunk; the context is the readers. */

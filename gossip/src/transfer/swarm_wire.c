@@ -43,8 +43,6 @@ static void code_bitmap(struct replica_codec *c, struct swarm_holdings *holdings
 
 static void code_bases(struct replica_codec *c, struct replica_bases *bases)
 {
-    if (!replica_codec_has_more(c, bases->n > 0))
-        return;
     REPLICA_CODEC_EACH (c, i, &bases->n, REPLICA_BASES_MAX) {
         replica_codec_content_id(c, &bases->ids[i]);
         replica_codec_require(c,
@@ -79,7 +77,10 @@ void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map)
     code_bitmap(c, map);
     code_others(c, &map->others);
     code_features(c, map);
-    code_bases(c, &map->bases);
+    if (replica_codec_is_decoding(c))
+        map->is_older = !replica_codec_has_more(c, true);
+    if (!map->is_older)
+        code_bases(c, &map->bases);
     replica_codec_end(c);
 }
 
@@ -135,7 +136,8 @@ void swarm_wire_ask(struct replica_codec *c, struct swarm_ask *ask)
         code_wished(c, ask);
         if (replica_codec_has_more(c, true))
             replica_codec_bool(c, &ask->common.reads_through);
-        code_bases(c, &ask->common.bases);
+        if (replica_codec_has_more(c, ask->common.bases.n > 0))
+            code_bases(c, &ask->common.bases);
     }
     replica_codec_end(c);
 }

@@ -23,7 +23,7 @@
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
  * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last fields of an ASK.
  * Ids: of so many pages, from the first on, the sender has the ids of all chunks, and gives them to others.
- * Bases (swarm_bases.h) are left out if there are none.
+ * Older nodes leave out the bases (swarm_bases.h), and so does an ASK that has none.
  * A bitmap has chunk i in byte i / 8, bit i % 8, and ends where only zeros follow. */
 #ifndef GOSSIP_SRC_SWARM_WIRE_H
 #define GOSSIP_SRC_SWARM_WIRE_H
@@ -53,6 +53,7 @@ struct swarm_holdings {
     uint64_t features;
     uint32_t ids;
     struct replica_bases bases; /* MAP */
+    bool is_older;              /* MAP: it ends before the bases. */
 };
 void swarm_wire_connect(struct replica_codec *c, struct swarm_holdings *connect);
 void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map);

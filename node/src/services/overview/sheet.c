@@ -39,7 +39,7 @@ static void code_saved(struct replica_codec *c, uint64_t *bytes)
 {
     if (replica_codec_is_decoding(c))
         *bytes = 0;
-    if (replica_codec_has_more(c, *bytes > 0))
+    if (replica_codec_has_more(c, true))
         replica_codec_uint(c, bytes, NUMBER_MAX);
 }
 

@@ -8,6 +8,7 @@
 #include "services/overview/inside.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Closes the buffer. */
 static void expect_hex(struct replica_buffer *bytes, const char *expected)
@@ -237,6 +238,20 @@ static void test_overview_question(void **state)
 
 static void test_overview_sheet(void **state)
 {
+    static const char OLDER[] =
+        "9709010203c39199c4280000000000000000000000000000000000000000000000000000000000000000"
+        "0000000000000004c41005000000000000000000000000000000a3612f620607080a029193c4100b0000"
+        "000000000000000000000000000c0d9193c4280000000000000000000000000000000000000000000000"
+        "0000000000000000000000000000000000c3c400";
+    static const char WITH_SAVED_BYTES[] =
+        "9809010203c3919ac4280000000000000000000000000000000000000000000000000000000000000000"
+        "0000000000000004c41005000000000000000000000000000000a3612f620607080a029193c4100b0000"
+        "000000000000000000000000000c0d009193c42800000000000000000000000000000000000000000000"
+        "000000000000000000000000000000000000c3c40000";
+    uint8_t older[sizeof OLDER / 2];
+    struct node_sheet_haves haves;
+    struct replica_buffer again = {0};
+    uint64_t number;
     struct node_sheet value = {
         .rates = {1, 2},
         .fetching = 3,
@@ -256,10 +271,13 @@ static void test_overview_sheet(void **state)
     (void)state;
     assert_int_equal(OVERVIEW_SHEET, 2);
     node_sheet_pack(&bytes, 9, &value, may_know, NULL, &(struct node_sheet_haves){{{.whole = true}}, 1});
-    expect_hex(&bytes, "9709010203c39199c4280000000000000000000000000000000000000000000000000000000000000000"
-                       "0000000000000004c41005000000000000000000000000000000a3612f620607080a029193c4100b0000"
-                       "000000000000000000000000000c0d9193c4280000000000000000000000000000000000000000000000"
-                       "0000000000000000000000000000000000c3c400");
+    expect_hex(&bytes, WITH_SAVED_BYTES);
+    for (size_t i = 0; i < sizeof older; i++)
+        older[i] = (uint8_t)strtoul((char[]){OLDER[2 * i], OLDER[2 * i + 1], 0}, NULL, 16);
+    memset(&value, 1, sizeof value);
+    assert_int_equal(node_sheet_read(older, sizeof older, &number, &value, &haves), 0);
+    node_sheet_pack(&again, number, &value, may_know, NULL, &haves);
+    expect_hex(&again, WITH_SAVED_BYTES);
 }
 
 static void test_audit_head(void **state)

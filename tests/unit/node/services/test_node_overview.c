@@ -103,13 +103,13 @@ static void later_versions_are_understood(void **state)
     struct replica_buffer bytes;
     (void)state;
     replica_buffer_init(&bytes);
-    replica_pack_array(&bytes, 8);
+    replica_pack_array(&bytes, 9);
     replica_pack_uint(&bytes, 42);
     for (int i = 0; i < 3; i++)
         replica_pack_uint(&bytes, 1);
     replica_pack_bool(&bytes, false);
     replica_pack_array(&bytes, 1);
-    replica_pack_array(&bytes, 10);
+    replica_pack_array(&bytes, 11);
     replica_pack_content_id(&bytes, &CONTENT);
     replica_pack_id(&bytes, &VOLUME);
     replica_pack_cstr(&bytes, "../etc");
@@ -117,12 +117,16 @@ static void later_versions_are_understood(void **state)
         replica_pack_uint(&bytes, 1);
     replica_pack_uint(&bytes, 99); /* the cause */
     replica_pack_array(&bytes, 0);
+    replica_pack_uint(&bytes, 2 /* saved bytes */);
     replica_pack_cstr(&bytes, "new");
     replica_pack_array(&bytes, 0);
+    replica_pack_uint(&bytes, 3 /* saved bytes */);
     replica_pack_map(&bytes, 0);
     read_back(&bytes);
     assert_int_equal(got.transfers_n, 1);
     assert_string_equal(got.transfers[0].path, "");
+    assert_int_equal(got.transfers[0].swarm.saved_bytes, 2);
+    assert_int_equal(got.saved_bytes, 3);
     assert_int_equal(got.transfers[0].swarm.stall, GOSSIP_STALL_UNREACHABLE);
     replica_buffer_close(&bytes);
 }

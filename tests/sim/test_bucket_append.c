@@ -245,6 +245,17 @@ static void voter_builds_on_no_claim(void **state)
     end(&log);
 }
 
+static void writer_builds_on_no_claim_of_another_node(void **state)
+{
+    struct log log;
+    (void)state;
+    begin(&log, BY_WRITER, NULL);
+    assert_int_equal(world_view_reload(log.world, READER, &log.test.three.views[READER]), 0);
+    append(&log, READER, 1, SETTLE_MS);
+    assert_int_equal(last_location(&log).extent.prefix.n, 0);
+    test_bucket_end(&log.test);
+}
+
 static void configure_older(void *context, size_t node, struct gossip_peer_options *options)
 {
     test_bucket_configure(context, node, options);
@@ -367,6 +378,7 @@ int main(void)
         cmocka_unit_test(rewritten_file_gets_no_prefix),
         cmocka_unit_test(follower_downloads_only_new_parts_unless_the_file_was_replaced),
         cmocka_unit_test(voter_builds_on_no_claim),
+        cmocka_unit_test(writer_builds_on_no_claim_of_another_node),
         cmocka_unit_test(older_voter_keeps_the_format),
         cmocka_unit_test(append_does_not_rely_on_a_missing_object),
         cmocka_unit_test(damaged_part_is_repaired),

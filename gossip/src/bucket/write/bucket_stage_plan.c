@@ -190,8 +190,8 @@ static int reuse(const struct stage_planner *planner, const struct replica_locat
     return rv;
 }
 
-/* The location of the source's last chunk on which an append can build; NULL: there is none. Of several claims any may be
- * false, and what a seat uploads counts as verified. */
+/* The location of the source's last chunk on which an append can build; NULL: there is none. Another node's claim may be
+ * false, and so may any of several that this node has inherited. What a seat uploads counts as verified. */
 static const struct replica_location *find_last_chunk(const struct gossip_bucket *bucket,
                                                       const struct stage_planner *planner)
 {
@@ -204,6 +204,8 @@ static const struct replica_location *find_last_chunk(const struct gossip_bucket
             continue;
         if (replica_id_is_zero(&at->claimant) || REPLICA_MUTANT(BUCKET_PREFIX_FROM_CLAIM))
             return at;
+        if (!replica_id_equal(&at->claimant, &bucket->self))
+            continue;
         claim = at;
         claims++;
     }

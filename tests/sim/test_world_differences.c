@@ -164,6 +164,26 @@ static void a_damaged_base_costs_one_attempt(void **state)
     assert_int_equal(status_of(SERVER).bad_pieces, 0);
 }
 
+static int lose_permits(void *permits, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)from, (void)to, (void)module, (void)type;
+    if (status_of(SERVER).failed_differences < 3)
+        gossip_permits_expire(permits, UINT64_MAX);
+    return 0;
+}
+
+/* Unlike a damaged base, this one stays in the store. */
+static void an_unusable_base_is_not_named_again(void **state)
+{
+    (void)state;
+    publish("model", SMALL);
+    load("model", SMALL);
+    publish("model", SMALL);
+    world_network_set_filter(t.world, lose_permits, &t.world->nodes[SERVER].permits);
+    assert_int_equal(load("model", SMALL), SMALL);
+    assert_int_equal(status_of(SERVER).failed_differences, 1);
+}
+
 /* Returns the bytes that the voter saves when the server names that base. */
 static uint64_t ask(struct replica_content_id content, struct replica_content_id base)
 {
@@ -222,6 +242,7 @@ int main(void)
         TEST(a_server_that_missed_ten_appends_gets_one_difference),
         TEST(the_base_is_evicted_after_the_request),
         TEST(a_damaged_base_costs_one_attempt),
+        TEST(an_unusable_base_is_not_named_again),
         TEST(a_base_of_another_volume_is_ignored),
         TEST(only_named_bases_are_permitted),
     };

@@ -157,7 +157,9 @@ void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer)
     code_contents(c, offer->offered, &offer->offered_n, OFFER_CONTENTS_MAX);
     if (replica_codec_has_more(c, true))
         code_contents(c, offer->back, &offer->back_n, OFFER_CONTENTS_MAX);
-    if (replica_codec_has_more(c, !replica_id_is_zero(&offer->stream.salt)))
+    if (replica_codec_is_decoding(c))
+        offer->is_older = !replica_codec_has_more(c, true);
+    if (!offer->is_older && replica_codec_has_value(c, !replica_id_is_zero(&offer->stream.salt)))
         code_stream(c, &offer->stream);
 }
 

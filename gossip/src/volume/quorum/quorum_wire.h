@@ -115,6 +115,7 @@ struct quorum_offer {
     size_t offered_n, back_n;
     struct replica_content_id *offered, *back; /* Decoding needs room for OFFER_CONTENTS_MAX in each. */
     struct quorum_stream stream;
+    bool is_older; /* The message ends before the stream, which is otherwise nil if there is none. */
 };
 void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer);
 

@@ -320,13 +320,13 @@ static int memory_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **
     return 0;
 }
 
-/* Called after each move of the cursor: a scan ends where it meets damage. */
+/* Called after each move of the cursor. It ends where it meets damage, and a later seek does not clear the error. */
 static void look_for_damage(struct cursor *cursor)
 {
     if (cursor->copies != NULL)
-        cursor->damaged = cursor->copies_at < cursor->copies_n && cursor->copies[cursor->copies_at].damaged;
+        cursor->damaged |= cursor->copies_at < cursor->copies_n && cursor->copies[cursor->copies_at].damaged;
     else
-        cursor->damaged = cursor->at != NULL && cursor->at->damaged;
+        cursor->damaged |= cursor->at != NULL && cursor->at->damaged;
 }
 
 static int compare_copied(const void *key, const void *item)

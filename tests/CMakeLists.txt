@@ -85,9 +85,11 @@ foreach(source ${SIM_TESTS})
   set_tests_properties(sim.${name} PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
 endforeach()
 
-# With sanitizers, optimising a test's own code takes longer than running it.
+# Optimising a test's own code takes longer than running it.
 if(REMORA_FUZZ)
   set_source_files_properties(${UNIT_TESTS} ${SIM_TESTS} PROPERTIES COMPILE_OPTIONS "-O0;-fno-sanitize=fuzzer-no-link")
+elseif(CMAKE_C_COMPILER_ID STREQUAL "GNU") # At this level, GCC gives both warnings for correct code.
+  set_source_files_properties(${UNIT_TESTS} ${SIM_TESTS} PROPERTIES COMPILE_OPTIONS "-Og;-Wno-format-truncation;-Wno-maybe-uninitialized")
 endif()
 
 # remora-sim with the switches of replica/mutant.h, and with those tests to catch what they remove. Never installed. Only in plain builds: what a

@@ -48,6 +48,7 @@ check() {
 run_part() {
     case $1 in
     lint)
+        build_ahead release all
         sh tests/format.sh
         sh tests/lint.sh
         ;;

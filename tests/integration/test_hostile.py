@@ -79,6 +79,7 @@ class Hostile(unittest.TestCase):
                 with self.subTest(name):
                     self.check(cluster.nodes, name, self.attack(cluster.nodes, name, key), said)
 
+    @remora.full("keeps five nodes busy for a minute")
     def test_with_a_seat(self):
         """One of five founders, and of the volume's three voters, is replaced by it, identity and all. What it says of the volume itself is believed
         (docs/internals/decisions.md), but not what it says of others: these stay who they are."""

@@ -119,6 +119,7 @@ class Limits(unittest.TestCase):
                 self.assertIn(f" {event} ", node.tail(1 << 20))
             self.assertIsNone(node.process.poll())
 
+    @remora.full("loads the whole machine")
     def test_a_thousand_peers_at_once(self):
         with remora.Cluster(1) as cluster:
             node, n = cluster[1], 1000
@@ -211,7 +212,7 @@ class Limits(unittest.TestCase):
             node.cli("rm", "v", "/d0/77")
             node.cli("mkdir", "v", "/d0/more")
 
-    @unittest.skipUnless(remora.LONG, "a minute")
+    @remora.full("takes a minute")
     def test_the_files_of_a_volume_of_version_1(self):
         with remora.Alone() as node:
             node.cli("volume", "create", "--version", "1", "v")

@@ -87,10 +87,10 @@ enum swarm_message {
 };
 
 /* Feature bits in CONNECT and MAP. */
-#define SWARM_FEATURE_TURNS   4u /* 1 stood for turns of single chunks; those nodes are served without turns */
-#define SWARM_FEATURE_FETCHES 2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
-#define SWARM_FEATURE_IMPORTS 8u /* the sender reads from the bucket what no peer has: swarm_import.h */
-#define SWARM_FEATURE_SEEKS   16u /* The sender knows no path of the content, and asks for bases. */
+#define SWARM_FEATURE_TURNS     4u /* 1 stood for turns of single chunks; those nodes are served without turns */
+#define SWARM_FEATURE_FETCHES   2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
+#define SWARM_FEATURE_IMPORTS   8u /* the sender reads from the bucket what no peer has: swarm_import.h */
+#define SWARM_FEATURE_SEEKS     16u /* The sender knows no path of the content, and asks for bases. */
 #define SWARM_FEATURE_INHERITED 32  /* CONNECT: the chunks in its bitmap were sent early */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
@@ -293,7 +293,7 @@ struct swarm_large {
     uint32_t lost_n;         /* those of them that others were not told of */
     bool gets_differences;   /* The last chunks that arrived were small differences. */
     bool has_got_differences, has_got_whole; /* at any time of this fetch */
-    bool follows;            /* It waits for the chunks of `leader` (swarm_follow.c). */
+    bool follows;                            /* It waits for the chunks of `leader` (swarm_follow.c). */
     struct replica_content_id leader;
     uint32_t *news; /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
@@ -353,11 +353,11 @@ struct swarm_upload {
     struct replica_content_id content;
     struct replica_piece piece;
     uint32_t following;
-    uint64_t delivered; /* the pace's count when the upload began */
-    bool turn;          /* a chunk for somebody who takes turns */
-    bool far;           /* … in another zone */
-    bool slow;          /* … whose link is slow: others have their turns beside it */
-    bool left;          /* in swarm->unheard */
+    uint64_t delivered;   /* the pace's count when the upload began */
+    bool turn;            /* a chunk for somebody who takes turns */
+    bool far;             /* … in another zone */
+    bool slow;            /* … whose link is slow: others have their turns beside it */
+    bool left;            /* in swarm->unheard */
     bool has_differences; /* It has left as small differences. */
     bool heard;           /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;

@@ -50,7 +50,7 @@ struct bucket_download {
     struct replica_buffer
         prefix; /* what has arrived of the prefix of the only extent; the caller closes it */
     /* Private: */
-    uint32_t part; /* of that prefix: the next one */
+    uint32_t part;    /* of that prefix: the next one */
     bool has_guessed; /* The first parts were not downloaded. */
     struct bucket_reader *reader;
     struct replica_link waiting; /* for a URL */

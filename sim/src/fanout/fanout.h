@@ -25,7 +25,7 @@ struct fanout_costs {
     uint32_t encode;   /* Read a chunk and its base, and encode the difference. */
     uint32_t rebuild;  /* Read the base, decode, hash and write. */
                        /* Microseconds, on the single threads. */
-    uint32_t loop; /* For each event of the swarm, and for each message or upload that results from it. */
+    uint32_t loop;     /* For each event of the swarm, and for each message or upload that results from it. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };
 extern const struct fanout_costs FANOUT_COSTS_MEASURED;

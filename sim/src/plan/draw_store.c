@@ -5,7 +5,7 @@
 
 #define SCANS            3 /* through a small cache */
 #define VERSIONS_MAX     3
-#define APPENDS_MAX      14 /* enough to merge the parts of a prefix */
+#define APPENDS_MAX      14  /* enough to merge the parts of a prefix */
 #define RANGES_MAX       8   /* reads of each version */
 #define OPERATIONS_AHEAD 12  /* about as many file operations as one content needs */
 #define SPREAD_MS        500 /* in which a version reaches the other nodes */

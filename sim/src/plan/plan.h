@@ -13,12 +13,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define PLAN_NODES_MAX   63 /* a set has a bit for each */
+#define PLAN_NODES_MAX    63      /* a set has a bit for each */
 #define PLAN_FILL_SIMILAR 1000000 /* All greater fills resemble each other, so they travel as differences. */
-#define PLAN_VOLUMES_MAX 4
-#define PLAN_STEPS_MAX   100000   /* no use for more; a plan that is read is from anywhere */
-#define PLAN_MS_MAX      86400000 /* a day */
-#define PLAN_BYTES_MAX   (8 << 20)
+#define PLAN_VOLUMES_MAX  4
+#define PLAN_STEPS_MAX    100000   /* no use for more; a plan that is read is from anywhere */
+#define PLAN_MS_MAX       86400000 /* a day */
+#define PLAN_BYTES_MAX    (8 << 20)
 
 /* Few paths, so that writers meet: some are below others. */
 #define PLAN_PATHS_N 10

@@ -22,10 +22,10 @@ enum bucket_fate {
 struct bucket_tally {
     struct replica_id id;
     uint64_t size, index_size, used_bytes;
-    uint64_t covered_sum;   /* bucket_ranges.h */
-    uint64_t retired_hlc;   /* 0: it is not retired */
-    uint64_t replaced_hlc;  /* the latest retirement of an object that this one may replace; 0: none */
-    uint32_t used_n;        /* locations */
+    uint64_t covered_sum;  /* bucket_ranges.h */
+    uint64_t retired_hlc;  /* 0: it is not retired */
+    uint64_t replaced_hlc; /* the latest retirement of an object that this one may replace; 0: none */
+    uint32_t used_n;       /* locations */
     enum bucket_fate fate;
     bool is_registered, is_listed, has_locations;
 };

@@ -5,9 +5,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define PAUSE_MS   10000 /* of a stream, after the bucket has failed */
+#define PAUSE_MS    10000 /* of a stream, after the bucket has failed */
 #define IDLE_GRACES 8     /* A stream without new spans holds up the collector for so many grace periods. */
-#define FIRST_SLOT 1     /* of a span's chunks, after its page */
+#define FIRST_SLOT  1     /* of a span's chunks, after its page */
 
 struct early_upload {
     struct replica_link link; /* It is linked while QUEUED. */

@@ -66,7 +66,7 @@ struct item {
     bool
         is_rewritten; /* The volume has it outside the bucket, so it needs an upload only if the stage is ahead. */
     bool is_difference; /* It is left to the voters. */
-    bool is_planned; /* It is no longer this stage's concern once the upload has succeeded. */
+    bool is_planned;    /* It is no longer this stage's concern once the upload has succeeded. */
 };
 
 struct stage {
@@ -104,7 +104,7 @@ struct written {
     struct written *newer;
     uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
     bool has_base;
-    bool is_scanned;      /* since it was last written, so it needs no further confirmation */
+    bool is_scanned; /* since it was last written, so it needs no further confirmation */
 };
 
 struct bucket_stages {

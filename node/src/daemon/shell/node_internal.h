@@ -290,7 +290,7 @@ struct node {
     sem_t mover_slots; /* any thread */
     struct node_uploads uploads;
     struct node_differences *differences; /* any thread */
-    struct node_bucket_orders *orders; /* NULL until the first order to a bucket */
+    struct node_bucket_orders *orders;    /* NULL until the first order to a bucket */
     struct node_limit upload_limit, download_limit;
     bool map_syncing, map_sync_again; /* again: asked for while one was under way */
     bool compacting;

@@ -32,8 +32,8 @@ struct merge {
     struct mount_tracker tracker; /* of our file */
     struct node_file_tracker nameless;
     struct node_file_beginning beginning;
-    struct node_file *ours;    /* borrowed from the inode, which is kept open */
-    struct node_file *merged;  /* NULL: the tail is empty. */
+    struct node_file *ours;   /* borrowed from the inode, which is kept open */
+    struct node_file *merged; /* NULL: the tail is empty. */
     struct replica_view_base base;
     struct replica_version theirs;
     uint64_t copied;                   /* bytes of the tail, or of the current range */

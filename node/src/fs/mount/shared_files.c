@@ -25,7 +25,7 @@
 #define RETRY_MS (2 * IDLE_MS) /* within which a commit counts as the retry of one that found no quorum */
 #define CLOSE_MS 1000          /* for which a close waits for such a retry */
 
-#define MERGES_MAX 1000 /* for one commit. Each lost race is another node's progress. */
+#define MERGES_MAX  1000 /* for one commit. Each lost race is another node's progress. */
 #define REPEATS_MAX 8    /* commits in a row for attributes, so that a loop of chmod cannot block a close */
 
 struct mount_unpublished {

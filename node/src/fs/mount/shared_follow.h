@@ -13,9 +13,9 @@
 /* One for each file with uncommitted writes. It begins zeroed, except for the inode. */
 struct mount_shared_follow {
     struct mount_inode *inode;
-    char *last_path;           /* at which a commit has had the file; owned, may be NULL */
+    char *last_path;               /* at which a commit has had the file; owned, may be NULL */
     struct replica_view_base base; /* of writes that have moved; the view cannot find it at their new path */
-    bool is_lost;              /* Written data has been discarded. */
+    bool is_lost;                  /* Written data has been discarded. */
     bool has_moved;   /* Its writes have a new path, perhaps by another file's call. The owner clears this. */
     uint64_t blocker; /* after BUSY: the identity of the file whose writes are in the way */
     /* private */

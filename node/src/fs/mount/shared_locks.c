@@ -26,8 +26,8 @@ struct lock_request {
     enum mount_lock_action action;
     struct mount_lock wanted;
     bool is_converting, is_resent;
-    bool had_part;    /* mount_shared_locks_parts_exist, before the request changed the table */
-    bool is_serving;  /* An order is being carried out. */
+    bool had_part;   /* mount_shared_locks_parts_exist, before the request changed the table */
+    bool is_serving; /* An order is being carried out. */
     struct mount_shared_waiter waiter;
     struct mount_interrupt interrupt;
     struct node_timer *timer;

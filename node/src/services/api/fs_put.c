@@ -37,9 +37,9 @@ struct item {
     struct replica_buffer xattrs;
     const uint8_t *data; /* of a file given as bytes, in the message */
     size_t data_n;
-    int fd;         /* -1: none; the call's */
-    uint64_t length; /* of the descriptor's file */
-    uint64_t takes; /* The bytes that it is expected to take in the store. */
+    int fd;                    /* -1: none; the call's */
+    uint64_t length;           /* of the descriptor's file */
+    uint64_t takes;            /* The bytes that it is expected to take in the store. */
     struct api_intake *intake; /* NULL: the data leaves this node with its slice. */
     struct node_route *route;
     bool has_base;

@@ -24,8 +24,8 @@ struct node_sheet_transfer {
 struct node_sheet {
     struct gossip_swarm_rates rates;
     uint64_t saved_bytes; /* by the differences that the node has received since its start */
-    uint64_t fetching; /* contents */
-    bool more;         /* there are transfers that it does not tell of */
+    uint64_t fetching;    /* contents */
+    bool more;            /* there are transfers that it does not tell of */
     size_t transfers_n;
     struct node_sheet_transfer transfers[NODE_SHEET_TRANSFERS_MAX];
 };

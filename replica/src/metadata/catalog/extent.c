@@ -9,11 +9,11 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define MAGIC       "remora object"
+#define MAGIC            "remora object"
 #define VERSION          1
 #define VERSION_PREFIXES 2 /* Only an index that needs it has this version. */
 #define PART_SIZE        (REPLICA_ID_SIZE + 8)
-#define INDEX_ITEMS 3
+#define INDEX_ITEMS      3
 
 static uint32_t root_slots(uint64_t length)
 {

@@ -127,7 +127,7 @@ static struct gossip_bucket_order *read_order(const json_t *fields, uint64_t tok
         order->extents[i] = (struct replica_extent){
             content_from_hex(json_array_get(item, 0)), (uint32_t)json_integer_value(json_array_get(item, 1)),
             (uint32_t)json_integer_value(json_array_get(item, 2)), json_is_true(json_array_get(item, 3)),
-            (uint64_t)json_integer_value(json_array_get(item, 4))};
+            .offset = (uint64_t)json_integer_value(json_array_get(item, 4))};
     }
     return order;
 }

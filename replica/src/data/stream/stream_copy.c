@@ -127,8 +127,24 @@ static struct store_page *find_taker(struct store *store, struct store_item *ite
                : NULL;
 }
 
-/* Gives the file the item's size, and punches what the item does not take. Errors: ABSENT (it takes nothing), those of the disk. */
-static int trim_file(struct store *store, struct store_item *item, const struct stream *stream)
+/* Punches the chunks that were written but are not present, with one call for each run. */
+static int punch_span(struct replica_disk *disk, int handle, const struct stream_span *span)
+{
+    int rv = 0;
+    for (uint32_t i = 0; rv == 0 && i < span->n; i++) {
+        const uint32_t first = i;
+        while (i < span->n && (span->touched & ~span->present & stream_bit(i)))
+            i++;
+        if (i > first)
+            rv = disk->ops->punch(disk, handle, (span->first + first) * REPLICA_CHUNK_SIZE,
+                                  (i - first) * REPLICA_CHUNK_SIZE);
+    }
+    return rv;
+}
+
+/* Gives the file the item's size, and punches what the item does not take. That decision is final, although a page that
+ * failed to load may load later. Errors: ABSENT (it takes nothing), those of the disk. */
+static int trim_file(struct store *store, struct store_item *item, struct stream *stream)
 {
     struct replica_disk *disk = store->disk;
     bool takes_any = false;
@@ -136,14 +152,15 @@ static int trim_file(struct store *store, struct store_item *item, const struct 
     if (rv != 0)
         return rv;
     for (size_t s = 0; s < stream->spans_n; s++) {
-        const struct stream_span *span = stream->spans[s];
-        for (uint32_t i = 0; rv == 0 && i < span->n; i++)
+        struct stream_span *span = stream->spans[s];
+        for (uint32_t i = 0; i < span->n; i++)
             if (find_taker(store, item, span, i) != NULL)
                 takes_any = true;
             else if (span->touched & stream_bit(i))
-                rv = disk->ops->punch(disk, handle, (span->first + i) * REPLICA_CHUNK_SIZE,
-                                      REPLICA_CHUNK_SIZE);
+                span->present &= ~stream_bit(i);
     }
+    for (size_t s = 0; rv == 0 && takes_any && s < stream->spans_n; s++)
+        rv = punch_span(disk, handle, stream->spans[s]);
     if (rv == 0)
         rv = takes_any ? disk->ops->resize(disk, handle, item->id.length) : REPLICA_E_ABSENT;
     disk->ops->close(disk, handle);

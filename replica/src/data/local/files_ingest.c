@@ -164,6 +164,13 @@ static int begin_copy(struct intake *intake)
     return fstat(intake->to, &status) == 0 && status.st_size == intake->before.st_size ? 0 : REPLICA_E_BUSY;
 }
 
+/* NFS reports write errors on close. Without a spare descriptor, a sync reports them. */
+static int check_written(int fd)
+{
+    const int other = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    return (other >= 0 ? close(other) : fdatasync(fd)) == 0 ? 0 : replica_error_of_errno(errno);
+}
+
 /* What the copy takes is known only then; before, that about so much is allocated. */
 static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
 {
@@ -182,11 +189,8 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
     if (rv == 0)
         rv = hash_source(intake, &ids, &checksum);
     store_space_set_copying(&files->store, &intake->remaining, 0);
-    if (rv == 0 &&
-        close(fcntl(intake->to, F_DUPFD_CLOEXEC, 0)) != 0) { /* NFS reports write errors on close. */
-        rv = replica_error_of_errno(errno);
+    if (rv == 0 && (rv = check_written(intake->to)) != 0)
         free(ids);
-    }
     if (rv == 0) {
         rv = store_add(&files->store,
                        &(struct store_incoming){.ids = ids,

@@ -7,7 +7,8 @@
 
 #define PAUSE_MS    10000 /* of a stream, after the bucket has failed */
 #define IDLE_GRACES 8     /* A stream without new spans holds up the collector for so many grace periods. */
-#define FIRST_SLOT  1     /* of a span's chunks, after its page */
+#define AGE_MS_MAX  ((uint64_t)6 * 3600 * 1000) /* A file that keeps growing holds it up for so long. */
+#define FIRST_SLOT  1                           /* of a span's chunks, after its page */
 
 struct early_upload {
     struct replica_link link; /* It is linked while QUEUED. */
@@ -126,6 +127,7 @@ static int tend_streams(struct gossip_bucket *bucket, struct bucket_volume *volu
     int rv = 0;
     REPLICA_LIST_EACH (struct early_stream, stream, &volume->streams, link)
         if (status_of(bucket, stream).state == REPLICA_STREAM_CLOSED ||
+            bucket->time.now_ms >= stream->began_ms + AGE_MS_MAX ||
             bucket->time.now_ms >= stream->added_ms + (uint64_t)IDLE_GRACES * bucket->options.grace_ms)
             remove_stream(bucket, volume, stream);
         else

@@ -127,7 +127,7 @@ static int tend_streams(struct gossip_bucket *bucket, struct bucket_volume *volu
     int rv = 0;
     REPLICA_LIST_EACH (struct early_stream, stream, &volume->streams, link)
         if (status_of(bucket, stream).state == REPLICA_STREAM_CLOSED ||
-            bucket->time.now_ms >= stream->began_ms + AGE_MS_MAX ||
+            bucket->time.wall_ms >= stream->began_ms + AGE_MS_MAX ||
             bucket->time.now_ms >= stream->added_ms + (uint64_t)IDLE_GRACES * bucket->options.grace_ms)
             remove_stream(bucket, volume, stream);
         else

@@ -4,6 +4,7 @@
 #include "replica/contents_files_source.h"
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -50,13 +51,26 @@ struct intake {
     void *context;
 };
 
-/* About as much as has yet to be stored: what is no hole. */
+/* The bytes of the source that are no holes. */
+static uint64_t source_bytes(const struct intake *intake)
+{
+    return replica_min((uint64_t)intake->before.st_size, (uint64_t)intake->before.st_blocks * 512);
+}
+
+/* About as much as has yet to be stored. */
 static uint64_t allocated(const struct intake *intake)
 {
-    uint64_t length = (uint64_t)intake->before.st_size, blocks = (uint64_t)intake->before.st_blocks * 512;
-    const uint64_t bytes = blocks < length ? blocks : length,
-                   copied = intake->copy->advanced * REPLICA_CHUNK_SIZE;
-    return bytes > copied ? bytes - copied : 0;
+    return replica_excess(source_bytes(intake), intake->copy->advanced * REPLICA_CHUNK_SIZE);
+}
+
+/* The part that was copied earlier is on the disk, but does not count toward the capacity yet. Errors: NOSPACE, IO. */
+static int check_space(const struct intake *intake)
+{
+    struct store *store = &intake->files->store;
+    pthread_mutex_lock(&store->lock);
+    const int rv = store_space_check_capacity(store, source_bytes(intake));
+    pthread_mutex_unlock(&store->lock);
+    return rv != 0 ? rv : store_space_check_disk(store, REPLICA_SPACE_COMMIT, allocated(intake));
 }
 
 /* Two readings count half each. */
@@ -178,7 +192,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
     uint64_t length = (uint64_t)intake->before.st_size;
     struct replica_hash *ids;
     uint64_t checksum;
-    int rv = store_space_check(&files->store, allocated(intake));
+    int rv = check_space(intake);
     if (rv == 0)
         rv = intake_prepare(intake->copy, length);
     if (rv != 0)
@@ -293,7 +307,7 @@ static int copy_growth(struct intake *intake, uint32_t chunks)
                                                  .context = intake};
     struct replica_hash *ids = NULL;
     uint64_t checksum;
-    int rv = store_space_check(&intake->files->store, allocated(intake));
+    int rv = check_space(intake);
     if (rv == 0)
         rv = intake_prepare(intake->copy, reading.length);
     if (rv == 0)

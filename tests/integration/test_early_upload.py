@@ -94,6 +94,27 @@ class ToVoters(unittest.TestCase):
         self.assertNotIn("invalid message", self.voters[2].tail())
 
 
+class WithoutSpace(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(remora.Cluster(1, arguments=["--capacity", "9M"]))
+        self.cluster[1].cli("volume", "create", "v")
+
+    def test_a_refused_file_leaves_its_space_to_the_next_commit(self) -> None:
+        writer = self.cluster.add("writer").start()
+        writer.wait_cluster()
+        with start_put(writer, "v", os.urandom(2 * SPAN + MIB)) as refused:
+            wait_for_copy(self.cluster[1], SPAN)
+        self.assertEqual(refused.returncode, 5)
+        writer.cli("put", "v", "-", "/small", input=os.urandom(2 * MIB))
+
+    def test_a_staged_file_cannot_outgrow_the_capacity(self) -> None:
+        with self.cluster[1].api() as api, tempfile.TemporaryFile(buffering=0) as file:
+            view = api.view("v")
+            for fits in (True, False):
+                file.write(os.urandom(6 * MIB))
+                self.assertEqual(api.call("fs.stage", [file.fileno()], view=view, path="f", fd=0), {"staged": fits})
+
+
 class ToBucket(unittest.TestCase):
     """The buckets are encrypted. Each test has a volume of its own."""
 

@@ -189,7 +189,6 @@ static bool has_unapplied(const struct attached_volume *attached)
     return !replica_vector_covers(&replica_volume_state(attached->volume)->applied, &stored);
 }
 
-/* The size of the history leaves out deleted tags, which only a volume with that feature can have. */
 /* Extended versions do not count as history, but take space until they are folded. */
 static bool has_extended(const struct attached_volume *attached)
 {
@@ -197,6 +196,7 @@ static bool has_extended(const struct attached_volume *attached)
     return replica_map_extended_any(replica_volume_map(attached->volume), &any) == 0 && any;
 }
 
+/* The size of the history leaves out deleted tags, which only a volume with that feature can have. */
 static bool is_eligible(const struct gossip_retention *retention, const struct attached_volume *attached)
 {
     const struct reclaim_run *run = &retention->reclaim.run;

@@ -5,6 +5,7 @@
 #include "data/stream/stream.h"
 
 #include "replica/mutant.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <string.h>
@@ -181,10 +182,19 @@ static void map_span(struct store *store, struct store_item *item, const struct 
     }
 }
 
-/* If the disk fails, the chunks are fetched again. */
+/* Inherited chunks no longer yield their space, so a content that is then refused would keep other commits out. */
+static bool has_space_for_rest(struct store *store, const struct store_item *item,
+                               const struct stream *stream)
+{
+    const uint64_t rest = replica_excess(item->head.missing, stream->bytes + item->reserved);
+    uint64_t lacking;
+    return rest == 0 || store_space_check_reservation(store, rest, &lacking) == 0;
+}
+
+/* If the disk fails or is full, the chunks are fetched again. */
 static int hand_over(struct store *store, struct store_item *item, struct stream *stream)
 {
-    if (trim_file(store, item, stream) != 0)
+    if (!has_space_for_rest(store, item, stream) || trim_file(store, item, stream) != 0)
         return 0;
     const int rv = store_map_disown(store, item);
     if (rv != 0 || store_file_create(store, 0, stream->path, &item->head.own) != 0)

@@ -283,7 +283,7 @@ class Required(OnImage):
             node.data = f"{self.disk.path}/{node.name}"
         self.enterContext(cluster)
         remora.wait_for("the members are known", lambda: all(
-            node.cli("cluster", "members").stdout.count(b"alive") == 5 for node in (cluster[1], cache)))
+            node.cli("cluster", "members").stdout.count(b"alive") == 5 for node in (cluster[1], cache, plain, voter)))
         self.assertEqual(cache.cli("cluster", "members").stdout.count(b"  encrypted"), 2)
         name, mark = secrets.token_hex(10), secrets.token_hex(10)
         data = filled(mark, 16 * MIB)

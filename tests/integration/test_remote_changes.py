@@ -171,8 +171,9 @@ class RemoteFile(unittest.TestCase):
         self.wait_released()
 
     def test_chunks_that_a_voter_does_not_find_are_passed_on(self):
-        """Two chunks of the old version are too few for the voter to recognize it."""
+        """The voter does not recognize the old version by its second chunk alone, so the cache fetches that chunk too."""
         self.begin()
+        self.write(b"header", 0)
         self.truncate(2 * MIB + 5)
         self.commit()
         self.assertEqual(self.received_chunks(), 3)

@@ -200,16 +200,16 @@ static int fold_version(void *context, const struct replica_extended *extended)
     return rv;
 }
 
+/* The shell sweeps all volumes on a timer. Syncs are far more frequent, so each visits one volume. */
 void storage_fold(struct node *node)
 {
     const struct gossip_control *control = gossip_peer_control(node->peer);
-    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
-        const struct replica_id *id = &gossip_control_volume_at(control, i)->id;
-        const uint64_t seq = gossip_peer_foldable_seq(node->peer, id);
-        if (seq > 0)
-            (void)replica_map_extended_take(replica_volume_map(gossip_peer_volume(node->peer, id)), seq,
-                                            SIZE_MAX, fold_version, node);
-    }
+    const size_t n = gossip_control_volumes(control);
+    const struct replica_id *id = n == 0 ? NULL : &gossip_control_volume_at(control, node->synced % n)->id;
+    const uint64_t seq = id == NULL ? 0 : gossip_peer_foldable_seq(node->peer, id);
+    if (seq > 0)
+        (void)replica_map_extended_take(replica_volume_map(gossip_peer_volume(node->peer, id)), seq, SIZE_MAX,
+                                        fold_version, node);
 }
 
 /* Durability */

@@ -217,7 +217,7 @@ static void take_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint
         swarm_arrival_find_shared(swarm, fetch);
     scan_page(swarm, fetch, page);
     raise_page_low(fetch);
-    if (before < fetch->large->pages && fetch->large->ids_low == fetch->large->pages)
+    if (is_heir && before < fetch->large->pages && fetch->large->ids_low == fetch->large->pages)
         find_inherited(swarm, fetch, is_heir);
     if (fetch->large->ids_low > before)
         swarm_news_of_ids(swarm, fetch, update);

@@ -3,6 +3,7 @@
 
 #include "gossip/purge.h"
 #include "peer/peer.h"
+#include "replica/merkle.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
 #include "volume/quorum/quorum.h"
@@ -144,6 +145,36 @@ static void nodes_that_were_away_purge_when_they_return(void **state)
     purge(&three);
     expect_gone(&three, 0);
     assert_true(world_purge_finds(three.world, 2, data_of(SIZES[2]), SIZES[2]));
+    end(&three);
+}
+
+static int hide_commits_from_voter_2(void *context, size_t from, size_t to, enum gossip_module module,
+                                     uint8_t type)
+{
+    (void)context;
+    (void)from;
+    (void)type;
+    return to == 2 && (module == GOSSIP_MODULE_QUORUM || module == GOSSIP_MODULE_REPLICATION);
+}
+
+/* The request stands for a job that chose the version before the purge. Voter 2 would still serve it. */
+static void a_purged_version_is_not_fetched_again(void **state)
+{
+    struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH};
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 12, NODES);
+    spread(&three, SIZES[2]);
+    world_run_for(three.world, 3000);
+    world_network_set_filter(three.world, hide_commits_from_voter_2, NULL);
+    purge(&three);
+    assert_true(world_purge_finds(three.world, 2, data_of(SIZES[2]), SIZES[2]));
+    fetch.volume = three.volume;
+    replica_merkle_content(data_of(SIZES[2]), SIZES[2], &fetch.content);
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, 0, &fetch)),
+                     REPLICA_E_ABSENT);
+    expect_gone(&three, 0);
+    world_network_set_filter(three.world, NULL, NULL);
     end(&three);
 }
 
@@ -433,6 +464,7 @@ int main(void)
         cmocka_unit_test(all_versions_go_and_other_history_stays),
         cmocka_unit_test(copies_and_hard_links_go_too),
         cmocka_unit_test(nodes_that_were_away_purge_when_they_return),
+        cmocka_unit_test(a_purged_version_is_not_fetched_again),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),

@@ -2,10 +2,13 @@
 #include "gossip/bucket_address.h"
 #include "peer/peer.h"
 
+#include "bucket/gc/bucket_wipe.h"
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "retention/purge.h"
+#include "runtime/own_token.h"
 #include "volume/local/takeover.h"
 #include "volume/quorum/quorum_early.h"
 
@@ -131,6 +134,15 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
                                                &request->content);
 }
 
+/* A repack must not fail whenever one of its versions expires. After the wipe, none is left that was planned before the purge. */
+static bool may_fetch(const struct gossip_peer *peer, const struct gossip_peer_request *request)
+{
+    const char *reason;
+    return retention_purge_contents_admits(&peer->retention, &request->volume, &request->content) ||
+           (own_token_is_of(request->token, OWN_TOKEN_BUCKET) &&
+            bucket_wipe_is_complete(peer->bucket, &request->volume, &reason));
+}
+
 static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
@@ -147,6 +159,10 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .is_exact = request->is_exact,
                                    .is_prefetch = request->is_prefetch,
                                    .token = request->token};
+    if (!may_fetch(peer, request)) {
+        gossip_update_answer(update, request->token, was_read ? 0 : REPLICA_E_ABSENT, NULL, false);
+        return 0;
+    }
     if (request->is_prefetch && e.count > gossip_swarm_window_chunks(peer->retention.evict.limit))
         e.count = gossip_swarm_window_chunks(peer->retention.evict.limit);
     if (request->is_warm)

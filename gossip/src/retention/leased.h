@@ -131,6 +131,9 @@ int retention_opened_flush(struct gossip_retention *retention, const struct repl
 /* The node stops: releases the leases of closed files now. Errors: NOMEM. */
 int retention_opened_leave(struct gossip_retention *retention);
 retention_receive_fn retention_opened_receive;
+/* Whether a file with this content is open here, and its lease has been neither refused nor broken. */
+bool retention_opened_may_read(const struct gossip_retention *retention, const struct replica_id *volume,
+                               const struct replica_content_id *content);
 /* Whether a file with this content is open here, and a voter keeps the data for it. */
 bool retention_opened_is_copy(const struct gossip_retention *retention,
                               const struct replica_content_id *content);

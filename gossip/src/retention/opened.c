@@ -358,6 +358,13 @@ bool retention_opened_is_copy(const struct gossip_retention *retention,
     return false;
 }
 
+bool retention_opened_may_read(const struct gossip_retention *retention, const struct replica_id *volume,
+                               const struct replica_content_id *content)
+{
+    const struct opened_file *file = find_opened(retention, volume, content);
+    return file != NULL && (file->state == GOSSIP_OPEN_UNLEASED || file->state == GOSSIP_OPEN_LEASED);
+}
+
 enum gossip_open_state retention_opened_state(const struct gossip_retention *retention,
                                               const struct replica_id *volume,
                                               const struct replica_content_id *content)

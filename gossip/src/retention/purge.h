@@ -85,6 +85,11 @@ bool retention_purge_wipes_path(const struct gossip_retention *retention, const 
 void retention_purge_end_wipe(struct gossip_retention *retention, bool has_succeeded);
 
 /* purge_contents.c */
+/* Whether a request may fetch this content. A job that was planned before a purge may still ask for an erased version, so a
+ * volume with purges admits only what is referenced or open. */
+bool retention_purge_contents_admits(const struct gossip_retention *retention,
+                                     const struct replica_id *volume,
+                                     const struct replica_content_id *content);
 int retention_purge_contents_forget_offers(const struct purge_step *step);
 int retention_purge_contents_list_fetches(const struct purge_step *step);
 int retention_purge_contents_await_fetches(const struct purge_step *step);

@@ -2,6 +2,7 @@
  * may be expired versions of the files, or op lists with their inline data, and no record says so any more. */
 #include "retention/purge.h"
 
+#include "replica/mutant.h"
 #include "transfer/swarm_fetches.h"
 #include "volume/quorum/quorum_early.h"
 
@@ -60,6 +61,18 @@ static int judge_purged(const struct purge_step *step, const struct replica_cont
     return rv != 0 ? rv : retention_reasons_find(step->retention, verdict);
 }
 
+bool retention_purge_contents_admits(const struct gossip_retention *retention,
+                                     const struct replica_id *volume,
+                                     const struct replica_content_id *content)
+{
+    const struct attached_volume *attached = attached_volume_find(retention->table, volume);
+    bool refers;
+    if (attached == NULL || replica_purge_state(attached->volume)->records_n == 0 ||
+        retention_opened_may_read(retention, volume, content) || REPLICA_MUTANT(FETCH_AFTER_PURGE))
+        return true;
+    return retention_reasons_refer(retention, NULL, content, &refers) != 0 || refers;
+}
+
 static int note_fetch(void *context, const struct replica_content_id *content)
 {
     struct purge_job *job = context;
@@ -74,7 +87,8 @@ int retention_purge_contents_list_fetches(const struct purge_step *step)
     return swarm_fetches_each(step->retention->swarm, note_fetch, step->job);
 }
 
-/* Any unreferenced content may be a purged version. A reader of its ranges is not awaited, because it may never finish. */
+/* Any unreferenced content may be a purged version. A reader of its ranges may never finish, so it is awaited only if its
+ * further requests are refused. */
 static int await_fetch(const struct purge_step *step, const struct replica_content_id *content)
 {
     struct retention_verdict verdict = {
@@ -86,6 +100,9 @@ static int await_fetch(const struct purge_step *step, const struct replica_conte
         rv = judge_purged(step, content, &verdict);
     else if (gossip_swarm_is_wanted_whole(step->retention->swarm, content))
         rv = retention_reasons_find(step->retention, &verdict);
+    else if (swarm_fetches_has(step->retention->swarm, &step->job->volume, content) &&
+             !retention_purge_contents_admits(step->retention, &step->job->volume, content))
+        return REPLICA_E_BUSY;
     return verdict.reasons == RETENTION_FETCH ? REPLICA_E_BUSY : rv;
 }
 

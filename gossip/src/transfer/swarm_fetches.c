@@ -12,3 +12,10 @@ int swarm_fetches_each(const struct gossip_swarm *swarm,
     }
     return 0;
 }
+
+bool swarm_fetches_has(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                       const struct replica_content_id *content)
+{
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    return fetch != NULL && swarm_fetch_wants(swarm, fetch, volume);
+}

@@ -280,6 +280,7 @@
     X(LOCK_TAKE_OLD_CLAIMS, "an arbiter ignores claims that it has seen replaced")                           \
     X(LOCK_OVERTAKE, "a request yields to an earlier one")
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
+    X(FETCH_AFTER_PURGE, "a node does not fetch a version that it has purged")                               \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \

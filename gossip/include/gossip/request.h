@@ -112,6 +112,7 @@ struct gossip_peer_request {
         is_prefetch; /* FETCH: nobody waits for it, so it displaces no data in use, and a range may be shortened */
     bool
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
+    bool is_read; /* FETCH: a program reads the data, so the files beside it may be prefetched */
     bool is_warm; /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
     uint64_t stream;

@@ -41,6 +41,15 @@ struct gossip_swarm_options {
 };
 void gossip_swarm_options_default(struct gossip_swarm_options *options);
 
+/* Above this size, a file's round trips matter little beside its transfer, and programs often read only a part. */
+#define GOSSIP_SWARM_SMALL_MAX ((uint64_t)4 << 20)
+
+/* A file of a directory that is larger than GOSSIP_SWARM_SMALL_MAX. */
+struct gossip_swarm_sibling {
+    struct replica_content_id content;
+    uint64_t pattern; /* It is equal for names that differ only in their digits. */
+};
+
 /* How the module learns who may have, or may get, a volume's contents. */
 struct gossip_swarm_directory {
     void *context;
@@ -83,6 +92,16 @@ struct gossip_swarm_directory {
      * node requests no differences. */
     bool (*bases)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
                   struct replica_bases *ret_bases);
+    /* Lists the large files in the directory of `content`, in the order of their names, and returns their number. NULL: no
+     * other files are prefetched. */
+    size_t (*siblings)(void *context, const struct replica_id *volume,
+                       const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
+                       size_t max);
+    /* Whether the content may be prefetched: it has not been purged since it was listed. NULL: always. */
+    bool (*may_prefetch)(void *context, const struct replica_id *volume,
+                         const struct replica_content_id *content);
+    /* Whether that store has GOSSIP_FEATURE_BATCHES. NULL: none has. */
+    bool (*takes_batches)(void *context, const struct replica_id *store);
 };
 
 struct gossip_swarm;
@@ -119,6 +138,7 @@ struct gossip_swarm_event {
         following; /* PIECE: further chunks of the run that were written with `piece`; 0 unless code is 0 */
     bool is_buffered; /* PIECE: the piece waited in memory before it was written, as on the data channel */
     uint32_t first, count;
+    bool is_read;  /* WANT, WANT_RANGE: a program reads the data, so its siblings may be prefetched */
     bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
     bool
         is_prefetch; /* WANT with a token, WANT_RANGE: nobody waits for it, so it must not displace data in use */

@@ -156,6 +156,7 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .content = request->content,
                                    .first = request->first,
                                    .count = was_read && request->count == 0 ? 1 : request->count,
+                                   .is_read = request->is_read,
                                    .is_exact = request->is_exact,
                                    .is_prefetch = request->is_prefetch,
                                    .token = request->token};

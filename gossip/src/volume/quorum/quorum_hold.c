@@ -172,7 +172,9 @@ static int start_aheads(struct attached_volume *attached, struct gossip_update *
             rv = is_proposed(attached, &ahead->closure.delta, update, &ahead->proposed);
             if (rv != 0)
                 return rv;
-            quorum_proposals_minted(voting, &ahead->commit);
+            /* A proposal that came after its delta was applied is left to its lease, because nothing else removes it. */
+            if (!ahead->proposed || !replica_vector_covers_dot(&state->applied, &dot))
+                quorum_proposals_minted(voting, &ahead->commit);
             voting->aheads_n++;
         }
     }

@@ -3,6 +3,8 @@
  * failure. */
 #include "oracle/promises.h"
 
+#include "peer/peer.h"
+#include "volume/quorum/quorum_group.h"
 #include "world/locks.h"
 
 #include <stdio.h>
@@ -31,6 +33,7 @@ struct quiet {
     struct world *world;
     const char *why;
     size_t node;
+    bool awaits_groups; /* Later, a delayed message may open a group that never starts. */
     const struct replica_vector *first[VOLUMES_WATCHED]; /* of the first node that has it */
 };
 
@@ -108,6 +111,17 @@ static bool views_are_quiet(const struct world *world, size_t node)
     return true;
 }
 
+/* A voter completes a group commit even if all of its members are gone. */
+static bool groups_are_quiet(const struct world *world, size_t node)
+{
+    const struct gossip_quorum *quorum = &world->nodes[node].peer->quorum;
+    for (size_t i = 0; i < quorum->groups_n; i++)
+        if (quorum->groups[i]->phase != GROUP_PHASE_ENDED &&
+            !oracle_is_deleted(world, node, &quorum->groups[i]->volume))
+            return false;
+    return true;
+}
+
 static bool node_is_quiet(struct quiet *quiet, size_t node)
 {
     struct world *world = quiet->world;
@@ -120,6 +134,9 @@ static bool node_is_quiet(struct quiet *quiet, size_t node)
         return false;
     quiet->why = "a commit is in flight";
     if (!views_are_quiet(world, node))
+        return false;
+    quiet->why = "a group commit is in progress";
+    if (quiet->awaits_groups && !groups_are_quiet(world, node))
         return false;
     for (size_t v = 0; v < world->oracle->volumes_n; v++)
         if (!volume_is_quiet(quiet, node, v))
@@ -227,7 +244,7 @@ static void calm_down(struct world *world)
  * read may be damaged: then it comes to rest again. */
 void rest_reach(struct world *world, uint64_t ms)
 {
-    struct quiet quiet = {.world = world};
+    struct quiet quiet = {.world = world, .awaits_groups = rest_counts_all(world)};
     const uint64_t until_ms = world_now(world) + ms;
     uint64_t changes;
     calm_down(world);
@@ -241,6 +258,7 @@ void rest_reach(struct world *world, uint64_t ms)
         changes = count_changes(world);
         world_run_for(world, QUIET_MS);
     } while (!world->failed && count_changes(world) != changes && world_now(world) < until_ms);
+    quiet.awaits_groups = false;
     /* A candidate whose fault persists may be unable to learn a volume, and is then tried again and again. */
     if (rest_counts_all(world) && count_changes(world) != changes)
         world_fail(world, "it does not come to rest: the voters keep changing");

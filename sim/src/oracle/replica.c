@@ -52,6 +52,26 @@ static bool is_replaced(const struct check_bytes *check, const struct replica_op
     return replaced;
 }
 
+static int is_same_target(void *context, const struct replica_op *op)
+{
+    return replica_op_compare(context, op) == 0;
+}
+
+/* After a restart, the map may not show yet the commit that replaced a version whose data was freed. */
+static bool is_replaced_by_replay(const struct check_bytes *check, struct replica_op op)
+{
+    const struct volume_watched *volume = &check->world->oracle->volumes[check->volume];
+    const struct replica_vector *ordered = &replica_volume_state(check->replica)->ordered;
+    for (size_t i = 0; i < volume->deltas_n; i++) {
+        const struct delta_seen *other = volume->deltas[i];
+        if (!other->lost && other->ops != NULL && replica_vector_covers_dot(ordered, &other->dot) &&
+            replica_stamp_compare(&other->stamp, check->stamp) > 0 &&
+            replica_ops_each(other->ops, other->ops_size, is_same_target, &op) == 1)
+            return true;
+    }
+    return false;
+}
+
 /* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
 static bool lacks_bytes(const struct disk *disk, const struct replica_content_id *content)
 {
@@ -67,7 +87,7 @@ static int check_bytes(void *context, const struct replica_op *op)
         return 0;
     oracle_bucket_held(check->world, check->node, check->volume, content);
     if (lacks_bytes(&check->world->nodes[check->node].disk, content) && !is_replaced(check, op) &&
-        !oracle_bucket_covers(check->replica, content))
+        !is_replaced_by_replay(check, *op) && !oracle_bucket_covers(check->replica, content))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
                    (int)op->path.size, op->path.text);
     return 0;

@@ -10,7 +10,7 @@ import remora
 
 DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs/reference/cli.md")
 VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms",
-          "features", "history_ms", "free_history", "require_encryption", "audit", "bucket"}
+          "features", "history_ms", "free_history", "require_encryption", "shared_tags", "audit", "bucket"}
 COMMIT = {"token", "commit", "paths", "bytes", "saved_bytes", "lost", "unseen"}
 COUNT = {"files", "directories", "bytes"}
 

@@ -18,6 +18,7 @@
 #include "replica/map_extended.h"
 #include "replica/mutant.h"
 #include "replica/tag.h"
+#include "replica/tag_store.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -99,10 +100,8 @@ static void note_unreferenced(void *context, const struct replica_id *volume,
 {
     const struct expiry *expiry = context;
     struct leased_file *file = retention_leased_files_find(expiry->retention, volume, content);
-    struct replica_path below;
-    struct replica_id tree;
-    if (replica_tag_of_tree(path, &tree, &below))
-        path = below;
+    char text[REPLICA_PATH_MAX + 1];
+    (void)replica_tag_store_shown_path(path, text, &path);
     if (file == NULL)
         retention_reclaim_note_leftover(expiry->retention, volume, content);
     else

@@ -70,6 +70,8 @@
     X(PROPOSAL_END_WITHOUT_VERDICT, "a merged commit ends only by a verdict")                                \
     X(TAG_WITHOUT_CONDITION, "the creation of a tag is a conditional commit")                                \
     X(TAG_BESIDE_SEQUENCER, "the sequencer decides the creation of a tag by an older writer")                \
+    X(TAG_EDITS_UNORDERED, "edits of shared tags exclude each other")                                        \
+    X(TAG_COLLECT_SHOWN, "a record stays while a later generation shows it")                                 \
     X(SEQUENCE_ANYWHERE, "only the sequencer mints conditional commits")                                     \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \

@@ -48,5 +48,9 @@ typedef void replica_purge_sharer_fn(void *context, const struct replica_purge_s
 int replica_purge_plan_build(const struct replica_purge_plan *plan, struct replica_view *view,
                              const struct replica_id *id, replica_purge_sharer_fn *visit, void *context,
                              struct replica_op_list *ops);
+/* Appends the conditions (replica/condition.h) of that list, once it is finished. After a CONFLICT, a shared tag has been
+ * removed, and the list has to be built again from a new snapshot. Errors: CORRUPT, IO, NOMEM. */
+int replica_purge_plan_add_conditions(const struct replica_view *view, const struct replica_op_list *ops,
+                                      struct replica_buffer *conditions);
 
 #endif

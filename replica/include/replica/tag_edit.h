@@ -7,6 +7,10 @@
  * All of it is one list if it fits. The list with the pointer makes the edit take effect, and the later ones only free
  * space. While a tree is incomplete, an entry in REPLICA_TAG_PENDING keeps other edits from removing it.
  *
+ * A shared tag (replica/tag_store.h) gets a generation in place of a copy, or the generation of its source. Each list that
+ * depends on the store has a condition, so of two concurrent edits one gets a CONFLICT, and has to start again from a new
+ * snapshot. Nothing is locked: the next generation builds on whatever an interrupted edit has left.
+ *
  * The views are borrowed and must not change, so a node uses readers (replica/view_reader.h) on a worker. Pure. */
 #ifndef REPLICA_TAG_EDIT_H
 #define REPLICA_TAG_EDIT_H
@@ -33,6 +37,10 @@ struct replica_tag_edit_options {
     struct replica_id idle;
     uint64_t idle_ms;
     size_t list_size; /* at most REPLICA_TAG_LIST_SIZE */
+    /* The volume has shared tags. Otherwise the edit makes a copy, and does not touch the store. */
+    bool is_shared;
+    struct replica_contents *contents; /* is_shared: borrowed, for the op lists of the log */
+    uint64_t log_base_seq;             /* is_shared: base_seq of the volume's state */
 };
 
 struct replica_tag_edit;
@@ -45,8 +53,19 @@ void replica_tag_edit_destroy(struct replica_tag_edit **edit);
 /* Adds the ops for up to max (> 0) names to `list`, which is empty at the start of each list. Returns AGAIN until the
  * list is finished and can be committed. The list that holds the pointer has the edit's action in list->tag, and the
  * others have REPLICA_TAG_PART. An empty list ends the edit.
- * Errors: TOOBIG (a path would be too long in the tree), CORRUPT, IO, NOMEM. */
+ * Errors: TOOBIG (a path would be too long in the tree; a copy allows slightly longer ones), CORRUPT, IO, NOMEM. */
 int replica_tag_edit_step(struct replica_tag_edit *edit, size_t max, struct replica_op_list *list);
+
+/* Appends the conditions (replica/condition.h) of the list that was finished last. Errors: NOMEM. */
+int replica_tag_edit_add_conditions(const struct replica_tag_edit *edit, struct replica_buffer *conditions);
+/* That list has been committed. A shared edit needs this call before its next step. */
+void replica_tag_edit_note_commit(struct replica_tag_edit *edit, const struct replica_stamp *stamp,
+                                  const struct replica_dot *dot);
+/* Whether an edit with REPLICA_TAG_PART should follow. An edit that adds a generation cannot also remove one, because its
+ * snapshot lacks its own records. */
+bool replica_tag_edit_leaves_garbage(const struct replica_tag_edit *edit);
+/* How many inodes the store adds to the totals of a volume; 0 if that cannot be read. */
+uint64_t replica_tag_edit_count_inodes(const struct replica_map *map, uint64_t apply_seq);
 
 /* The totals of the new tree so far. */
 struct replica_tag_totals replica_tag_edit_totals(const struct replica_tag_edit *edit);

@@ -13,6 +13,7 @@
 #include "replica/catalog.h"
 #include "replica/error.h"
 #include "replica/purge.h"
+#include "replica/tag_store.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -249,6 +250,8 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
                                  op.entry.blob.kind == REPLICA_BLOB_CONTENT;
         if (rv == 0 && closure->ops_n > 0 && replica_op_compare(&closure->last, &op) >= 0)
             /* Targets must rise: then none comes twice, which applying relies on. */
+            rv = REPLICA_E_MALFORMED;
+        if (rv == 0 && op.target == REPLICA_TARGET_PATH && replica_tag_store_is_virtual(op.path))
             rv = REPLICA_E_MALFORMED;
         if (rv == 0 && has_content && window != NULL)
             window->contents[window->n++] = op.entry.blob.content;

@@ -207,6 +207,7 @@ int replica_view_table_new(struct replica_kv *log, struct replica_kv *map, struc
         return REPLICA_E_NOMEM;
     views->log = log;
     views->map = map;
+    replica_tag_kv_init(&views->tags, map);
     rv = load(views);
     if (rv != 0) {
         replica_view_table_destroy(&views);

@@ -19,6 +19,7 @@
 #include "replica/layer.h"
 #include "replica/list.h"
 #include "replica/path_set.h"
+#include "replica/tag_kv.h"
 #include "replica/view.h"
 #include "replica/view_shown.h"
 
@@ -154,6 +155,7 @@ struct view_scan {
 
 struct replica_views {
     struct replica_kv *log, *map;
+    struct replica_tag_kv tags;  /* over the map */
     struct replica_view **items; /* sorted by id */
     size_t n, capacity;
     uint64_t wall_ms; /* as it was last told */

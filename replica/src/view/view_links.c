@@ -2,6 +2,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/tag_store.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,11 @@ static void add_name(struct count *count, struct replica_path full)
 {
     const struct replica_path sub = count->view->info.options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path below;
+    struct replica_id tree;
+    if (count->text != NULL && replica_tag_of_tree(sub, &tree, &below))
+        replica_tag_store_name_in(&tree, full, text, &full);
     count->n++;
     if (count->text == NULL || count->text_n > 0 || !replica_path_is_below(full, sub))
         return;

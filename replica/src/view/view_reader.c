@@ -159,6 +159,7 @@ int replica_view_reader_new(const struct replica_view_picture *picture, struct r
     if (reader == NULL)
         return REPLICA_E_NOMEM;
     reader->views = (struct replica_views){.log = picture->log, .map = picture->map};
+    replica_tag_kv_init(&reader->views.tags, picture->map);
     reader->view.views = &reader->views;
     reader->view.info.options.id = picture->view;
     reader->view.info.dirty = picture->dirty;

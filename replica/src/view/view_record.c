@@ -59,7 +59,7 @@ void view_record_key(const struct replica_view *view, const struct replica_targe
 
 struct replica_map view_volume_map(const struct replica_view *view)
 {
-    return (struct replica_map){.kv = view->views->map, .volume = view->info.options.volume};
+    return (struct replica_map){.kv = &view->views->tags.kv, .volume = view->info.options.volume};
 }
 
 struct replica_map view_map(const struct replica_view *view)

@@ -3,6 +3,7 @@
  * it. */
 #include "volume/quorum/quorum_proposals.h"
 
+#include "cluster/control/control.h"
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
@@ -484,6 +485,14 @@ static int keep_proposal(struct gossip_quorum *quorum, struct attached_volume *a
     return rv;
 }
 
+/* The purge of an older node would miss files in shared tags, and uncover earlier versions of others. */
+static bool knows_all_tags(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
+                           const struct replica_id *writer)
+{
+    return control_feature_is_supported(quorum->control, writer,
+                                        volume->features & GOSSIP_FEATURE_SHARED_TAGS);
+}
+
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
                          const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
@@ -533,7 +542,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         return 0;
     }
     prepare->role = role;
-    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
+    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER &&
+                         (has_stamp || knows_all_tags(quorum, volume, &event->message.from->store));
     prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);

@@ -73,6 +73,7 @@ class VolumeInfo:
     bucket: str | None = None  # s3://BUCKET/PREFIX
     require_encryption: bool = False  # only nodes with encrypted storage may use it
     audit: bool = False  # nodes record accesses in their audit logs
+    shared_tags: bool = False  # a new tag stores only what has changed
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -89,6 +90,7 @@ class VolumeInfo:
             free_history=volume.get("free_history", False),
             require_encryption=volume.get("require_encryption", False),
             audit=volume.get("audit", False),
+            shared_tags=volume.get("shared_tags", False),
             features=list(volume.get("features", ())),
             bucket=(volume.get("bucket") or {}).get("url"),
         )
@@ -155,11 +157,13 @@ class Tag:
     node: str
     files: int
     size: int
+    shared: bool = False  # it shares its metadata with other tags
 
     @classmethod
     def of(cls, tag: dict[str, Any]) -> Tag:
         return cls(
-            tag["tag"], tag["source"], tag["log_entry"], _time_of(tag["time_ms"]), tag["node"], tag["files"], tag["size"]
+            tag["tag"], tag["source"], tag["log_entry"], _time_of(tag["time_ms"]), tag["node"], tag["files"], tag["size"],
+            tag.get("shared", False),
         )
 
 

@@ -13,7 +13,7 @@ History = Union[timedelta, Literal["default"], None]
 HISTORY_MAX = timedelta(days=36500)
 
 
-def parameters(socket: str, history: History, free_history: bool | None, **safeguards: bool | None) -> dict[str, Any]:
+def parameters(socket: str, history: History, free_history: bool | None, **switches: bool | None) -> dict[str, Any]:
     """Returns the parameters for the settings that are not None. Fails if the node would ignore them."""
     found: dict[str, Any] = {}
     if isinstance(history, timedelta) and timedelta(0) <= history <= HISTORY_MAX:
@@ -24,8 +24,9 @@ def parameters(socket: str, history: History, free_history: bool | None, **safeg
         raise Invalid(f'history must be a timedelta of 0 to {HISTORY_MAX.days} days, or "default", not {history!r}')
     if free_history is not None:
         found["free_history"] = free_history
-    given = {key: value for key, value in safeguards.items() if value is not None}
+    given = {key: value for key, value in switches.items() if value is not None}
     found.update(given)
-    if found and ("safeguards" if given else "versions") not in call(socket, "node.info").get("features", ()):
+    feature = "shared-tags" if "shared_tags" in given else "safeguards" if given else "versions"
+    if found and feature not in call(socket, "node.info").get("features", ()):
         raise Conflict("the node runs a version of Remora that has no such volume settings; upgrade it first")
     return found

@@ -521,16 +521,18 @@ class Volume:
     @method
     def configure(
         self, *, history: settings.History = None, free_history: bool | None = None,
-        require_encryption: bool | None = None, audit: bool | None = None,
+        require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
     ) -> None:
         """Changes the volume's settings on all nodes, like `remora volume set`. `history` is the retention of earlier
         versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
         history before they refuse a commit. `require_encryption` restricts the volume to nodes with
-        [encrypted storage](../guides/encryption.md), and `audit` records accesses. Raises Conflict if a node must be upgraded first.
+        [encrypted storage](../guides/encryption.md), and `audit` records accesses. `shared_tags` enables
+        [shared tags](../guides/versions.md#shared-tags) for good. Raises Conflict if a node must be upgraded first.
 
             volume.configure(history=datetime.timedelta(days=1))
         """
-        wanted = settings.parameters(self._socket, history, free_history, require_encryption=require_encryption, audit=audit)
+        wanted = settings.parameters(self._socket, history, free_history, require_encryption=require_encryption, audit=audit,
+                                     shared_tags=shared_tags)
         call(self._socket, "volume.set", name=self.name, **wanted)
 
     bucket = method(buckets.bucket)
@@ -626,7 +628,7 @@ class VolumeObjects:
     def create(
         self, name: str, *, version: int | None = None, allow_existing: bool = False,
         history: settings.History = None, free_history: bool | None = None, bucket: buckets.Choice = None,
-        require_encryption: bool | None = None, audit: bool | None = None,
+        require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
         encrypt: bool = False, socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
@@ -636,7 +638,8 @@ class VolumeObjects:
         remora.Volume.objects.create("weights")
         """
         path = socket or default_socket()
-        wanted = {**settings.parameters(path, history, free_history, require_encryption=require_encryption, audit=audit),
+        wanted = {**settings.parameters(path, history, free_history, require_encryption=require_encryption, audit=audit,
+                                        shared_tags=shared_tags),
                   **buckets.parameters(path, bucket, encrypt)}
         call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted)
 

@@ -7,6 +7,7 @@
 #include "platform/process/lock.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/tag_store.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -133,11 +134,15 @@ static const struct replica_view_picture *find_picture(const struct mount_reader
 }
 
 /* All names of a link object share one inode. The inode at the mount's root may grow into the next version (grow.h), so
- * the names below @TREE need another one. */
-static void separate_object(struct replica_version *version)
+ * the names below @TREE need another one. Shared tags have objects in common, and each tree expires on its own. */
+static void separate_object(const struct replica_view *view, struct replica_version *version)
 {
-    if (!replica_id_is_zero(&version->object))
-        version->object.bytes[0] ^= 1;
+    if (replica_id_is_zero(&version->object))
+        return;
+    const struct replica_id tree = tree_of(view);
+    if (replica_tag_store_generation(&tree) != 0)
+        version->object = replica_tag_object(&tree, &version->object);
+    version->object.bytes[0] ^= 1;
 }
 
 static int read_link(const struct mount_reader *reader, struct replica_version *version)
@@ -180,12 +185,13 @@ int mount_versions_lookup(struct node_mount *mount, const struct mount_reader *r
     if (rv == 0)
         rv = replica_view_lookup(view, rest, ret_version);
     if (rv == 0)
-        separate_object(ret_version);
+        separate_object(view, ret_version);
     replica_view_reader_destroy(&view);
     return rv;
 }
 
 struct visitor {
+    const struct replica_view *view;
     mount_versions_visit_fn *visit;
     void *context;
 };
@@ -194,7 +200,7 @@ static int visit_separated(void *context, struct replica_path name, const struct
 {
     const struct visitor *visitor = context;
     struct replica_version borrowed = *version;
-    separate_object(&borrowed);
+    separate_object(visitor->view, &borrowed);
     return visitor->visit(visitor->context, name, &borrowed);
 }
 
@@ -211,7 +217,7 @@ int mount_versions_list(const struct mount_reader *reader, struct replica_path a
     rv = replica_view_reader_new(picture, &view);
     if (rv == 0)
         rv = replica_view_list(view, rest, after, max, &reads, ret_more, visit_separated,
-                               &(struct visitor){visit, context});
+                               &(struct visitor){view, visit, context});
     replica_view_reader_destroy(&view);
     return rv;
 }

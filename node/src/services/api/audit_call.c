@@ -23,7 +23,7 @@ static const struct {
 static const char *const COPIED[] = {
     "at",           "tag",    "new_name", "sub",    "read_only", "recursive",          "force",
     "dry_run",      "mode",   "size",     "id",     "audit",     "require_encryption", "history_ms",
-    "free_history", "bucket", "url",      "writes", "if_at"};
+    "free_history", "bucket", "url",      "writes", "if_at",     "shared_tags"};
 
 /* The parameters that can name a volume. All are examined, so that an extra one cannot divert attention from the real one. */
 static const char *const SUBJECTS[] = {"view", "source", "volume", "name"};

@@ -7,6 +7,9 @@
  * next tag command removes what is left. A call that fails after it has committed a part of its tree runs again as a
  * collection, and then reports its failure.
  *
+ * Edits of shared tags exclude each other by a condition. The loser starts again after a random delay. If it keeps losing,
+ * or if a path is too long for the store, it makes a copy. A collection follows an edit that has left garbage.
+ *
  * A creation and tag.move are conditional commits. In a cluster with older voters, all rivals for a name may be refused
  * (gossip/src/volume/quorum/quorum_tag.c), so each tries again after a random delay unless the tag exists by then. */
 #include "replica/tag_edit.h"
@@ -14,6 +17,7 @@
 #include "replica/condition.h"
 #include "replica/hlc.h"
 #include "replica/tag_note.h"
+#include "replica/tag_store.h"
 #include "replica/view_reader.h"
 #include "services/api/api_internal.h"
 #include "services/api/feature.h"
@@ -29,6 +33,7 @@
 #define NAMES_PER_STEP 4096 /* between checks whether the client has gone */
 #define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
 #define DELAY_MS       10u  /* the longest first delay; it doubles with each attempt */
+#define RACES_MAX      32   /* that an edit of shared tags may lose; the delays add up to about 30 s */
 #define ID_DIGITS_MIN  4    /* of an abbreviated commit id */
 #define FAILURE_MAX    1024
 #define RECENT_COMMITS 32 /* The newest stamp is among the commits that were applied last. */
@@ -54,6 +59,9 @@ struct tagging {
     uint64_t began_ms; /* wall clock */
     uint64_t epoch;    /* of the voters, at the beginning */
     unsigned attempts;
+    unsigned races; /* lost to other edits of shared tags; RACES_MAX: the tag becomes a copy */
+    bool restarts;  /* The current edit has failed, but the call has not. */
+    struct replica_tag_totals totals;
     struct replica_id commit; /* that has written the pointer; zero: none has yet */
     bool has_parts;           /* A commit has written a part of the new tree. */
     int failure;              /* to report once these parts have been removed */
@@ -72,6 +80,7 @@ static void end_edit(struct tagging *tagging)
     replica_tag_edit_destroy(&tagging->edit);
     close_view(tagging->call, &tagging->source);
     close_view(tagging->call, &tagging->base);
+    tagging->has_failed = tagging->restarts = false;
 }
 
 static void free_tagging(void *state)
@@ -111,14 +120,13 @@ static void fail_with_answer(struct api_call *call)
 static void reply_tagged(struct api_call *call)
 {
     const struct tagging *tagging = call->state;
-    const struct replica_tag_totals totals = replica_tag_edit_totals(tagging->edit);
     char commit[2 * REPLICA_ID_SIZE + 1];
     replica_id_format(&tagging->commit, commit);
     api_pack_cstr(&call->result, "tag", tagging->name);
     api_pack_cstr(&call->result, "source", tagging->source_name);
     api_pack_cstr(&call->result, "log_entry", commit);
-    api_pack_uint(&call->result, "files", totals.files);
-    api_pack_uint(&call->result, "size", totals.bytes);
+    api_pack_uint(&call->result, "files", tagging->totals.files);
+    api_pack_uint(&call->result, "size", tagging->totals.bytes);
     api_call_reply(call);
 }
 
@@ -156,6 +164,20 @@ static void fail_edit(struct api_call *call, int code)
 
 /* Committing */
 
+static void restart_edit(struct tagging *tagging, unsigned races)
+{
+    tagging->races = races;
+    tagging->has_failed = tagging->restarts = true;
+}
+
+static void sleep_randomly(struct api_call *call, unsigned doublings)
+{
+    struct replica_id random;
+    api_random_id(&random);
+    doublings = doublings < ATTEMPTS_MAX ? doublings : ATTEMPTS_MAX;
+    api_task_sleep(call, 1 + (uint32_t)(replica_u64_decode(random.bytes) % (DELAY_MS << doublings)));
+}
+
 /* Applies what a majority has committed, but leaves the view at the snapshot that keeps the source's data. */
 static void catch_up(struct api_call *call)
 {
@@ -182,9 +204,8 @@ static int find_current(const struct api_call *call, struct replica_id *ret_tree
 static void back_off(struct api_call *call)
 {
     struct tagging *tagging = call->state;
-    struct replica_id tree, random;
+    struct replica_id tree;
     const int found = find_current(call, &tree);
-    api_random_id(&random);
     if (call->code != 0)
         fail_with_answer(call);
     else if (found != REPLICA_E_NOTFOUND)
@@ -196,8 +217,7 @@ static void back_off(struct api_call *call)
             "override it with the force option",
             call->volume_name, tagging->name);
     else
-        api_task_sleep(call,
-                       1 + (uint32_t)(replica_u64_decode(random.bytes) % (DELAY_MS << tagging->attempts++)));
+        sleep_randomly(call, tagging->attempts++);
 }
 
 static void confirm_pointer(struct api_call *call)
@@ -207,7 +227,8 @@ static void confirm_pointer(struct api_call *call)
     struct replica_id tree;
     API_TASK (call) {
         tagging->commit = API_ANSWER(call, struct gossip_committed).commit;
-        if (tagging->action != REPLICA_TAG_CREATE || volume == NULL ||
+        tagging->totals = replica_tag_edit_totals(tagging->edit);
+        if (tagging->action != REPLICA_TAG_CREATE || tagging->options.is_shared || volume == NULL ||
             volume->configuration.epoch == tagging->epoch)
             return;
         /* New voters do not know the proposals that the old ones kept, so a rival may have been committed as well. */
@@ -218,7 +239,18 @@ static void confirm_pointer(struct api_call *call)
     }
 }
 
-/* Only the list with the pointer has a condition. */
+/* If the stamp is unknown, the condition of the next list fails, and the edit starts again. */
+static void note_commit(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    const struct replica_volume *volume = api_call_replica(call);
+    const struct gossip_committed committed = API_ANSWER(call, struct gossip_committed);
+    struct replica_stamp stamp = {.hlc = 1, .commit = committed.commit};
+    if (volume != NULL)
+        (void)replica_volume_find_hlc(volume, &stamp.commit, &stamp.hlc);
+    replica_tag_edit_note_commit(tagging->edit, &stamp, &committed.token.dot);
+}
+
 static void set_condition(struct api_call *call, bool has_pointer)
 {
     struct tagging *tagging = call->state;
@@ -227,9 +259,9 @@ static void set_condition(struct api_call *call, bool has_pointer)
                                                 .name.path = replica_tag_path_of(&path),
                                                 .stamp = tagging->pointer};
     replica_buffer_close(&tagging->tree.conditions);
-    const int rv = has_pointer && tagging->if_at[0] != '\0'
-                       ? replica_condition_add(&tagging->tree.conditions, &condition)
-                       : 0;
+    int rv = replica_tag_edit_add_conditions(tagging->edit, &tagging->tree.conditions);
+    if (rv == 0 && has_pointer && tagging->if_at[0] != '\0')
+        rv = replica_condition_add(&tagging->tree.conditions, &condition);
     if (rv != 0)
         fail_edit(call, rv);
 }
@@ -256,7 +288,13 @@ static void commit_list(struct api_call *call)
             API_AWAIT(call, catch_up(call));
             API_AWAIT(call, back_off(call));
         }
-        if (call->code == REPLICA_E_CONFLICT)
+        if (call->code == 0)
+            note_commit(call);
+        if (call->code == REPLICA_E_CONFLICT && is_cleanup) /* The rival has seen the same garbage. */
+            reply_tagged(call);
+        else if (call->code == REPLICA_E_CONFLICT && tagging->options.is_shared)
+            restart_edit(tagging, tagging->races + 1);
+        else if (call->code == REPLICA_E_CONFLICT)
             fail_edit(call, tagging->action == REPLICA_TAG_CREATE ? REPLICA_E_EXISTS : REPLICA_E_CONFLICT);
         else if (call->code == 0 && has_pointer)
             API_AWAIT(call, api_task_call(call, confirm_pointer));
@@ -438,6 +476,35 @@ static bool is_tagging_elsewhere(const struct api_call *call, const struct repli
     return false;
 }
 
+/* An older node takes a shared tag for a deleted one, so its mounts would stop following, and its watches would report an
+ * empty tree. */
+static bool may_have_older_followers(const struct api_call *call)
+{
+    const struct tagging *tagging = call->state;
+    struct gossip_member_record member;
+    struct replica_id tree;
+    if (tagging->action != REPLICA_TAG_MOVE || find_current(call, &tree) != 0 ||
+        replica_tag_store_generation(&tree) != 0)
+        return false;
+    for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)
+        if ((member.features & GOSSIP_FEATURE_SHARED_TAGS) == 0)
+            return true;
+    return false;
+}
+
+static void choose_format(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    const struct gossip_volume *volume = api_call_volume(call);
+    const struct replica_volume *replica = api_call_replica(call);
+    if (volume == NULL || replica == NULL)
+        return;
+    tagging->options.is_shared = (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0 &&
+                                 tagging->races < RACES_MAX && !may_have_older_followers(call);
+    tagging->options.contents = node_get_contents(api_node(call->api));
+    tagging->options.log_base_seq = replica_volume_state(replica)->base_seq;
+}
+
 /* The node is checked before the quorum reload, so that the snapshot has every pointer that its earlier calls committed. */
 static void open_views(struct api_call *call)
 {
@@ -469,6 +536,7 @@ static void open_views(struct api_call *call)
             return;
         tagging->tree.target = tagging->base.id;
         tagging->options.now_ms = find_cluster_time(call);
+        choose_format(call);
         if (action == REPLICA_TAG_MOVE && tagging->if_at[0] != '\0')
             check_position(call);
     }
@@ -476,7 +544,7 @@ static void open_views(struct api_call *call)
 
 /* The call */
 
-static void edit_tag(struct api_call *call)
+static void try_edit(struct api_call *call)
 {
     struct tagging *tagging = call->state;
     const bool is_cleanup = !replica_id_is_zero(&tagging->commit);
@@ -489,6 +557,8 @@ static void edit_tag(struct api_call *call)
             api_call_progress_steps(call, is_cleanup ? 1 : tagging->tree.ops.op_count);
             if (code != 0 && is_cleanup)
                 reply_without_cleanup(call, code);
+            else if (code == REPLICA_E_TOOBIG && tagging->options.is_shared)
+                restart_edit(tagging, RACES_MAX);
             else if (code != 0)
                 fail_edit(call, code);
             if (code != 0 || tagging->tree.ops.op_count == 0)
@@ -496,6 +566,37 @@ static void edit_tag(struct api_call *call)
             API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_VERSIONS));
             API_AWAIT(call, api_task_call(call, commit_list));
         }
+    }
+}
+
+static void edit_tag(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    API_TASK (call) {
+        for (tagging->races = 0;;) {
+            end_edit(tagging);
+            API_AWAIT(call, api_task_call(call, try_edit));
+            if (!tagging->restarts)
+                return;
+            api_call_step(call);
+            if (tagging->races < RACES_MAX)
+                API_AWAIT(call, sleep_randomly(call, tagging->races));
+        }
+    }
+}
+
+static void finish_tagging(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    API_TASK (call) {
+        if (replica_tag_edit_leaves_garbage(tagging->edit) || tagging->races == RACES_MAX) {
+            tagging->action = REPLICA_TAG_PART;
+            API_AWAIT(call, api_task_call(call, edit_tag));
+        }
+        if (tagging->has_failed)
+            reply_without_cleanup(call, tagging->failure);
+        else
+            reply_tagged(call);
     }
 }
 
@@ -539,14 +640,12 @@ void api_tag_edit(struct api_call *call)
             return;
         API_AWAIT(call, api_task_call(call, edit_tag));
         if (!tagging->has_failed) {
-            reply_tagged(call);
+            API_AWAIT(call, api_task_call(call, finish_tagging));
             return;
         }
         /* After INDETERMINATE the pointer may still be committed, and without a majority no removal can be. */
         if (tagging->has_parts && tagging->failure != REPLICA_E_INDETERMINATE &&
             tagging->failure != REPLICA_E_UNAVAILABLE && tagging->failure != REPLICA_E_CANCELLED) {
-            end_edit(tagging);
-            tagging->has_failed = false;
             tagging->commit = (struct replica_id){{0}};
             tagging->action = REPLICA_TAG_PART;
             API_AWAIT(call, api_task_call(call, edit_tag));

@@ -3,6 +3,7 @@
 
 #include "replica/tag_edit.h"
 #include "replica/tag_note.h"
+#include "replica/tag_store.h"
 #include "services/api/methods.h"
 
 #include <string.h>
@@ -25,6 +26,7 @@ static int pack_tag(void *context, struct replica_path name, const struct replic
     api_pack_store_name(&call->page, "node", gossip_peer_member(api_peer(call)), &version->node);
     api_pack_uint(&call->page, "files", totals.files);
     api_pack_uint(&call->page, "size", totals.bytes);
+    api_pack_bool(&call->page, "shared", replica_tag_store_generation(&tree) != 0);
     api_pack_end(&call->page);
     return 0;
 }
@@ -62,7 +64,8 @@ uint64_t api_tag_list_count_inodes(const struct replica_volume *volume)
 {
     const struct replica_volume_state *state = replica_volume_state(volume);
     const struct replica_path dir = {REPLICA_TAG_POINTERS, strlen(REPLICA_TAG_POINTERS)};
-    uint64_t inodes = 0;
+    uint64_t inodes =
+        state->map_lost ? 0 : replica_tag_edit_count_inodes(replica_volume_map(volume), state->applied_seq);
     size_t reads = 0;
     bool more;
     if (!state->map_lost)

@@ -5,6 +5,7 @@
 #include "services/api/rescue.h"
 
 #include "replica/delta.h"
+#include "replica/tag_kv.h"
 #include "replica/transaction.h"
 #include "replica/volume.h"
 
@@ -98,7 +99,8 @@ static void read_map(struct api_call *call)
     API_TASK (call) {
         do {
             check->map = *replica_volume_map(volume);
-            check->map.kv = replica_transaction_base(check->map.kv); /* A worker thread reads it. */
+            /* A worker thread reads it. */
+            check->map.kv = replica_transaction_base(replica_tag_kv_base(check->map.kv));
             check->totals = replica_volume_state(volume)->totals;
             check->apply_seq = replica_volume_state(volume)->applied_seq;
             check->maps++;

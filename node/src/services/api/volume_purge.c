@@ -142,6 +142,13 @@ static void purge_volume(struct api_call *call)
         assert(purging->is_forced || purging->shared_n == 0);
         API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_SAFEGUARDS));
         API_AWAIT(call, api_task_call(call, api_tree_commit));
+        if (call->code == REPLICA_E_CONFLICT) {
+            api_call_fail(call, call->code,
+                          "a tag of volume %s was removed during the purge, so that volume was not purged; "
+                          "run the purge again",
+                          call->volume_name);
+            return;
+        }
         if (call->code != 0) {
             api_call_fail_answer(call, call->volume_name, call->code, call->answer, call->answer_n);
             return;
@@ -166,7 +173,12 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
             return rv;
     }
     api_random_id(&id);
-    return replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging, &purging->tree.ops);
+    int rv = replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging, &purging->tree.ops);
+    if (rv == 0)
+        rv = replica_op_list_finish(&purging->tree.ops);
+    replica_buffer_close(&purging->tree.conditions);
+    return rv != 0 ? rv
+                   : replica_purge_plan_add_conditions(target, &purging->tree.ops, &purging->tree.conditions);
 }
 
 static void check_plan(struct api_call *call)

@@ -61,6 +61,23 @@ static int read_settings(struct api_call *call, struct gossip_settings *ret_sett
     return 0;
 }
 
+/* `enabled` are the features that the volume has. Returns 0, or answers the call. */
+static int read_shared_tags(struct api_call *call, uint32_t enabled, struct gossip_control_request *request)
+{
+    struct replica_pack_reader reader;
+    bool is_on = false;
+    if (!api_params_find(call, "shared_tags", &reader))
+        return 0;
+    if (API_PARAMS(call, API_BOOL("shared_tags", &is_on)) != 0)
+        return REPLICA_E_INVALID;
+    if (!is_on && (enabled & GOSSIP_FEATURE_SHARED_TAGS) != 0)
+        return api_call_fail(call, REPLICA_E_REFUSED,
+                             "shared tags cannot be turned off; a clone of volume %s starts without them",
+                             call->volume_name);
+    request->features |= GOSSIP_FEATURE_VERSIONS | (is_on ? GOSSIP_FEATURE_SHARED_TAGS : 0);
+    return 0;
+}
+
 int api_volume_settings_read_new(struct api_call *call, struct gossip_control_request *request)
 {
     struct gossip_settings *settings = &request->settings;
@@ -74,7 +91,7 @@ int api_volume_settings_read_new(struct api_call *call, struct gossip_control_re
         request->features = GOSSIP_FEATURE_VERSIONS;
     if (!settings->has_frees_history)
         settings->has_frees_history = settings->frees_history = true;
-    return 0;
+    return read_shared_tags(call, 0, request);
 }
 
 void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *volume)
@@ -84,6 +101,7 @@ void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *
     api_pack_bool(out, "free_history", volume->frees_history);
     for (size_t i = 0; i < SAFEGUARDS_N; i++)
         api_pack_bool(out, SAFEGUARDS[i].key, (volume->safeguards & SAFEGUARDS[i].bit) != 0);
+    api_pack_bool(out, "shared_tags", (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0);
     api_volume_bucket_pack(out, volume);
 }
 
@@ -93,13 +111,14 @@ void api_volume_set(struct api_call *call)
                                           .control = {.kind = GOSSIP_CONTROL_SET, .name = call->volume_name}};
     struct gossip_settings *settings = &request.control.settings;
     API_TASK (call) {
-        if (read_settings(call, settings) != 0)
+        if (read_settings(call, settings) != 0 ||
+            read_shared_tags(call, api_call_volume(call)->features, &request.control) != 0)
             return;
-        if (!settings->has_history && !settings->has_frees_history &&
+        if (request.control.features == 0 && !settings->has_history && !settings->has_frees_history &&
             (settings->safeguards_on | settings->safeguards_off) == 0) {
             api_call_fail(call, REPLICA_E_INVALID,
                           "volume.set: no setting was given; pass `history_ms`, `free_history`, "
-                          "`require_encryption` or `audit`");
+                          "`require_encryption`, `audit` or `shared_tags`");
             return;
         }
         API_AWAIT(call, api_request_await(call, &request));

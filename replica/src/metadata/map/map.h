@@ -210,6 +210,10 @@ int map_show_find(const struct replica_map *map, struct replica_path path, uint6
 int map_show_alias_base(const struct replica_map *map, struct replica_path dir, struct replica_path alias,
                         uint64_t seq, char ret_base[REPLICA_NAME_MAX + 1], size_t *ret_n);
 
+/* Visits the alias of path, if it has one at seq, and the stored names that look like its aliases. */
+int map_show_each_alias(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                        map_live_fn visit, void *context);
+
 /* Where a listing has come to: behind a name, shown or not; passed: behind its alias, too. */
 struct map_place {
     char name[REPLICA_NAME_MAX + 1];

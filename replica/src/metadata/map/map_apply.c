@@ -5,7 +5,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
-#include "replica/tag.h"
+#include "replica/tag_store.h"
 
 #include <assert.h>
 #include <string.h>
@@ -432,7 +432,10 @@ int map_apply_over(const struct replica_map *map, const struct replica_apply *ap
     }
     if (!op->tombstone)
         map_apply_count(totals, &name, &apply->stamp, &op->entry, true);
-    return op->target == REPLICA_TARGET_PATH && op->path.size > 0 ? !op->tombstone - was_live : 0;
+    /* The store of tags has a directory for each file, and nothing reads their counts. */
+    return op->target == REPLICA_TARGET_PATH && op->path.size > 0 && !replica_tag_store_has_path(op->path)
+               ? !op->tombstone - was_live
+               : 0;
 }
 
 int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,

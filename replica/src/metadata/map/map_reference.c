@@ -3,7 +3,7 @@
 #include "metadata/map/map.h"
 
 #include "replica/error.h"
-#include "replica/tag.h"
+#include "replica/tag_store.h"
 
 #include <assert.h>
 #include <string.h>
@@ -127,23 +127,31 @@ int map_reference_each(const struct replica_map *map, const struct replica_conte
 #define TAG_NAMES_MAX 32 /* paths in tags that are passed over in search of an ordinary one */
 
 struct naming {
+    const struct replica_map *map;
     char *text;
     size_t n;
 };
 
-static int take_name(void *context, struct replica_path path)
+static int copy_name(void *context, struct replica_path path)
 {
     struct naming *naming = context;
     assert(path.size <= REPLICA_PATH_MAX);
     memcpy(naming->text, path.text, path.size);
     naming->text[path.size] = '\0';
-    return ++naming->n > TAG_NAMES_MAX || !replica_tag_is_reserved(path);
+    return 1;
+}
+
+static int take_name(void *context, struct replica_path path)
+{
+    struct naming *naming = context;
+    const int rv = replica_tag_store_each_name(naming->map, MAP_NOW, path, copy_name, naming);
+    return rv < 0 ? rv : ++naming->n > TAG_NAMES_MAX || !replica_tag_is_reserved(path);
 }
 
 int replica_map_reference_any_name(const struct replica_map *map, const struct replica_content_id *content,
                                    char *ret_text)
 {
-    struct naming naming = {.text = ret_text};
+    struct naming naming = {.map = map, .text = ret_text};
     const int rv = map_reference_each(map, content, take_name, &naming);
     return rv < 0 ? rv : naming.n > 0 ? 0 : REPLICA_E_NOTFOUND;
 }
@@ -185,7 +193,7 @@ struct names {
 static int visit_link(void *context, const struct replica_target_name *name)
 {
     const struct names *names = context;
-    return names->visit(names->context, name->path);
+    return replica_tag_store_each_name(names->map, names->seq, name->path, names->visit, names->context);
 }
 
 /* Whether the newest version of a target has these bytes; then its names are visited. */
@@ -202,7 +210,7 @@ static int visit_target(struct names *names, const struct replica_target_name *n
     if (has && name->target == REPLICA_TARGET_OBJECT)
         rv = map_show_each_link(names->map, &name->object, names->seq, visit_link, names);
     else if (has && !version.tombstone)
-        rv = names->visit(names->context, name->path);
+        rv = visit_link(names, name);
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

@@ -224,6 +224,37 @@ int map_show_alias_base(const struct replica_map *map, struct replica_path dir, 
     return replica_kv_cursor_end(&cursor, rv);
 }
 
+int map_show_each_alias(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                        map_live_fn visit, void *context)
+{
+    char alias[REPLICA_NAME_MAX + 1], text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name found = {.target = REPLICA_TARGET_PATH};
+    struct replica_version version = {0};
+    struct replica_kv_cursor *cursor;
+    struct replica_path dir, name;
+    struct map_key key;
+    bool aliased = false;
+    int rv = replica_kv_cursor_open(map->kv, &cursor);
+    if (rv == 0)
+        rv = replica_kv_cursor_end(&cursor, show(map, cursor, path, seq, NULL, &version, &aliased));
+    replica_path_split(path, &dir, &name);
+    make_alias(name, &version.stamp, alias);
+    replica_version_close(&version);
+    name = (struct replica_path){alias, strlen(alias)};
+    if (rv == 0 && aliased && replica_path_join(dir, name, text, &found.path) == 0)
+        rv = visit(context, &found);
+    name.size -= ALIAS_SUFFIX - strlen(ALIAS_MARK);
+    map_key_start(&key, 'e', &map->volume);
+    const size_t head = key.size;
+    map_key_append_path(&key, dir, name);
+    struct replica_scan scan = MAP_SCAN(map->kv, key, MAP_VERSION_SIZE, .rv = rv);
+    while (replica_scan_next(&scan))
+        if ((scan.rv = map_key_parse_target(scan.key + head, scan.key_n - head - MAP_VERSION_SIZE, text,
+                                            &found)) == 0)
+            scan.rv = visit(context, &found);
+    return replica_scan_end(&scan);
+}
+
 /* Nothing is shown under this path. Why, is told by the lowest of its parents that is shown: NOTFOUND below a
  * directory, NOTDIR below anything else */
 static int why_not(const struct replica_map *map, struct replica_kv_cursor *cursor, struct replica_path path,

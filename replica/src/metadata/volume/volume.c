@@ -152,7 +152,7 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
     volume->state.id = options->volume;
     volume->log = options->log;
     volume->contents = options->contents;
-    volume->map.kv = options->map;
+    volume->map.kv = replica_tag_kv_init(&volume->tags, options->map);
     volume->map.volume = options->volume;
     volume->store = options->store;
     volume->secret = options->secret;

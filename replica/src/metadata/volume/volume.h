@@ -7,6 +7,7 @@
 #include "replica/history.h"
 #include "replica/horizon.h"
 #include "replica/purge.h"
+#include "replica/tag_kv.h"
 
 /* A commit id may have several dots, as a writer that hears nothing asks another voter to mint. Whether all
  * that this delta does was done already, under another dot */
@@ -104,6 +105,7 @@ struct replica_volume {
     struct replica_kv *log;
     struct replica_contents *contents;
     struct replica_map map;
+    struct replica_tag_kv tags; /* map.kv */
     struct replica_id store;
     struct replica_secret secret;
     struct replica_vector durable; /* held, as of the last sync */

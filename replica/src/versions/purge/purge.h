@@ -7,6 +7,7 @@
 #include "replica/op_list.h"
 #include "replica/purge_pass.h"
 #include "replica/set.h"
+#include "replica/tag_store.h"
 
 #define PURGE_KEY_HEAD     (1 + REPLICA_ID_SIZE) /* a prefix, and the id of a volume or view */
 #define PURGE_STEP_RECORDS 500 /* Each costs a few hashes, so a step takes about a millisecond. */

@@ -100,10 +100,10 @@ struct purge_digest purge_digest_match_name(const struct purge_digests *digests,
 {
     struct purge_digest newest = {.hlc = 0};
     struct replica_path path = name->path, last;
-    struct replica_id tree;
+    char text[REPLICA_PATH_MAX + 1];
     if (name->target == REPLICA_TARGET_OBJECT)
         raise_digest(&newest, purge_digest_find(digests, purge_digest_of_object(&name->object)));
-    else if (!replica_tag_is_reserved(path) || replica_tag_of_tree(name->path, &tree, &path))
+    else if (replica_tag_store_shown_path(name->path, text, &path))
         for (; path.size > 0; replica_path_split(path, &path, &last))
             raise_digest(&newest, purge_digest_find(digests, purge_digest_of_path(path)));
     return newest;

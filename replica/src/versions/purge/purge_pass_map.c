@@ -26,8 +26,11 @@ static void put_tombstone(const struct purge_item *item, struct replica_kv_batch
     const struct replica_apply apply = {
         .stamp = version->stamp, .node = version->node, .time_ms = version->time_ms};
     struct replica_buffer value;
+    struct replica_op op = {.base = version->base, .tombstone = true};
+    if (replica_tag_store_has_path(item->name.path)) /* A tombstone would uncover an older record. */
+        op = (struct replica_op){.base = version->base, .entry = replica_tag_store_whiteout()};
     replica_buffer_init(&value);
-    map_version_pack(&value, &apply, &(struct replica_op){.base = version->base, .tombstone = true});
+    map_version_pack(&value, &apply, &op);
     replica_record_put(batch, item->key, item->key_n, &value);
 }
 

@@ -1,5 +1,6 @@
 #include "replica/purge_plan.h"
 
+#include "replica/condition.h"
 #include "versions/purge/purge.h"
 #include "view/view.h"
 
@@ -43,12 +44,11 @@ static int each_version(const struct replica_map *map, enum replica_target targe
     return rv;
 }
 
-/* The path as users see it, and its tag's tree or zero. False: the path is bookkeeping. */
-static bool locate(struct replica_path path, struct replica_id *ret_tree, struct replica_path *ret_path)
+/* The path as users see it. False: the version is bookkeeping. */
+static bool locate(const struct purge_item *item, char *ret_text, struct replica_path *ret_path)
 {
-    *ret_tree = (struct replica_id){{0}};
-    *ret_path = path;
-    return !replica_tag_is_reserved(path) || replica_tag_of_tree(path, ret_tree, ret_path);
+    return !replica_tag_store_is_whiteout(&item->version->entry) &&
+           replica_tag_store_shown_path(item->name.path, ret_text, ret_path);
 }
 
 static bool is_within(const struct replica_purge_plan *plan, struct replica_path path)
@@ -78,8 +78,8 @@ static int collect_path(void *context, const struct purge_item *item)
 {
     struct replica_purge_plan *plan = context;
     struct replica_path path;
-    struct replica_id tree;
-    if (!locate(item->name.path, &tree, &path) || !is_within(plan, path))
+    char text[REPLICA_PATH_MAX + 1];
+    if (!locate(item, text, &path) || !is_within(plan, path))
         return 0;
     plan->totals.is_known = true;
     if (path.size > plan->path.size || item->version->entry.kind == REPLICA_KIND_DIRECTORY)
@@ -132,6 +132,11 @@ struct replica_purge_totals replica_purge_plan_totals(const struct replica_purge
 
 /* Building */
 
+struct purge_tag {
+    struct replica_id tree;
+    char name[REPLICA_TAG_NAME_MAX + 1];
+};
+
 struct purge_build {
     const struct replica_purge_plan *plan;
     struct replica_map map;
@@ -146,8 +151,8 @@ struct purge_build {
     uint64_t earlier_n;            /* about how many digests the volume's records have */
     bool removes_path;
     struct map_newest newest;
-    struct replica_id tree;             /* The tag of this tree … */
-    char tag[REPLICA_TAG_NAME_MAX + 1]; /* … has this name; empty: it has none. */
+    struct purge_tag *tags;
+    size_t tags_n, tags_capacity;
 };
 
 static bool is_winner(struct purge_build *build, const struct purge_item *item)
@@ -164,7 +169,21 @@ static int add_removal(struct purge_build *build, const struct purge_item *item)
                             .tombstone = true};
     if (item->version->entry.kind == REPLICA_KIND_DIRECTORY)
         op.entry = item->version->entry;
+    if (replica_tag_store_has_path(op.path)) /* A tombstone would uncover an older record. */
+        op = (struct replica_op){.path = op.path, .base = op.base, .entry = replica_tag_store_whiteout()};
     return replica_op_list_add(build->ops, &op);
+}
+
+/* Release 0.2 cannot decode the path of a record. If there is no data to match either, it needs the encoded path. */
+static int record_version(struct purge_build *build, const struct purge_item *item)
+{
+    const enum replica_kind kind = item->version->entry.kind;
+    struct replica_id digest = purge_digest_of_data(&item->version->entry), tree;
+    struct replica_path encoded;
+    if (replica_id_is_zero(&digest) && kind != REPLICA_KIND_DIRECTORY && kind != REPLICA_KIND_LINK &&
+        replica_tag_store_has_path(item->name.path) && replica_tag_of_tree(item->name.path, &tree, &encoded))
+        digest = purge_digest_of_path(encoded);
+    return insert(&build->recorded, digest);
 }
 
 /* The entry has the bytes of a purged version. */
@@ -180,9 +199,9 @@ static int record_copy(void *context, const struct purge_item *item)
     struct purge_build *build = context;
     const struct replica_entry *entry = &item->version->entry;
     struct replica_path path = {"", 0};
-    struct replica_id tree;
+    char text[REPLICA_PATH_MAX + 1];
     if (!contains(&build->plan->found, purge_digest_of_bytes(entry)) ||
-        (item->name.target == REPLICA_TARGET_PATH && !locate(item->name.path, &tree, &path)))
+        (item->name.target == REPLICA_TARGET_PATH && !locate(item, text, &path)))
         return 0;
     return is_within(build->plan, path) || is_derived(build, entry)
                ? insert(&build->recorded, purge_digest_of_data(entry))
@@ -218,24 +237,63 @@ static int build_object(void *context, const struct purge_item *item)
     return rv == 0 && is_current && !item->version->tombstone ? add_removal(build, item) : rv;
 }
 
-/* A tree without a tag is incomplete or deleted, so no user can see it. */
+static int note_tag(void *context, struct replica_path name, const struct replica_version *pointer)
+{
+    struct purge_build *build = context;
+    struct purge_tag tag = {.name = ""};
+    if (!replica_tag_name_is_valid(name) || !replica_tag_pointer_read(&pointer->entry, &tag.tree))
+        return 0;
+    memcpy(tag.name, name.text, name.size);
+    const int rv = replica_grow(&build->tags, build->tags_n, &build->tags_capacity, sizeof tag);
+    if (rv == 0)
+        build->tags[build->tags_n++] = tag;
+    return rv;
+}
+
+static int list_tags(struct purge_build *build)
+{
+    const struct replica_path dir = {REPLICA_TAG_POINTERS, strlen(REPLICA_TAG_POINTERS)};
+    size_t reads = 0;
+    bool more;
+    const int rv = replica_map_list(&build->map, dir, (struct replica_path){"", 0}, MAP_NOW, SIZE_MAX, &reads,
+                                    &more, note_tag, build);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Reports an entry of a tree, or a record, for each tag that shows it. A tree without a tag is incomplete or deleted. */
+static int report_in_tags(struct purge_build *build, struct replica_path path,
+                          struct replica_purge_sharer sharer)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_tag_record record = {.generation = 0};
+    struct replica_path below;
+    struct replica_id tree;
+    uint32_t end = 0;
+    const int rv = replica_tag_store_record_of(path, text, &record)
+                       ? replica_tag_store_find_end(&build->map, MAP_NOW, &record, &end)
+                       : 0;
+    if (rv != 0 || !replica_tag_of_tree(path, &tree, &below))
+        return rv;
+    for (size_t i = 0; i < build->tags_n; i++) {
+        const uint32_t generation = replica_tag_store_generation(&build->tags[i].tree);
+        sharer.tag = build->tags[i].name;
+        if (replica_id_equal(&build->tags[i].tree, &tree) ||
+            (generation >= record.generation && generation < end))
+            build->visit(build->context, &sharer);
+    }
+    return 0;
+}
+
 static int report_sharer(struct purge_build *build, const struct purge_item *item,
-                         const struct replica_id *tree, struct replica_purge_sharer sharer)
+                         struct replica_purge_sharer sharer)
 {
     const struct replica_id name = purge_digest_of_path(item->name.path);
-    const bool is_in_tree = !replica_id_is_zero(tree);
     struct purge_digests *visited = sharer.stays ? &build->equal : &build->affected;
-    if (is_in_tree && !replica_id_equal(tree, &build->tree)) {
-        const int rv = replica_tag_find_name(&build->map, tree, build->tag);
-        if (rv == REPLICA_E_NOTFOUND)
-            build->tag[0] = '\0';
-        else if (rv != 0)
-            return rv;
-        build->tree = *tree;
-    }
-    if (contains(visited, name) || (is_in_tree && (build->tag[0] == '\0' || !sharer.is_current)))
+    if (replica_tag_is_reserved(item->name.path))
+        return sharer.is_current ? report_in_tags(build, item->name.path, sharer) : 0;
+    if (contains(visited, name))
         return 0;
-    sharer.tag = is_in_tree ? build->tag : "";
+    sharer.tag = "";
     build->visit(build->context, &sharer);
     return insert(visited, name);
 }
@@ -251,7 +309,7 @@ static int report_successor(struct purge_build *build, const struct purge_item *
     replica_version_init(&winner);
     rv = replica_map_get(&build->map, &item->name, MAP_NOW, &winner);
     if (rv == 0 && !winner.tombstone)
-        rv = report_sharer(build, item, &(struct replica_id){{0}}, sharer);
+        rv = report_sharer(build, item, sharer);
     replica_version_close(&winner);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -264,28 +322,28 @@ static int build_path(void *context, const struct purge_item *item)
     const struct replica_id data =
         is_link ? purge_digest_of_object(&entry->object) : purge_digest_of_bytes(entry);
     struct replica_purge_sharer sharer = {.is_current = is_winner(build, item)};
-    struct replica_id tree;
+    char text[REPLICA_PATH_MAX + 1];
     bool is_named, has_data;
     int rv;
     if (replica_purge_has_path(item->name.path))
         build->earlier_n += entry->xattrs_size / REPLICA_ID_SIZE;
-    if (item->version->tombstone || !locate(item->name.path, &tree, &sharer.path))
+    if (item->version->tombstone || !locate(item, text, &sharer.path))
         return 0;
     is_named = build->is_home && is_within(build->plan, sharer.path);
     has_data = contains(is_link ? &build->affected : &build->plan->found, data);
     sharer.stays = is_link ? !has_data && contains(&build->equal, data)
                            : has_data && !is_within(build->plan, sharer.path) && !is_derived(build, entry);
     if (!is_named && (sharer.stays || !has_data))
-        return sharer.stays ? report_sharer(build, item, &tree, sharer) : 0;
+        return sharer.stays ? report_sharer(build, item, sharer) : 0;
     if (!is_named && is_link && !contains(&build->removed, data))
         sharer.is_current = false;
-    rv = insert(&build->recorded, purge_digest_of_data(entry));
+    rv = record_version(build, item);
     if (rv == 0 && sharer.is_current)
         rv = add_removal(build, item);
     else if (rv == 0 && !is_named && is_within(build->plan, item->name.path))
         rv = report_successor(build, item);
-    if (rv == 0 && (!is_named || !replica_id_is_zero(&tree)))
-        return report_sharer(build, item, &tree, sharer);
+    if (rv == 0 && (!is_named || replica_tag_is_reserved(item->name.path)))
+        return report_sharer(build, item, sharer);
     if (sharer.is_current && sharer.path.size == build->plan->path.size)
         build->removes_path = true;
     return rv;
@@ -313,6 +371,8 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
                                 .ops = ops};
     int rv = build.is_home ? 0 : record_copies(&build);
     if (rv == 0)
+        rv = list_tags(&build);
+    if (rv == 0)
         rv = each_version(&build.map, REPLICA_TARGET_OBJECT, build_object, &build);
     if (rv == 0)
         rv = each_version(&build.map, REPLICA_TARGET_PATH, build_path, &build);
@@ -327,5 +387,30 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
     replica_set_close(&build.affected.set);
     replica_set_close(&build.equal.set);
     replica_set_close(&build.removed.set);
+    free(build.tags);
     return rv;
+}
+
+static int is_on_record(void *context, const struct replica_op *op)
+{
+    (void)context;
+    return op->target == REPLICA_TARGET_PATH && replica_tag_store_has_path(op->path);
+}
+
+int replica_purge_plan_add_conditions(const struct replica_view *view, const struct replica_op_list *ops,
+                                      struct replica_buffer *conditions)
+{
+    const struct replica_map map = view_volume_map(view);
+    struct replica_condition condition = {
+        .name.path = {REPLICA_TAG_STORE_ROLLBACK, strlen(REPLICA_TAG_STORE_ROLLBACK)}};
+    struct replica_version version = {0};
+    int rv = replica_ops_each(ops->bytes.data, ops->bytes.size, is_on_record, NULL);
+    if (rv <= 0)
+        return rv;
+    /* The map may have a part of a later commit, so only the snapshot proves that the plan has seen a rollback. */
+    rv = replica_map_get(&map, &condition.name, view->info.options.snapshot, &version);
+    condition.kind = rv == 0 && !version.tombstone ? REPLICA_CONDITION_VERSION : REPLICA_CONDITION_ABSENT;
+    condition.stamp = version.stamp;
+    replica_version_close(&version);
+    return rv == 0 || rv == REPLICA_E_NOTFOUND ? replica_condition_add(conditions, &condition) : rv;
 }

@@ -17,6 +17,7 @@ static const struct {
     {"free-history", "free_history", "versions", "free history", "on", "off"},
     {"require-encryption", "require_encryption", "safeguards", "encryption", "required", "optional"},
     {"audit", "audit", "safeguards", "audit", "on", "off"},
+    {"shared-tags", "shared_tags", "shared-tags", "tag sharing", "on", "off"},
 };
 
 static int parse_switches(const struct cli *cli, struct cli_settings *settings)

@@ -4,7 +4,7 @@
 
 #include "tools/cli/cli.h"
 
-#define CLI_SETTINGS_SWITCHES 3 /* settings that are on or off */
+#define CLI_SETTINGS_SWITCHES 4 /* settings that are on or off */
 
 struct cli_settings {
     bool has_history, is_history_default;

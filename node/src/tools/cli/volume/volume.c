@@ -48,9 +48,8 @@ int cli_verb_volume_set(struct cli *cli)
     struct cli_settings settings;
     int code = cli_settings_parse(cli, &settings);
     if (code == 0 && settings.feature == NULL)
-        code =
-            cli_fail(CLI_REFUSED,
-                     "no setting was given; use --history, --free-history, --require-encryption or --audit");
+        code = cli_fail(CLI_REFUSED, "no setting was given; use --history, --free-history, "
+                                     "--require-encryption, --audit or --shared-tags");
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
     if (code == 0)

@@ -1,11 +1,14 @@
 #include "replica/tag_edit.h"
 
 #include "replica/array.h"
+#include "replica/condition.h"
 #include "replica/error.h"
 #include "replica/hlc.h"
+#include "replica/mutant.h"
 #include "replica/table.h"
 #include "replica/tag_note.h"
 #include "replica/tree.h"
+#include "versions/tag/tag.h"
 #include "view/view.h"
 
 #include <assert.h>
@@ -36,6 +39,12 @@ struct replica_tag_edit {
     struct map_key position; /* in the last of them; size 0: its removal has not begun */
 
     struct replica_table objects; /* the link objects that the current list has an op for */
+
+    /* With is_shared. An edit either writes a generation or collects. */
+    struct tag_state state;
+    struct tag_generation *generation;
+    struct tag_collect collect;
+    bool creates; /* The current list has the pointer of a creation. */
 };
 
 static int add_id(struct id_set *set, const struct replica_id *id)
@@ -141,6 +150,7 @@ static int put_pointer(struct replica_tag_edit *edit)
         rv = replica_op_list_add(
             edit->list, &(struct replica_op){.path = replica_tag_path_of(&pending), .tombstone = true});
     edit->list->tag = edit->change;
+    edit->state.is_changed = edit->options.is_shared; /* A concurrent collection must not miss the pointer. */
     edit->phase = EDIT_REMOVING;
     return rv;
 }
@@ -247,6 +257,19 @@ static int note_pointer(void *context, struct replica_path name, const struct re
     return add_id(&edit->named, &tree);
 }
 
+/* mark is rewritten by each list of an incomplete tree. */
+static bool is_recent(const struct replica_tag_edit *edit, const struct replica_version *mark)
+{
+    return replica_hlc_to_ms(mark->stamp.hlc) + REPLICA_TAG_ABANDONED_MS > edit->options.now_ms &&
+           !(replica_id_equal(&mark->node, &edit->options.idle) && mark->time_ms < edit->options.idle_ms);
+}
+
+static bool is_named(const struct replica_tag_edit *edit, const struct replica_id *tree)
+{
+    return edit->named.n > 0 &&
+           bsearch(tree, edit->named.items, edit->named.n, sizeof *tree, replica_array_by_id) != NULL;
+}
+
 static int is_growing(const struct replica_tag_edit *edit, const struct replica_id *tree, bool *ret_is)
 {
     const struct replica_tag_path path = replica_tag_pending_path(tree);
@@ -255,9 +278,7 @@ static int is_growing(const struct replica_tag_edit *edit, const struct replica_
     int rv;
     replica_version_init(&version);
     rv = get_live(edit, &name, &version);
-    *ret_is =
-        rv == 0 && replica_hlc_to_ms(version.stamp.hlc) + REPLICA_TAG_ABANDONED_MS > edit->options.now_ms &&
-        !(replica_id_equal(&version.node, &edit->options.idle) && version.time_ms < edit->options.idle_ms);
+    *ret_is = rv == 0 && is_recent(edit, &version);
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -274,9 +295,7 @@ static int note_tree(void *context, struct replica_path name, const struct repli
     int rv = replica_path_join((struct replica_path){REPLICA_TAG_TREES, strlen(REPLICA_TAG_TREES)}, name,
                                text, &path);
     (void)version;
-    if (rv != 0 || !replica_tag_of_tree(path, &tree, &below) ||
-        (edit->named.n > 0 &&
-         bsearch(&tree, edit->named.items, edit->named.n, sizeof tree, replica_array_by_id) != NULL))
+    if (rv != 0 || !replica_tag_of_tree(path, &tree, &below) || is_named(edit, &tree))
         return rv;
     rv = is_growing(edit, &tree, &grows);
     return rv != 0 || grows ? rv : add_id(&edit->garbage, &tree);
@@ -302,6 +321,124 @@ static int find_garbage(struct replica_tag_edit *edit)
     return rv != 0 ? rv : list_all(edit, REPLICA_TAG_TREES, note_tree);
 }
 
+/* Shared tags */
+
+/* A partial generation stays for its writer's next attempt, unless a later one has taken its records over. */
+static int note_generation(void *context, const struct replica_id *tree,
+                           const struct replica_version *summary)
+{
+    struct replica_tag_edit *edit = context;
+    const bool grows = replica_tag_store_generation(tree) == edit->state.last &&
+                       tag_state_summary_of(&summary->entry).is_partial && is_recent(edit, summary);
+    return tag_collect_add(&edit->collect, tree,
+                           grows || is_named(edit, tree) || replica_id_equal(tree, &edit->options.tree));
+}
+
+/* Takes the generation that the source shows, if that is still whole, and otherwise the next number. */
+static int choose_generation(struct replica_tag_edit *edit)
+{
+    struct tag_summary summary;
+    struct replica_path below;
+    struct replica_id tree;
+    const int rv =
+        replica_tag_of_tree(edit->options.source->info.options.sub, &tree, &below) && below.size == 0
+            ? tag_state_find_whole(&edit->state, &tree, &summary)
+            : REPLICA_E_NOTFOUND;
+    if (rv == 0) {
+        edit->options.tree = tree;
+        edit->totals = summary.totals;
+        edit->phase = EDIT_POINTING;
+    } else if (rv == REPLICA_E_NOTFOUND) {
+        edit->options.tree = replica_tag_store_tree(++edit->state.last, &edit->options.tree);
+    }
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int begin_shared(struct replica_tag_edit *edit)
+{
+    static const struct replica_id NONE;
+    struct tag_collect *collect = &edit->collect;
+    int rv;
+    edit->state = (struct tag_state){.map = edit->map, .seq = edit->snapshot};
+    collect->state = &edit->state;
+    rv = tag_state_load(&edit->state);
+    if (rv == REPLICA_E_LIMIT) { /* Copies still work. */
+        edit->options.is_shared = false;
+        return 0;
+    }
+    if (rv == 0 && edit->phase == EDIT_COPYING)
+        rv = choose_generation(edit);
+    if (rv == 0)
+        rv = replica_tag_store_each_in(&edit->map, edit->snapshot, REPLICA_TAG_STORE_GENERATIONS, 1,
+                                       REPLICA_TAG_STORE_NEVER, note_generation, edit);
+    if (rv != 0 || edit->phase != EDIT_COPYING)
+        return rv;
+    return tag_generation_new(&edit->state, &edit->options,
+                              collect->known_n > 0 ? &collect->known[collect->known_n - 1].tree : &NONE,
+                              &edit->generation);
+}
+
+static bool collects(const struct replica_tag_edit *edit)
+{
+    return edit->generation == NULL && !tag_collect_is_done(&edit->collect);
+}
+
+static int collect_some(struct replica_tag_edit *edit, size_t max)
+{
+    int rv = 0;
+    for (; rv == 0 && max > 0 && collects(edit) && !is_full(edit); max--)
+        rv = tag_collect_step(&edit->collect);
+    return rv;
+}
+
+static int finish_shared(struct replica_tag_edit *edit)
+{
+    edit->creates = edit->list->tag.action == REPLICA_TAG_CREATE;
+    if (!edit->state.is_changed)
+        return 0;
+    const int rv = edit->phase == EDIT_COPYING ? tag_generation_pause(edit->generation)
+                                               : tag_collect_pause(&edit->collect);
+    return rv != 0 ? rv : tag_state_save(&edit->state);
+}
+
+int replica_tag_edit_add_conditions(const struct replica_tag_edit *edit, struct replica_buffer *conditions)
+{
+    const struct replica_tag_path pointer = replica_tag_pointer_path(edit->change.name);
+    const struct replica_condition unchanged = {.kind = replica_stamp_is_zero(&edit->state.stamp)
+                                                            ? REPLICA_CONDITION_ABSENT
+                                                            : REPLICA_CONDITION_VERSION,
+                                                .name.path = TAG_STORE_PATH(REPLICA_TAG_STORE_STATE),
+                                                .stamp = edit->state.stamp},
+                                   absent = {.kind = REPLICA_CONDITION_ABSENT,
+                                             .name.path = replica_tag_path_of(&pointer)};
+    if (!edit->state.is_changed || REPLICA_MUTANT(TAG_EDITS_UNORDERED))
+        return 0;
+    const int rv = replica_condition_add(conditions, &unchanged);
+    return rv == 0 && edit->creates ? replica_condition_add(conditions, &absent)
+                                    : rv; /* The rival may be a copy. */
+}
+
+void replica_tag_edit_note_commit(struct replica_tag_edit *edit, const struct replica_stamp *stamp,
+                                  const struct replica_dot *dot)
+{
+    if (edit->state.is_changed)
+        edit->state.stamp = *stamp;
+    edit->state.is_changed = false;
+    if (edit->generation != NULL)
+        tag_generation_resume(edit->generation, dot);
+}
+
+bool replica_tag_edit_leaves_garbage(const struct replica_tag_edit *edit)
+{
+    return !tag_collect_is_done(&edit->collect);
+}
+
+uint64_t replica_tag_edit_count_inodes(const struct replica_map *map, uint64_t apply_seq)
+{
+    struct tag_state state = {.map = *map, .seq = apply_seq};
+    return tag_state_load(&state) == 0 ? state.inodes : 0;
+}
+
 /* The edit */
 
 static int read_pointer(struct replica_tag_edit *edit, bool *ret_exists)
@@ -322,8 +459,6 @@ static int read_pointer(struct replica_tag_edit *edit, bool *ret_exists)
 static int begin_edit(struct replica_tag_edit *edit)
 {
     const enum replica_tag_action action = edit->change.action;
-    const struct replica_tree nothing = {.path = {"", 0}},
-                              source = {.view = edit->options.source, .path = {"", 0}};
     bool exists;
     int rv;
     if (action == REPLICA_TAG_PART) {
@@ -339,9 +474,15 @@ static int begin_edit(struct replica_tag_edit *edit)
         rv = find_garbage(edit);
     if (rv == 0 && !exists && edit->named.n >= REPLICA_TAGS_MAX)
         return REPLICA_E_LIMIT;
-    if (rv != 0 || action == REPLICA_TAG_DELETE)
-        return rv;
-    edit->phase = EDIT_COPYING;
+    if (action != REPLICA_TAG_DELETE)
+        edit->phase = EDIT_COPYING;
+    return rv;
+}
+
+static int begin_copy(struct replica_tag_edit *edit)
+{
+    const struct replica_tree nothing = {.path = {"", 0}},
+                              source = {.view = edit->options.source, .path = {"", 0}};
     return replica_tree_compare_new(&nothing, &source, nothing.path, &edit->source);
 }
 
@@ -366,6 +507,10 @@ int replica_tag_edit_new(const struct replica_tag_edit_options *options, struct 
     memcpy(edit->change.name, options->name, strlen(options->name));
     edit->phase = EDIT_POINTING;
     rv = begin_edit(edit);
+    if (rv == 0 && options->is_shared)
+        rv = begin_shared(edit);
+    if (rv == 0 && edit->phase == EDIT_COPYING && edit->generation == NULL)
+        rv = begin_copy(edit);
     if (rv != 0) {
         replica_tag_edit_destroy(&edit);
         return rv;
@@ -379,6 +524,8 @@ void replica_tag_edit_destroy(struct replica_tag_edit **edit)
     if (*edit == NULL)
         return;
     replica_tree_compare_destroy(&(*edit)->source);
+    tag_generation_destroy(&(*edit)->generation);
+    tag_collect_close(&(*edit)->collect);
     free((*edit)->named.items);
     free((*edit)->garbage.items);
     forget_objects(*edit);
@@ -389,8 +536,11 @@ void replica_tag_edit_destroy(struct replica_tag_edit **edit)
 static int copy_some(struct replica_tag_edit *edit, size_t max)
 {
     int rv = REPLICA_E_AGAIN;
-    for (; rv == REPLICA_E_AGAIN && max > 0 && !is_full(edit); max--)
-        rv = replica_tree_compare_step(edit->source, 1, copy_entry, edit);
+    if (edit->generation != NULL)
+        rv = tag_generation_step(edit->generation, max, &edit->totals);
+    else
+        for (; rv == REPLICA_E_AGAIN && max > 0 && !is_full(edit); max--)
+            rv = replica_tree_compare_step(edit->source, 1, copy_entry, edit);
     if (rv == 0)
         edit->phase = EDIT_POINTING;
     return rv == REPLICA_E_AGAIN ? 0 : rv;
@@ -399,7 +549,9 @@ static int copy_some(struct replica_tag_edit *edit, size_t max)
 static int finish_list(struct replica_tag_edit *edit)
 {
     struct replica_op_list *list = edit->list;
-    const int rv = edit->phase == EDIT_COPYING ? mark_pending(edit) : 0;
+    const int rv = edit->options.is_shared       ? finish_shared(edit)
+                   : edit->phase == EDIT_COPYING ? mark_pending(edit)
+                                                 : 0;
     if (list->tag.action == REPLICA_TAG_NONE) {
         list->tag = edit->change;
         list->tag.action = REPLICA_TAG_PART;
@@ -413,17 +565,20 @@ int replica_tag_edit_step(struct replica_tag_edit *edit, size_t max, struct repl
 {
     int rv = 0;
     assert(max > 0);
-    edit->list = list;
+    edit->list = edit->state.list = list;
     if (edit->phase == EDIT_COPYING)
         rv = copy_some(edit, max);
+    else if (edit->phase == EDIT_REMOVING && collects(edit))
+        rv = collect_some(edit, max);
     else if (edit->phase == EDIT_REMOVING && edit->garbage.n > 0)
         rv = remove_some(edit, max);
     if (rv == 0 && edit->phase == EDIT_POINTING)
         rv = put_pointer(edit);
     if (rv != 0)
         return rv;
-    return is_full(edit) || (edit->phase == EDIT_REMOVING && edit->garbage.n == 0) ? finish_list(edit)
-                                                                                   : REPLICA_E_AGAIN;
+    return is_full(edit) || (edit->phase == EDIT_REMOVING && edit->garbage.n == 0 && !collects(edit))
+               ? finish_list(edit)
+               : REPLICA_E_AGAIN;
 }
 
 struct replica_tag_totals replica_tag_edit_totals(const struct replica_tag_edit *edit)

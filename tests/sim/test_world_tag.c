@@ -5,6 +5,7 @@
 #include "replica/error.h"
 #include "replica/pin_path.h"
 #include "replica/tag_edit.h"
+#include "sim/tag.h"
 #include "volume/quorum/quorum.h"
 
 #include <stdio.h>
@@ -324,9 +325,62 @@ static void a_pin_keeps_the_data_of_its_own_version_only(void **state)
     test_three_end(&three);
 }
 
+/* Shared tags. An oracle compares each of them with the tree that was tagged. */
+
+static void begin_shared(struct test_three *three)
+{
+    begin_cluster(three, 1);
+    const char *name =
+        gossip_control_volume(gossip_peer_control(world_peer(three->world, 0)), &three->volume)->name;
+    for (size_t node = 0; node < 3; node++)
+        assert_int_equal(world_tag_enable_shared(three->world, node, name), 0);
+}
+
+static int edit_shared(struct test_three *three, size_t node, const char *name,
+                       enum replica_tag_action action, uint64_t number)
+{
+    struct replica_id view;
+    assert_int_equal(world_view_open(three->world, node, &three->volume, &view), 0);
+    return world_call_wait(three->world, world_tag_start(three->world, node, &view, name, action, number));
+}
+
+static void a_shared_tag_cannot_build_on_removed_records(void **state)
+{
+    struct test_three three;
+    struct replica_id stale;
+    (void)state;
+    begin_shared(&three);
+    assert_int_equal(edit_shared(&three, 0, "old", REPLICA_TAG_MOVE, 1), 0);
+    assert_int_equal(world_view_open(three.world, 1, &three.volume, &stale), 0);
+    assert_int_equal(edit_shared(&three, 0, "old", REPLICA_TAG_DELETE, 2), 0);
+    assert_int_equal(
+        world_call_wait(three.world, world_tag_start(three.world, 1, &stale, "new", REPLICA_TAG_MOVE, 3)),
+        REPLICA_E_CONFLICT);
+    assert_int_equal(edit_shared(&three, 1, "new", REPLICA_TAG_MOVE, 4), 0);
+    test_three_end(&three);
+}
+
+static void a_dead_writer_blocks_no_shared_tag(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin_shared(&three);
+    for (char name[] = "a"; name[0] < 'g'; name[0]++)
+        test_publish(&three, 0, name, "data");
+    assert_int_equal(edit_shared(&three, 0, "t", REPLICA_TAG_CREATE, WORLD_TAG_STOPS), 0);
+    world_node_crash(three.world, 0, false);
+    test_publish(&three, 1, "a", "changed");
+    assert_int_equal(edit_shared(&three, 1, "t", REPLICA_TAG_CREATE, 2), 0);
+    assert_int_equal(edit_shared(&three, 2, "missing", REPLICA_TAG_DELETE, 4),
+                     0); /* It collects the partial generation. */
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_shared_tag_cannot_build_on_removed_records),
+        cmocka_unit_test(a_dead_writer_blocks_no_shared_tag),
         cmocka_unit_test(exactly_one_of_concurrent_creations_succeeds),
         cmocka_unit_test(at_most_one_of_concurrent_creations_succeeds),
         cmocka_unit_test(a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit),

@@ -27,6 +27,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_group_faults/a_decided_commit_outlives_its_lease",
     [REPLICA_MUTANT_TAG_WITHOUT_CONDITION] = "test_world_condition/a_dead_rival_blocks_no_tag",
     [REPLICA_MUTANT_TAG_BESIDE_SEQUENCER] = "test_world_condition/an_older_writer_loses_its_tag_for_good",
+    [REPLICA_MUTANT_TAG_EDITS_UNORDERED] = "test_world_tag/a_shared_tag_cannot_build_on_removed_records",
+    [REPLICA_MUTANT_TAG_COLLECT_SHOWN] = "test_world_tag/a_dead_writer_blocks_no_shared_tag",
     [REPLICA_MUTANT_SEQUENCE_ANYWHERE] = "test_world_condition/only_the_sequencer_decides",
     [REPLICA_MUTANT_SEQUENCE_BEFORE_CUT] = "test_world_condition/a_new_sequencer_waits_for_the_cut",
     [REPLICA_MUTANT_SEQUENCE_WITHOUT_SEEN] = "test_world_condition/a_plain_commit_that_returned_counts",

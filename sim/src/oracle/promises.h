@@ -10,6 +10,7 @@
  *   contents.c   what a node says that it has of a content
  *   bucket*.c    volumes that have a bucket: bucket.h
  *   purge.c      purged data is gone from every node
+ *   tags.c       a shared tag shows what was tagged
  *   bounds.c     steps, queues and messages: all within limits, none gone without a reason
  *   control.c    Raft's safety, one configuration per epoch, one cluster
  *   rest.c       once all faults are over, everybody comes to rest, and stays so
@@ -256,6 +257,12 @@ bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume);
 bool oracle_purge_is_secret(struct replica_path path);
 void oracle_purge_look(struct world *world, size_t node);
 void oracle_purge_end(struct world *world, size_t node);
+
+/* tags.c */
+/* The digest of what a map shows below root. Errors: those of replica_map_list. */
+int oracle_tags_digest(const struct replica_map *map, uint64_t seq, struct replica_path root,
+                       char ret_text[2 * REPLICA_ID_SIZE + 1]);
+void oracle_tags_look(struct world *world, size_t node, const struct replica_volume *replica);
 
 /* bounds.c */
 void bounds_look(struct world *world, size_t node);

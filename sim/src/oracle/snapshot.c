@@ -94,6 +94,7 @@ void snapshot_applied(struct world *world, size_t node, size_t volume, const str
                         .apply_seq = state->applied_seq,
                         .floor = state->swept_floor};
     check_state(world, node, volume);
+    oracle_tags_look(world, node, replica);
     for (size_t i = 0; i < state->applied.n; i++) {
         struct replica_dot dot = {.actor = state->applied.entries[i].actor};
         uint64_t seen = replica_vector_get(before, &dot.actor);

@@ -10,11 +10,12 @@
 #define OPS_MIN_DRAWN      20
 #define OPS_MAX_DRAWN      100
 #define HISTORY_MS_MAX     20000 /* of what is replaced early, nothing is left in the end */
-#define LOG_BYTES_MAX      6000  /* some ten commits */
-#define STORE_PERCENT      30    /* of the plans have faults of the store of contents */
-#define VERSIONS_PERCENT   8     /* have a growing file of several chunks, which is slow to hash */
-#define GROUPS_PERCENT     35    /* of the plans have group commits */
-#define LOG_PERCENT        20    /* have a file that grows in small steps */
+#define TAGS_PERCENT       20
+#define LOG_BYTES_MAX      6000 /* some ten commits */
+#define STORE_PERCENT      30   /* of the plans have faults of the store of contents */
+#define VERSIONS_PERCENT   8    /* have a growing file of several chunks, which is slow to hash */
+#define GROUPS_PERCENT     35   /* of the plans have group commits */
+#define LOG_PERCENT        20   /* have a file that grows in small steps */
 #define RACES_PERCENT      30
 #define PURGES_PERCENT     25
 #define CONDITIONS_PERCENT 40
@@ -34,7 +35,8 @@ enum stream {
     STREAM_CONDITIONS,
     STREAM_RACES,
     STREAM_LOG = 335,
-    STREAM_LOCKS = 340
+    STREAM_LOCKS = 340,
+    STREAM_TAGS = 350
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -229,6 +231,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_LOCKS);
     if (chance(&drawing, (int)ret_plan->settings[SETTING_LOCKS]))
         draw_locks(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_TAGS);
+    if (chance(&drawing, TAGS_PERCENT) || ret_plan->settings[SETTING_SHARED_TAGS] != 0)
+        draw_tags(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

@@ -67,6 +67,7 @@ void draw_store_log(struct drawing *drawing);
 void draw_groups(struct drawing *drawing);
 void draw_conditions(struct drawing *drawing);
 void draw_races(struct drawing *drawing);
+void draw_tags(struct drawing *drawing);
 void draw_locks(struct drawing *drawing);
 void draw_bucket(struct drawing *drawing);
 void draw_retention_purges(struct drawing *drawing);

@@ -51,6 +51,7 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(EARLY, "early", 0, 1, 0, "the data of large files leaves before their commits")                        \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \
     X(LOCKS, "locks", 0, 100, 15, "per cent of the seeds whose plans have programs that take file locks")    \
+    X(SHARED_TAGS, "shared-tags", 0, 1, 0, "volumes have shared tags")                                       \
     X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \
     X(BUCKET, "bucket", 0, 1, 0, "there is an object store; the settings below need it")                     \
     X(ATTACHED, "attached", 0, 1, 1, "volumes have a bucket from the beginning")                             \

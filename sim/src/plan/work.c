@@ -6,6 +6,7 @@
 #include "replica/merkle.h"
 #include "sim/condition.h"
 #include "sim/purge.h"
+#include "sim/tag.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -80,6 +81,9 @@ bool work_add_volume(struct run *run, size_t at)
         return false;
     if (world_cluster_create(run->world, 0, names[at], &volume) != 0 ||
         (needs_features(run->plan) && world_cluster_enable_features(run->world, 0, names[at]) != 0))
+        return false;
+    if (run->plan->settings[SETTING_SHARED_TAGS] != 0 &&
+        world_tag_enable_shared(run->world, 0, names[at]) != 0)
         return false;
     plan_bucket_address(at, address);
     if (run->bucket != NULL && run->plan->settings[SETTING_ATTACHED] != 0 &&

@@ -25,9 +25,11 @@ struct world_call *world_purge_start(struct world *world, size_t node, const str
 {
     struct replica_view *found = world_view_find(world, node, view);
     struct replica_op_list ops = {.op_count = 0};
+    struct replica_buffer conditions = {0};
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT,
                                                 .view = *view,
                                                 .ops = &ops,
+                                                .conditions = &conditions,
                                                 .timeout_ms = world->options.commit_timeout_ms};
     struct replica_purge_plan *plan = NULL;
     struct world_call *call = NULL;
@@ -37,12 +39,13 @@ struct world_call *world_purge_start(struct world *world, size_t node, const str
     if (found != NULL &&
         replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, true, &plan) == 0 &&
         replica_purge_plan_build(plan, found, &id, ignore_sharer, NULL, &ops) == 0 &&
-        replica_op_list_finish(&ops) == 0)
+        replica_op_list_finish(&ops) == 0 && replica_purge_plan_add_conditions(found, &ops, &conditions) == 0)
         call = world_call_request(world, node, &request);
     if (call != NULL)
         oracle_purge_watch(world, node, &replica_view_info(found)->options.volume);
     replica_purge_plan_destroy(&plan);
     replica_op_list_close(&ops);
+    replica_buffer_close(&conditions);
     return call;
 }
 

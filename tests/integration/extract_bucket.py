@@ -10,12 +10,14 @@ import collections
 import hashlib
 import hmac
 import os
+import re
 import struct
 import sys
 
 import msgpack
 
 HOME = b".remora~5f0c9ae1b7d3"
+MARK = HOME[-12:]
 LEAF, CHUNK, PAGE_CHUNKS = 1 << 16, 1 << 20, 1024
 MAGIC, HEADER, PLAIN, TAG = b"REMORAE\1", 64, 1 << 16, 16
 SEGMENT = HEADER + PLAIN + TAG
@@ -169,13 +171,27 @@ def read_locations(paths):
     return locations
 
 
+def read_generation(paths, generation):
+    """Returns the tree of a shared tag."""
+    shown = {}
+    for name, version in sorted(below(paths, HOME + b"/trees/" + b"0" * 20 + MARK).items(), reverse=True):  # the oldest record first
+        *parts, number = name.split(b"/")
+        if name.startswith(b"=") and int(number, 16) ^ 0xffffffff <= generation:
+            code = b"".join(part[1:] for part in parts)
+            path = re.sub(rb"\x01[\x01-\x03]|[\x02-.]", lambda found: bytes([found[0][-1] + (1 if len(found[0]) == 1 else -1)]), code)
+            shown[path.replace(b"\0", b"/").lstrip(b"/")] = version
+    whiteout = bytes.fromhex(MARK.decode()) + bytes(10)
+    return {path: (stamp, entry) for path, (stamp, entry) in shown.items() if entry[0] != LINK or entry[6] != whiteout}
+
+
 def extract(prefix, output, tag=None):
     paths, objects = read_state(prefix)
     locations = read_locations(paths)
     if tag is not None:
         pointer = paths.get(HOME + b"/tags/" + os.fsencode(tag))
         check(pointer, f"there is no tag {tag}")
-        paths = below(paths, HOME + pointer[1][6][len(".."):])
+        tree = pointer[1][6][len(".."):]
+        paths = read_generation(paths, int(tree[-20:-12], 16)) if tree.endswith(MARK) else below(paths, HOME + tree)
     paths = {path: version for path, version in paths.items() if path and not path.startswith(HOME)}
     output = os.fsencode(output)
     os.mkdir(output)

@@ -40,6 +40,7 @@ class Following(unittest.TestCase):
         self.stack = self.enterContext(contextlib.ExitStack())
         if not (alone or cache_options or Following.shared):
             Following.shared = self.start(unittest.enterModuleContext(contextlib.ExitStack()))
+            unittest.addModuleCleanup(setattr, Following, "shared", None)
         self.cluster, self.port = self.start(self.stack, *cache_options) if alone or cache_options else Following.shared
         self.voter, self.cache, self.v = self.cluster[1], self.cluster[2], f"v{next(NUMBERS)}"
         self.voter.cli("volume", "create", self.v)

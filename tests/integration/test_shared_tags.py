@@ -82,6 +82,27 @@ class OneNode(remora.AloneTest):
         self.assertEqual([list(tree(node, f"v@{name}")) for name in ("before", "one", "two", "after")], [["/copy"], [], [], []])
         self.assertEqual(test_purge.found(node, secret), [])
 
+    @needs_fuse
+    def test_a_mount_follows_its_tag_back_to_an_earlier_tree(self) -> None:
+        node, at = self.node, pathlib.Path(self.at, "mount")
+        fill(node)
+        enable(node)
+        for name in ("one", "two"):
+            put(node, "/config", name.encode())
+            node.cli("tag", "v", name)
+        node.cli("tag", "v@two", "production")
+        node.cli("mount", "v@production", str(at), "--follow")
+        resolved = {}
+        for name in ("one", "two", "two", "one", "two"):
+            node.cli("tag", f"v@{name}", "production", "--force", "--wait")
+            self.assertEqual((at / "config").read_text(), name)
+            resolved[name] = (at / "@current").resolve()
+        node.cli("tag", "v", "--delete", "one")
+        for name, path in resolved.items():
+            self.assertEqual(((path / "config").read_text(), (path / "linked").stat().st_nlink), (name, 2))
+            self.assertTrue((path / "linked").samefile(path / "model/weights"))
+        node.cli("umount", str(at))
+
 
 class ManyNodes(unittest.TestCase):
     def test_concurrent_edits_all_succeed_and_leave_nothing_behind(self) -> None:

@@ -44,11 +44,16 @@ static int each_version(const struct replica_map *map, enum replica_target targe
     return rv;
 }
 
+static bool is_whiteout(const struct purge_item *item)
+{
+    return replica_tag_store_has_path(item->name.path) &&
+           replica_tag_store_is_whiteout(&item->version->entry);
+}
+
 /* The path as users see it. False: the version is bookkeeping. */
 static bool locate(const struct purge_item *item, char *ret_text, struct replica_path *ret_path)
 {
-    return !replica_tag_store_is_whiteout(&item->version->entry) &&
-           replica_tag_store_shown_path(item->name.path, ret_text, ret_path);
+    return !is_whiteout(item) && replica_tag_store_shown_path(item->name.path, ret_text, ret_path);
 }
 
 static bool is_within(const struct replica_purge_plan *plan, struct replica_path path)
@@ -169,9 +174,40 @@ static int add_removal(struct purge_build *build, const struct purge_item *item)
                             .tombstone = true};
     if (item->version->entry.kind == REPLICA_KIND_DIRECTORY)
         op.entry = item->version->entry;
-    if (replica_tag_store_has_path(op.path)) /* A tombstone would uncover an older record. */
-        op = (struct replica_op){.path = op.path, .base = op.base, .entry = replica_tag_store_whiteout()};
     return replica_op_list_add(build->ops, &op);
+}
+
+static int remove_from_index(struct purge_build *build, struct replica_tag_record record)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
+    struct replica_version version = {0};
+    record.is_index = true;
+    int rv = replica_tag_store_record_path(&record, text, &name.path);
+    if (rv == 0)
+        rv = replica_map_get(&build->map, &name, MAP_NOW, &version);
+    if (rv == 0 && !version.tombstone)
+        rv = replica_op_list_add(
+            build->ops, &(struct replica_op){.path = name.path, .base = version.stamp, .tombstone = true});
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* The named paths lose all their records in shared tags. Elsewhere a tombstone would uncover an older record. */
+static int remove_name(struct purge_build *build, const struct purge_item *item)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_tag_record record;
+    struct replica_op op = {.path = item->name.path, .base = item->version->stamp};
+    if (!replica_tag_store_record_of(op.path, text, &record) || record.is_index)
+        return add_removal(build, item);
+    op.tombstone = build->is_home && is_within(build->plan, record.path);
+    if (!op.tombstone && replica_tag_store_is_whiteout(&item->version->entry))
+        return 0;
+    if (!op.tombstone)
+        op.entry = replica_tag_store_whiteout();
+    const int rv = replica_op_list_add(build->ops, &op);
+    return rv == 0 && op.tombstone ? remove_from_index(build, record) : rv;
 }
 
 /* Release 0.2 cannot decode the path of a record. If there is no data to match either, it needs the encoded path. */
@@ -327,6 +363,8 @@ static int build_path(void *context, const struct purge_item *item)
     int rv;
     if (replica_purge_has_path(item->name.path))
         build->earlier_n += entry->xattrs_size / REPLICA_ID_SIZE;
+    if (is_whiteout(item))
+        return sharer.is_current ? remove_name(build, item) : 0;
     if (item->version->tombstone || !locate(item, text, &sharer.path))
         return 0;
     is_named = build->is_home && is_within(build->plan, sharer.path);
@@ -339,7 +377,7 @@ static int build_path(void *context, const struct purge_item *item)
         sharer.is_current = false;
     rv = record_version(build, item);
     if (rv == 0 && sharer.is_current)
-        rv = add_removal(build, item);
+        rv = remove_name(build, item);
     else if (rv == 0 && !is_named && is_within(build->plan, item->name.path))
         rv = report_successor(build, item);
     if (rv == 0 && (!is_named || replica_tag_is_reserved(item->name.path)))
@@ -391,10 +429,10 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
     return rv;
 }
 
-static int is_on_record(void *context, const struct replica_op *op)
+static int writes_whiteout(void *context, const struct replica_op *op)
 {
     (void)context;
-    return op->target == REPLICA_TARGET_PATH && replica_tag_store_has_path(op->path);
+    return replica_tag_store_is_whiteout(&op->entry);
 }
 
 int replica_purge_plan_add_conditions(const struct replica_view *view, const struct replica_op_list *ops,
@@ -404,7 +442,7 @@ int replica_purge_plan_add_conditions(const struct replica_view *view, const str
     struct replica_condition condition = {
         .name.path = {REPLICA_TAG_STORE_ROLLBACK, strlen(REPLICA_TAG_STORE_ROLLBACK)}};
     struct replica_version version = {0};
-    int rv = replica_ops_each(ops->bytes.data, ops->bytes.size, is_on_record, NULL);
+    int rv = replica_ops_each(ops->bytes.data, ops->bytes.size, writes_whiteout, NULL);
     if (rv <= 0)
         return rv;
     /* The map may have a part of a later commit, so only the snapshot proves that the plan has seen a rollback. */

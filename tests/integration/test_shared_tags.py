@@ -107,14 +107,16 @@ class OneNode(remora.AloneTest):
 class ManyNodes(unittest.TestCase):
     def test_concurrent_edits_all_succeed_and_leave_nothing_behind(self) -> None:
         cluster = remora.Cluster(3)
-        cluster.add("cache")
+        key = f"{cluster.directory}/scoped.key"
+        remora.run("keygen", key, "--from", cluster.key, "--role", "cache", "--volume", "v", check=True)
+        cluster.add("cache", key=key)
 
         def work(node: remora.Node) -> None:
-            for number in range(remora.scale(4, 50)):
-                put(node, f"/{node.name}", b"%d" % number)
+            for _ in range(remora.scale(4, 50)):
+                data = test_purge.put(node, f"/{node.name}", 5000)
                 node.cli("tag", "v", node.name, "--force")
                 node.cli("tag", f"v@{node.name}", "production", "--force")
-                self.assertEqual(node.cli("cat", f"v@{node.name}", f"/{node.name}").stdout, b"%d" % number)
+                self.assertEqual(node.cli("cat", f"v@{node.name}", f"/{node.name}").stdout, data)
 
         with cluster, concurrent.futures.ThreadPoolExecutor(4) as pool:
             cluster[1].cli("volume", "create", "v", "--shared-tags")

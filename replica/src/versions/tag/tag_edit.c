@@ -16,6 +16,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Ops in one list of a collection. Each takes several lookups, and the caller sees progress only between lists. */
+#define COLLECTED_MAX 100000
+
 struct id_set {
     struct replica_id *items;
     size_t n, capacity;
@@ -213,7 +216,8 @@ static int remove_record(struct replica_tag_edit *edit, const struct replica_sca
 
 static bool is_full(const struct replica_tag_edit *edit)
 {
-    return edit->list->bytes.size >= edit->options.list_size;
+    return edit->list->bytes.size >= edit->options.list_size ||
+           (edit->collect.has_stepped && edit->list->op_count >= COLLECTED_MAX);
 }
 
 /* Reads the records directly, because all paths below a root lie together and views do not show them. */

@@ -1,6 +1,7 @@
 #include "tag_support.h"
 
 #include "replica/error.h"
+#include "sim/lean.h"
 
 void test_tag_prepare(struct test_three *three, size_t node, enum replica_tag_action action,
                       struct test_tagging *ret_tagging)
@@ -9,6 +10,7 @@ void test_tag_prepare(struct test_three *three, size_t node, enum replica_tag_ac
         .action = action, .name = "t", .list_size = REPLICA_TAG_LIST_SIZE};
     struct replica_tag_edit *edit;
     *ret_tagging = (struct test_tagging){.ops = {.op_count = 0}};
+    (void)world_lean_want_trees(three->world, node, &three->volume);
     assert_int_equal(world_view_open(three->world, node, &three->volume, &ret_tagging->view), 0);
     options.base = world_view_find(three->world, node, &ret_tagging->view);
     options.source = action == REPLICA_TAG_DELETE ? NULL : options.base;

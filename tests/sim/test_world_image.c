@@ -1,6 +1,7 @@
 /* Images between nodes: a newcomer that is far behind stands where its giver stood, however it went. */
 #include "world_support.h"
 
+#include "peer/peer.h"
 #include "replica/error.h"
 #include "trials.h"
 
@@ -154,7 +155,8 @@ static void nothing_of_an_image_that_was_given_up_is_shown(void **state)
         /* A voter without a quorum serves only the readers that it has recorded. */
         const struct gossip_principal newcomer = {
             .store = world_store(three.world, NEWCOMER), .role = GOSSIP_ROLE_CACHE, .every_volume = true};
-        test_introduce(three.world, 2, &newcomer, &three.volume);
+        if (!readers_may_serve(&world_peer(three.world, 2)->readers, &three.volume, &newcomer.store))
+            test_introduce(three.world, 2, &newcomer, &three.volume);
         world_run_for(three.world, 3000);
         world_link_isolate(three.world, 2); /* stays behind */
         for (; number < 1000; number++)

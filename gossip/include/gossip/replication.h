@@ -27,6 +27,7 @@ struct gossip_replication_options {
      * Known commit ids outlive the floor by history_ms. A volume's own history_ms replaces all three. */
     uint64_t history_ms, history_min_ms;
     uint32_t history_percent;
+    uint32_t bundle_bytes; /* Metadata from about this size on travels through the swarm; one chunk. */
 };
 void gossip_replication_options_default(struct gossip_replication_options *options);
 

@@ -128,6 +128,8 @@ struct gossip_peer_request {
     const struct replica_path_set *targets;
     const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
     bool held, updates;
+    bool
+        needs_trees; /* VIEW_OPEN, unless it is local: waits until the map has the trees of all tags (replica/lean.h). */
     bool appends; /* PUBLISH: the caller can repeat the writes on top of newer data. */
     int (*edit)(void *context, struct replica_view *view, struct replica_kv_batch *log);
     void *context; /* borrowed until the final answer */

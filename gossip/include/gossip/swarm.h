@@ -58,6 +58,9 @@ struct gossip_swarm_directory {
     size_t (*holders)(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max);
     /* Likewise, those that may have kept what none of these has any more: asked last. NULL: nobody. */
     size_t (*former)(void *context, const struct replica_id *volume, struct replica_id *ret, size_t max);
+    /* The stores to ask for this content instead of `holders`; returns 0 for most contents. NULL: always. */
+    size_t (*sources)(void *context, const struct replica_content_id *content, struct replica_id *ret,
+                      size_t max);
     /* Whether this principal may read the volume. */
     bool (*may_read)(void *context, const struct replica_id *volume,
                      const struct gossip_principal *principal);

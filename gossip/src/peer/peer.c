@@ -18,6 +18,7 @@
 #include "retention/holdings.h"
 #include "transfer/swarm.h"
 #include "volume/quorum/quorum_early.h"
+#include "volume/replication/bundle.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -78,6 +79,17 @@ static size_t holders(void *context, const struct replica_id *volume, struct rep
     return n;
 }
 
+static size_t bundle_sources(void *context, const struct replica_content_id *content, struct replica_id *ret,
+                             size_t max)
+{
+    const struct gossip_peer *peer = context;
+    const struct bundle *bundle = bundle_find(&peer->replication, NULL, content);
+    size_t n = 0;
+    for (; bundle != NULL && n < bundle->manifest.sources_n && n < max; n++)
+        ret[n] = bundle->manifest.sources[n];
+    return n;
+}
+
 /* Former voters, as holders to ask when no present one has a content: whoever minted a delta had all that it
  * names, while the next voters copied only what was newest. A view may still name what was replaced. The repair of a
  * bucket asks caches too. */
@@ -125,6 +137,7 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
         return quorum_early_serves(&peer->quorum, volume, content);
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
+            bundle_serves(&peer->replication, volume, content) ||
             (retention_reasons_refer(&peer->retention, volume, content, &refers) == 0 && refers));
 }
 
@@ -151,7 +164,8 @@ static bool needed(void *context, const struct replica_content_id *content)
     for (size_t i = 0; i < peer->table.n; i++)
         if (replica_content_id_equal(&peer->table.items[i]->wanted, content))
             return true;
-    return retention_reasons_refer(&peer->retention, NULL, content, &refers) != 0 || refers;
+    return bundle_find(&peer->replication, NULL, content) != NULL ||
+           retention_reasons_refer(&peer->retention, NULL, content, &refers) != 0 || refers;
 }
 
 /* Whoever membership does not know yet counts as one of this zone. */
@@ -263,6 +277,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
 {
     struct gossip_swarm_directory directory = {.context = peer,
                                                .holders = holders,
+                                               .sources = bundle_sources,
                                                .make_space = make_space,
                                                .make_space_for_commit = make_space_for_commit,
                                                .former = former_voters,
@@ -308,7 +323,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     shared_init(&peer->shared, &peer->quorum, &peer->edits, &peer->running);
     make_locks(peer, options);
     peer->replication.readers = &peer->readers;
-    peer->quorum.rpc = &peer->rpc;
+    peer->quorum.rpc = peer->replication.rpc = &peer->rpc;
     peer->readiness.quorum = &peer->quorum;
     peer->returns.retention = &peer->retention;
     gossip_revocation_init(&peer->revocation, &peer->rpc, options->seed);
@@ -372,10 +387,10 @@ void gossip_peer_destroy(struct gossip_peer **peer)
     gossip_lease_destroy(&(*peer)->leases);
     bucket_destroy(&(*peer)->bucket);
     gossip_quorum_close(&(*peer)->quorum);
-    subscription_close(&(*peer)->replication);
     gossip_swarm_destroy(&(*peer)->swarm);
     replica_view_table_destroy(&(*peer)->views);
     attached_volume_table_close(&(*peer)->table, quorum_voter_close);
+    gossip_replication_close(&(*peer)->replication);
     gossip_control_destroy(&(*peer)->control);
     gossip_member_destroy(&(*peer)->member);
     lock_close(&(*peer)->locks);

@@ -58,7 +58,11 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
     }
     if (replica_view_is_cut(&options) && request->mode != GOSSIP_RELOAD_LOCAL)
         return open_cut(peer, event, &e, update);
-    return gossip_quorum_step(&peer->quorum, &e, update);
+    const int rv = gossip_quorum_step(&peer->quorum, &e, update);
+    struct attached_volume *attached = attached_volume_find(&peer->table, &options.volume);
+    if (attached != NULL && request->needs_trees)
+        attached->wants_trees = true;
+    return rv;
 }
 
 static int show_commit(struct gossip_peer *peer, const struct gossip_peer_event *event,

@@ -16,6 +16,7 @@
 #include "retention/purge.h"
 #include "volume/quorum/quorum_admission.h"
 #include "volume/replication/activity.h"
+#include "volume/replication/bundle.h"
 #include "volume/replication/rescue.h"
 
 #include <assert.h>
@@ -208,6 +209,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_PIECE:
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_PIECE, event, note, update);
     case GOSSIP_NOTE_NO_SPACE:
+        bundle_fetch_notify(&peer->replication, &note->content, false, update);
         return to_quorum(peer, GOSSIP_QUORUM_EVENT_NO_SPACE, event, note, update);
     case GOSSIP_NOTE_PULL:
         return to_replication(peer, GOSSIP_REPLICATION_EVENT_PULL, event, note, update);

@@ -17,6 +17,7 @@
 #include "retention/retention.h"
 
 #include "replica/error.h"
+#include "retention/bundles.h"
 
 #define STEP_MS 20   /* between batches while the store exceeds its limit */
 #define REST_MS 1000 /* after a search that found nothing */
@@ -380,7 +381,7 @@ static int evict_now(struct gossip_retention *retention, uint64_t bytes, bool is
     const int rv = evict_batch(retention, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
     if (rv != REPLICA_E_NOSPACE || is_prefetch)
         return rv;
-    if (expects_archiving(retention))
+    if (retention_bundles_press(retention, update) || expects_archiving(retention))
         return REPLICA_E_BUSY;
     retention->evict.is_exhausted = true;
     if (is_worth_waiting(retention))
@@ -407,8 +408,11 @@ int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool
                         struct gossip_update *update)
 {
     struct retention_evict_order *asked = &retention->evict.orders[is_prefetch];
-    if (retention->evict.limit == 0 || retention->running->failed != 0)
+    if (retention->running->failed != 0)
         return REPLICA_E_NOSPACE;
+    if (retention->evict.limit == 0)
+        return !is_prefetch && retention_bundles_press(retention, update) ? REPLICA_E_BUSY
+                                                                          : REPLICA_E_NOSPACE;
     if (retention->orders.are_running)
         return evict_now(retention, bytes, is_prefetch, update);
     if (asked->refusal != 0) {
@@ -478,7 +482,8 @@ int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes
     replica_contents_totals(retention->contents, &totals);
     if (bytes > totals.reserved && needs_survey(retention, bytes))
         rv = survey_evictable(&batch, bytes - totals.reserved);
-    if (rv == REPLICA_E_NOSPACE && !is_prefetch && expects_archiving(retention))
+    if (rv == REPLICA_E_NOSPACE && !is_prefetch &&
+        (retention_bundles_press(retention, update) || expects_archiving(retention)))
         return REPLICA_E_BUSY;
     if (rv == REPLICA_E_NOSPACE)
         retention_collect_soon(retention, update);

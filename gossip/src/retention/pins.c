@@ -90,10 +90,20 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 
 /* The array */
 
-/* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
-static int add_pin(struct retention_pins *pins, const struct replica_id *volume, struct replica_path path,
-                   uint64_t token, struct retention_pin **ret_pin)
+/* A pin of a tag follows it in the map, also if the tag is deleted and created again. */
+static void want_trees(const struct gossip_retention *retention, const struct retention_pin *pin)
 {
+    struct attached_volume *attached = attached_volume_find(retention->table, &pin->volume);
+    if (attached != NULL && replica_tag_is_reserved(path_of(pin)) &&
+        !replica_pin_path_split(path_of(pin)).is_cut)
+        attached->wants_trees = true;
+}
+
+/* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
+static int add_pin(struct gossip_retention *retention, const struct replica_id *volume,
+                   struct replica_path path, uint64_t token, struct retention_pin **ret_pin)
+{
+    struct retention_pins *pins = &retention->pins;
     struct retention_pin *pin;
     if (token == 0 && pins->lasting_n == GOSSIP_PINS_MAX)
         return REPLICA_E_NOSPACE;
@@ -113,6 +123,7 @@ static int add_pin(struct retention_pins *pins, const struct replica_id *volume,
         pins->items[pins->n - 1] = pins->items[pins->lasting_n];
         pins->items[pins->lasting_n++] = pin;
     }
+    want_trees(retention, pin);
     *ret_pin = pin;
     return 0;
 }
@@ -166,7 +177,7 @@ int retention_pins_load(struct gossip_retention *retention)
         memcpy(volume.bytes, scan.rest, sizeof volume.bytes);
         scan.rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
                       ? REPLICA_E_CORRUPT
-                      : add_pin(&retention->pins, &volume, path, 0, &pin);
+                      : add_pin(retention, &volume, path, 0, &pin);
         if (scan.rv == 0)
             scan.rv = load_targets(pin, retention->log);
     }
@@ -238,8 +249,7 @@ int retention_pins_add(struct gossip_retention *retention, const struct gossip_p
         request->held ? NULL : find_lasting(&retention->pins, &request->volume, request->path);
     int rv = 0;
     if (pin == NULL && !request->updates)
-        rv = add_pin(&retention->pins, &request->volume, request->path, request->held ? request->token : 0,
-                     &pin);
+        rv = add_pin(retention, &request->volume, request->path, request->held ? request->token : 0, &pin);
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
         quorum_answer_code(update, request->token, rv,
                            rv == REPLICA_E_BUSY

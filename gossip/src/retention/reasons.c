@@ -3,6 +3,7 @@
 #include "replica/contents_wipe.h"
 #include "replica/layer.h"
 #include "replica/mutant.h"
+#include "volume/replication/bundle.h"
 #include "volume/replication/rescue.h"
 
 #include <assert.h>
@@ -133,6 +134,12 @@ static int find_pin(struct search *search, bool *ret_holds)
     return retention_pins_keep(search->retention, search->content, ret_holds);
 }
 
+static int find_bundle(struct search *search, bool *ret_holds)
+{
+    *ret_holds = bundle_find(search->retention->replication, NULL, search->content) != NULL;
+    return 0;
+}
+
 static int find_wanted(struct search *search, bool *ret_holds)
 {
     *ret_holds = gossip_swarm_is_wanted_whole(search->retention->swarm, search->content);
@@ -172,6 +179,7 @@ static const struct {
     {RETENTION_ALONE, find_in_volumes, OF_UNVERSIONED | RETENTION_BY_EVICTION},
     /* For copies, SEAT and UNVERSIONED decide. */
     {RETENTION_OPEN, find_open, OF_COPIES | RETENTION_BY_PURGE},
+    {RETENTION_BUNDLE, find_bundle, RETENTION_BY_BUCKET},
     /* This part of FETCH stays last, because eviction takes it for a short delay. */
     {RETENTION_WANTED, find_wanted, OF_UNVERSIONED | RETENTION_BY_RELEASE},
 };

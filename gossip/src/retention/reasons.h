@@ -25,7 +25,8 @@ enum retention_reason {
     RETENTION_PIN = 1 << 11,        /* A pinned path leads to it. */
     RETENTION_ALONE = 1 << 12,  /* So many voters are offline that this may be the only copy within reach. */
     RETENTION_OPEN = 1 << 13,   /* A node has the file open, and holds a lease on it here (leased.h). */
-    RETENTION_WANTED = 1 << 14, /* A fetch needs all of its chunks at once. */
+    RETENTION_BUNDLE = 1 << 14, /* It is a segment of metadata that other nodes may fetch (bundles.h). */
+    RETENTION_WANTED = 1 << 15, /* A fetch needs all of its chunks at once. */
 };
 
 enum retention_caller {

@@ -1,5 +1,6 @@
 #include "retention/retention.h"
 
+#include "retention/bundles.h"
 #include "retention/holdings.h"
 #include "retention/purge.h"
 #include "volume/replication/image.h"
@@ -70,6 +71,7 @@ void retention_begin_step(struct gossip_retention *retention, uint64_t now_ms)
 
 int retention_tick(struct gossip_retention *retention, struct gossip_time time, struct gossip_update *update)
 {
+    retention_bundles_continue(retention, update);
     int rv = retention_history_continue(retention, time.now_ms, update);
     if (rv == 0)
         rv = retention_opened_continue(retention, time.now_ms, update);

@@ -343,8 +343,13 @@ static void add_stores(struct gossip_swarm *swarm, struct swarm_fetch *fetch, co
 static void add_directory(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct replica_id stores[GOSSIP_SWARM_SOURCES_MAX];
-    size_t n = swarm->directory.holders(swarm->directory.context, &swarm->volumes[fetch->volume], stores,
-                                        GOSSIP_SWARM_SOURCES_MAX);
+    size_t n = swarm->directory.sources == NULL
+                   ? 0
+                   : swarm->directory.sources(swarm->directory.context, &fetch->content, stores,
+                                              GOSSIP_SWARM_SOURCES_MAX);
+    if (n == 0)
+        n = swarm->directory.holders(swarm->directory.context, &swarm->volumes[fetch->volume], stores,
+                                     GOSSIP_SWARM_SOURCES_MAX);
     if (swarm_serve_derives(swarm, &swarm->volumes[fetch->volume], &fetch->content))
         swarm_holder_add(swarm, fetch, &swarm->self, fetch->volume, SWARM_WHOLE);
     add_stores(swarm, fetch, stores, n);

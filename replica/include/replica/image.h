@@ -31,8 +31,12 @@ struct replica_image {
     uint64_t floor; /* removals up to this hlc may have been forgotten */
     uint64_t
         ids_from; /* it has the ids of all commits with this hlc or a higher one; 0: of those above the floor */
+    bool is_lean; /* The parts and the totals omit the trees of tags: replica/lean.h. */
 };
 void replica_image_give_description(const struct replica_volume *volume, struct replica_image *ret_image);
+/* The image is lean only if the volume has any trees. */
+void replica_image_give_lean_description(const struct replica_volume *volume,
+                                         struct replica_image *ret_image);
 void replica_image_code(struct replica_codec *c, struct replica_image *image);
 void replica_image_pack(struct replica_buffer *out, const struct replica_image *image);
 int replica_image_read(struct replica_pack_reader *reader,
@@ -43,6 +47,11 @@ int replica_image_read(struct replica_pack_reader *reader,
  * MALFORMED (a position that cannot be), CORRUPT, IO. */
 int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *position,
                             size_t n, struct replica_buffer *out, size_t *reads);
+int replica_image_give_lean_part(const struct replica_volume *volume, uint64_t apply_seq,
+                                 const uint8_t *position, size_t n, struct replica_buffer *out,
+                                 size_t *reads);
+/* Whether the volume can still give the parts of the image with that place and floor. */
+bool replica_image_give_is_possible(const struct replica_volume *volume, uint64_t apply_seq, uint64_t floor);
 
 /* Taking. Whether it brings anything, and nothing is in the way. */
 bool replica_image_can_begin(const struct replica_volume *volume, const struct replica_image *image);
@@ -51,6 +60,7 @@ struct replica_image_progress {
     struct replica_totals totals; /* of the image */
     struct replica_totals merged; /* of what is here with it */
     struct replica_map_run run;
+    bool has_removed_trees;
     /* Set after replica_image_begin if the image replaces the state (replica/rewind.h): the view for which
      * the contents of the replaced versions are kept. Zero: the image is merged */
     struct replica_id rescue;

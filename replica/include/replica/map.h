@@ -71,6 +71,11 @@ struct replica_totals {
     uint64_t history_bytes;
     uint8_t state_hash
         [REPLICA_HASH_SIZE]; /* sum mod 2^256 of the hashes of the live winners (target, entry, stamp) */
+    /* The share of the tags' trees (replica/lean.h). replica_totals_code leaves it out. */
+    struct replica_totals_trees {
+        uint64_t inodes;
+        uint8_t state_hash[REPLICA_HASH_SIZE];
+    } trees;
 };
 void replica_totals_code(struct replica_codec *c, struct replica_totals *totals);
 

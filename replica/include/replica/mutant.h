@@ -84,6 +84,10 @@
     X(CONFLICT_OF_ANY_TICKET, "a refusal counts only for the writer's latest ticket and epoch")              \
     X(REPEAT_FORGOTTEN_COMMIT, "a commit whose id may be forgotten is not reported as unpublished")          \
     X(LEASE_BROKEN_IN_SILENCE, "a voter tells the holder of a broken lease at once")                         \
+    X(LEAN_VOTER, "a lean replica gets the trees of tags before it votes")                                   \
+    X(STRIPPED_FOR_ANYONE, "a whole replica ignores stripped deltas")                                        \
+    X(BUNDLE_SURVIVES_PURGE, "a purge drops the bundles that were made before it")                           \
+    X(BUNDLE_OF_ANY_VOLUME, "a bundle is served only in the name of its volume")                             \
     X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")

@@ -59,6 +59,7 @@ struct replica_volume_state {
     /* The map was lost, and the log does not begin at the beginning: nothing is applied until an image has
      * come (replica/image.h) */
     bool map_lost;
+    bool is_lean; /* It omits the trees of tags: replica/lean.h. */
     bool rewound; /* it has given up a history at some time: replica/rewind.h */
 };
 const struct replica_volume_state *replica_volume_state(const struct replica_volume *volume);

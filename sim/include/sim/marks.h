@@ -25,6 +25,9 @@ struct world;
     X(MEMBERS_CHANGED, "the control log got other members")                                                  \
     X(LOG_CUT, "a log was cut")                                                                              \
     X(IMAGE_TAKEN, "a store took an image of what it lacked")                                                \
+    X(BUNDLE_TAKEN, "an image came through the swarm")                                                       \
+    X(LEAN, "a cache omitted the trees of tags")                                                             \
+    X(FILLED, "such a cache got the trees after all")                                                        \
     X(IMAGE_AMID_COMMITS, "a store took an image while commits went on")                                     \
     X(REMOVALS_FORGOTTEN, "a map forgot what had been removed")                                              \
     X(COMMIT_INDETERMINATE, "a commit was answered INDETERMINATE")                                           \

@@ -6,6 +6,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "sim/lean.h"
 #include "sim/purge.h"
 #include "world/inside.h"
 
@@ -227,6 +228,8 @@ static void begin_stage(struct fleet *fleet, struct sidecar *sidecar, enum stage
         break;
     case OPENING:
         sidecar->call = world_view_open_start(world, sidecar->node, &fleet->age->volumes[sidecar->volume]);
+        if (sidecar->moves_tag)
+            (void)world_lean_want_trees(world, sidecar->node, &fleet->age->volumes[sidecar->volume]);
         break;
     case READING:
         sidecar->call = follow_and_read(fleet, sidecar);

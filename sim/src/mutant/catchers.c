@@ -42,6 +42,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_REPEAT_FORGOTTEN_COMMIT] = "test_world_lease/a_forgotten_commit_is_not_published_again",
     [REPLICA_MUTANT_LEASE_BROKEN_IN_SILENCE] =
         "test_world_open/the_holder_of_a_broken_lease_is_told_before_it_renews",
+    [REPLICA_MUTANT_LEAN_VOTER] = "test_world_lean/a_lean_cache_gets_the_trees_before_it_votes",
+    [REPLICA_MUTANT_STRIPPED_FOR_ANYONE] = "test_world_lean/a_whole_cache_pulls_what_was_pushed_stripped",
+    [REPLICA_MUTANT_BUNDLE_SURVIVES_PURGE] =
+        "test_world_bundle/a_purge_erases_earlier_bundles_and_spares_later_ones",
+    [REPLICA_MUTANT_BUNDLE_OF_ANY_VOLUME] = "test_world_bundle/only_readers_of_its_volume_get_a_bundle",
     [REPLICA_MUTANT_IMAGE_WITHOUT_FORGOTTEN] = "test_world_lease/new_voters_know_what_was_forgotten",
     [REPLICA_MUTANT_GROUP_KEEP_ABORTED] = "test_world_group_faults/the_gatherer_is_lost_for_good",
     [REPLICA_MUTANT_GROUP_KEEP_PARTS] = "test_world_group_faults/a_member_is_lost_for_good",

@@ -2,6 +2,7 @@
  * shows what the last writer in the order of stamps made of it, so that nothing comes back that was deleted;
  * voters have all bytes, or their locations in a bucket. */
 #include "oracle/promises.h"
+#include "replica/lean.h"
 
 #include <assert.h>
 #include <string.h>
@@ -139,7 +140,8 @@ static int check_winner(void *context, const struct replica_op *op)
     const struct replica_stamp *stamp = winner_of(winners, op);
     struct replica_version version;
     int rv;
-    if (replica_stamp_compare(&winners->delta->stamp, stamp) != 0)
+    if (replica_stamp_compare(&winners->delta->stamp, stamp) != 0 ||
+        (replica_volume_state(winners->replica)->is_lean && replica_lean_omits(&name)))
         return 0;
     replica_version_init(&version);
     rv = replica_map_get(replica_volume_map(winners->replica), &name,
@@ -166,9 +168,20 @@ static void each_applied(struct winners *winners, const struct volume_watched *v
     }
 }
 
-static void check_winners(struct world *world, size_t node)
+static size_t prefer_whole(const struct world *world, size_t last, size_t volume)
+{
+    for (size_t node = last + 1; node-- > 0;) {
+        const struct replica_volume *replica = oracle_replica(world, node, volume);
+        if (rest_counts(world, node) && replica != NULL && !replica_volume_state(replica)->is_lean)
+            return node;
+    }
+    return last;
+}
+
+static void check_winners(struct world *world, size_t last)
 {
     for (size_t v = 0; v < world->oracle->volumes_n; v++) {
+        const size_t node = prefer_whole(world, last, v);
         struct winners winners = {
             .world = world,
             .node = node,

@@ -2,6 +2,7 @@
  * wherever it is found, and a commit id has one stamp and one list of ops under whatever dots. Only a dot
  * that its coordinator alone had may be lost with it, and minted again. */
 #include "oracle/promises.h"
+#include "replica/lean.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -174,6 +175,18 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
     condition_minted(world, node, seen);
 }
 
+/* Whether the delta is the known one without the trees of tags. */
+static bool is_stripped(const struct delta_seen *known, const struct delta_seen *seen)
+{
+    struct replica_buffer ops = {0};
+    const bool is = memcmp(&known->stamp, &seen->stamp, sizeof seen->stamp) == 0 && known->ops != NULL &&
+                    seen->ops != NULL && replica_lean_strip_ops(known->ops, known->ops_size, &ops) &&
+                    ops.size == seen->ops_size &&
+                    (ops.size == 0 || memcmp(ops.data, seen->ops, ops.size) == 0);
+    replica_buffer_close(&ops);
+    return is;
+}
+
 void ledger_stored(struct world *world, size_t node, size_t volume, const struct replica_dot *dot)
 {
     const struct replica_volume *replica = oracle_replica(world, node, volume);
@@ -192,7 +205,7 @@ void ledger_stored(struct world *world, size_t node, size_t volume, const struct
     seen->revealed = !replica_id_equal(&dot->actor.store, &world->nodes[node].disk.store);
     if (known == NULL) {
         add_delta(world, node, seen);
-    } else if (is_same(known, seen)) {
+    } else if (is_same(known, seen) || (replica_volume_state(replica)->is_lean && is_stripped(known, seen))) {
         known->revealed = known->revealed || seen->revealed;
         free_delta(seen);
     } else {

@@ -76,7 +76,8 @@ struct data_watched {
 
 /* What one node was last seen to have of a volume. */
 struct replica_seen {
-    uint32_t identity; /* of the node: another store has its own past */
+    uint64_t whole_seq; /* The states before this place may omit the trees of tags. */
+    uint32_t identity;  /* of the node: another store has its own past */
     uint64_t life;
     struct replica_vector stored, held, applied;
     struct replica_vector promised; /* told to others as held */

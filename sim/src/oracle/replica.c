@@ -2,6 +2,7 @@
  * only to what is stored and committed; applies only what has a place and its causes; and never loses what it
  * told others that it holds. */
 #include "oracle/bucket.h"
+#include "peer/peer.h"
 #include "volume/quorum/quorum.h"
 
 /* Visits the dots that are in after and neither in before nor brought by an image. */
@@ -207,13 +208,15 @@ static void begin_life(struct world *world, size_t node, size_t volume,
 }
 
 /* Before what is newly stored is noted. */
-static void mark_past(struct world *world, const struct replica_volume_state *state,
+static void mark_past(struct world *world, size_t node, const struct replica_volume_state *state,
                       struct replica_seen *seen)
 {
     if (state->base_seq != seen->base_seq && replica_vector_covers(&seen->stored, &state->base)) {
         oracle_mark(world, WORLD_MARK_LOG_CUT);
     } else if (state->base_seq != seen->base_seq) {
         oracle_mark(world, WORLD_MARK_IMAGE_TAKEN);
+        if (world->nodes[node].peer->replication.bundles.n > 0)
+            oracle_mark(world, WORLD_MARK_BUNDLE_TAKEN);
         if (world->oracle->committing_n > 0)
             oracle_mark(world, WORLD_MARK_IMAGE_AMID_COMMITS);
     }
@@ -221,6 +224,20 @@ static void mark_past(struct world *world, const struct replica_volume_state *st
         oracle_mark(world, WORLD_MARK_REMOVALS_FORGOTTEN);
     seen->base_seq = state->base_seq;
     seen->swept_floor = state->swept_floor;
+}
+
+static void follow_lean(struct world *world, size_t node, const struct replica_volume_state *state,
+                        struct replica_seen *seen)
+{
+    if (state->is_lean) {
+        seen->whole_seq = UINT64_MAX;
+        oracle_mark(world, WORLD_MARK_LEAN);
+    } else if (seen->whole_seq == UINT64_MAX) {
+        seen->whole_seq = state->base_seq;
+        oracle_mark(world, WORLD_MARK_FILLED);
+    }
+    if (state->is_lean && state->held.n > 0)
+        world_fail(world, "node %zu holds commits, but omits the trees of tags", node);
 }
 
 void oracle_replica_look(struct world *world, size_t node, size_t volume)
@@ -233,7 +250,8 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
     state = replica_volume_state(replica);
     if (seen->life != world->nodes[node].life)
         begin_life(world, node, volume, state, seen);
-    mark_past(world, state, seen);
+    mark_past(world, node, state, seen);
+    follow_lean(world, node, state, seen);
     if (!replica_vector_equal(&state->stored, &seen->stored)) {
         each_new(world, node, volume, &state->stored, &seen->stored, ledger_stored);
         seen->stored = state->stored;

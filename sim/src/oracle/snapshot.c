@@ -1,31 +1,36 @@
 /* What a snapshot shows. Equal vectors mean equal states, on whatever node; a commit is whole in the
  * snapshots whose vector has it, and absent in all others. */
 #include "oracle/promises.h"
+#include "replica/lean.h"
 
 #include <string.h>
 
 #define DELTAS_LOOKED_AT 8 /* the newest, in a snapshot that a view shows: older ones were looked at before */
 
-static void hash_vector(size_t volume, const struct replica_vector *vector, struct replica_hash *ret_hash)
+static void hash_vector(size_t volume, bool is_lean, const struct replica_vector *vector,
+                        struct replica_hash *ret_hash)
 {
     struct replica_buffer key;
     replica_buffer_init(&key);
     replica_pack_uint(&key, volume);
+    replica_pack_bool(&key, is_lean);
     replica_vector_pack(&key, vector);
     replica_merkle_hash_bytes(key.data, key.size, ret_hash);
     replica_buffer_close(&key);
 }
 
-static void check_state(struct world *world, size_t node, size_t volume)
+/* All replicas agree on the state without the trees of tags, and whole ones also on the state with them. */
+static void check_state(struct world *world, size_t node, size_t volume, bool is_lean)
 {
     static const struct replica_hash nothing;
     const struct replica_volume_state *state = replica_volume_state(oracle_replica(world, node, volume));
     struct replica_hash key, *seen;
-    hash_vector(volume, &state->applied, &key);
+    const struct replica_totals totals = is_lean ? replica_lean_totals(&state->totals) : state->totals;
+    hash_vector(volume, is_lean, &state->applied, &key);
     seen = hash_table_put(&world->oracle->states, &key);
     if (memcmp(seen, &nothing, sizeof nothing) == 0)
-        memcpy(seen, state->totals.state_hash, sizeof *seen);
-    else if (memcmp(seen, state->totals.state_hash, sizeof *seen) != 0)
+        memcpy(seen, totals.state_hash, sizeof *seen);
+    else if (memcmp(seen, totals.state_hash, sizeof *seen) != 0)
         world_fail(world, "node %zu: equal vectors, unequal states, at place %llu", node,
                    (unsigned long long)state->applied_seq);
 }
@@ -40,6 +45,7 @@ struct look {
     uint64_t apply_seq;
     uint64_t floor; /* a removal that came after what is not above this may have been forgotten */
     bool covered;   /* the snapshot's vector has it */
+    bool is_lean;
     size_t looked_at;
 };
 
@@ -50,6 +56,8 @@ static int look_at_op(void *context, const struct replica_op *op)
     const struct replica_stamp *stamp = &look->delta->stamp;
     struct replica_version version;
     int rv, order;
+    if (look->is_lean && replica_lean_omits(&name))
+        return 0;
     replica_version_init(&version);
     rv = replica_map_get(look->map, &name, look->apply_seq, &version);
     if (rv == REPLICA_E_CORRUPT) { /* a damaged disk: its node will come upon it, too */
@@ -92,9 +100,13 @@ void snapshot_applied(struct world *world, size_t node, size_t volume, const str
                         .node = node,
                         .map = replica_volume_map(replica),
                         .apply_seq = state->applied_seq,
-                        .floor = state->swept_floor};
-    check_state(world, node, volume);
-    oracle_tags_look(world, node, replica);
+                        .floor = state->swept_floor,
+                        .is_lean = state->is_lean};
+    check_state(world, node, volume, true);
+    if (!state->is_lean) {
+        check_state(world, node, volume, false);
+        oracle_tags_look(world, node, replica);
+    }
     for (size_t i = 0; i < state->applied.n; i++) {
         struct replica_dot dot = {.actor = state->applied.entries[i].actor};
         uint64_t seen = replica_vector_get(before, &dot.actor);
@@ -116,7 +128,8 @@ void snapshot_shown(struct world *world, size_t node, size_t volume, uint64_t ap
                         .node = node,
                         .map = replica_volume_map(replica),
                         .apply_seq = apply_seq,
-                        .floor = replica_volume_state(replica)->swept_floor};
+                        .floor = replica_volume_state(replica)->swept_floor,
+                        .is_lean = apply_seq < watched->nodes[node].whole_seq};
     size_t oldest = watched->deltas_n > DELTAS_LOOKED_AT ? watched->deltas_n - DELTAS_LOOKED_AT : 0;
     for (size_t i = watched->deltas_n; i > oldest && !world->failed; i--) {
         look.delta = watched->deltas[i - 1];

@@ -16,6 +16,7 @@
 #define VERSIONS_PERCENT   8    /* have a growing file of several chunks, which is slow to hash */
 #define GROUPS_PERCENT     35   /* of the plans have group commits */
 #define LOG_PERCENT        20   /* have a file that grows in small steps */
+#define IMAGES_PERCENT     25
 #define RACES_PERCENT      30
 #define PURGES_PERCENT     25
 #define CONDITIONS_PERCENT 40
@@ -34,6 +35,7 @@ enum stream {
     STREAM_KEPT,
     STREAM_CONDITIONS,
     STREAM_RACES,
+    STREAM_IMAGES = 327,
     STREAM_LOG = 335,
     STREAM_LOCKS = 340,
     STREAM_TAGS = 350
@@ -225,6 +227,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_RACES);
     if (chance(&drawing, RACES_PERCENT))
         draw_races(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_IMAGES);
+    if (chance(&drawing, IMAGES_PERCENT))
+        draw_images(&drawing);
     gossip_random_init(&drawing.random, seed, STREAM_LOG);
     if (chance(&drawing, LOG_PERCENT))
         draw_store_log(&drawing);

@@ -42,6 +42,7 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(PATIENCE, "patience", 500, 600000, 3000, "ms without progress after which a commit or a reload ends")  \
     X(SNAPSHOT, "snapshot", 0, 100000, 0, "entries of the control log before a snapshot; 0: as shipped")     \
     X(LOG, "log", 0, INT64_MAX, 0, "bytes of a volume's log before images take its place; 0: as shipped")    \
+    X(BUNDLE, "bundle", 0, 1 << 20, 0, "bytes of metadata from which the swarm carries it; 0: as shipped")   \
     X(FLOOR, "floor", 0, PLAN_MS_MAX, 0, "ms after which a stamp is too old to be minted; 0: as shipped")    \
     X(HISTORY, "history", 0, PLAN_MS_MAX, 0, "ms that superseded versions are kept; 0: as shipped")          \
     X(LEASE, "lease", 0, PLAN_MS_MAX, 0,                                                                     \

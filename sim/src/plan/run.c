@@ -157,6 +157,8 @@ void plan_run_configure(void *context, size_t node, struct gossip_peer_options *
         options->self.group = "all";
     if (settings[SETTING_LOG] != 0)
         options->replication.log_bytes = (uint64_t)settings[SETTING_LOG];
+    if (settings[SETTING_BUNDLE] != 0)
+        options->replication.bundle_bytes = (uint32_t)settings[SETTING_BUNDLE];
     if (settings[SETTING_LEASE] != 0)
         options->quorum.lease_ms = (uint32_t)settings[SETTING_LEASE];
     if (settings[SETTING_FLOOR] != 0)

@@ -5,6 +5,7 @@
 #include "replica/purge_plan.h"
 #include "replica/scan.h"
 #include "sim/bucket.h"
+#include "sim/lean.h"
 #include "world/inside.h"
 
 #include <assert.h>
@@ -36,7 +37,7 @@ struct world_call *world_purge_start(struct world *world, size_t node, const str
     struct replica_id id = {{0}};
     replica_u64_encode(world->calls_n, id.bytes);
     world_trace(world, "node %zu purges %s", node, path);
-    if (found != NULL &&
+    if (found != NULL && !world_lean_want_trees(world, node, &replica_view_info(found)->options.volume) &&
         replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, true, &plan) == 0 &&
         replica_purge_plan_build(plan, found, &id, ignore_sharer, NULL, &ops) == 0 &&
         replica_op_list_finish(&ops) == 0 && replica_purge_plan_add_conditions(found, &ops, &conditions) == 0)
@@ -129,13 +130,36 @@ static bool is_in_records(struct replica_kv *kv, const void *bytes)
     return is_found;
 }
 
+/* Op lists and bundles have the data of small files. */
+static bool is_in_contents(struct node *node, const void *bytes)
+{
+    struct replica_delta list = {.ops = NULL};
+    struct replica_buffer buffer = {0};
+    struct replica_content_id after = {0};
+    enum replica_contents_state state;
+    bool is_found = false;
+    while (!is_found && node->disk.contents != NULL &&
+           replica_contents_next(node->disk.contents, after.length > 0 ? &after : NULL, &list.ops_content,
+                                 &state) == 0) {
+        const uint8_t *data;
+        size_t n;
+        after = list.ops_content;
+        is_found = storage_peek_ops(node, &list, &buffer, &data, &n) == 0 &&
+                   memmem(data, n, bytes, WORLD_SECRET_BYTES) != NULL;
+    }
+    replica_buffer_close(&buffer);
+    return is_found;
+}
+
 bool world_purge_finds(const struct world *world, size_t node, const void *bytes, size_t n)
 {
     const struct disk *disk = &node_at(world, node)->disk;
     struct replica_content_id content;
     assert(n >= WORLD_SECRET_BYTES);
     replica_merkle_content(bytes, n, &content);
-    return has_content(disk, &content) || is_in_records(disk->log, bytes) || is_in_records(disk->map, bytes);
+    return has_content(disk, &content) || is_in_records(disk->log, bytes) ||
+           is_in_records(disk->map, bytes) ||
+           (n <= REPLICA_INLINE_MAX && is_in_contents(node_at(world, node), bytes));
 }
 
 bool world_purge_finds_in_bucket(struct world_bucket *bucket, const char *address, const void *bytes)

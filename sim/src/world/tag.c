@@ -4,6 +4,7 @@
 #include "oracle/promises.h"
 #include "replica/error.h"
 #include "replica/tag_edit.h"
+#include "sim/lean.h"
 #include "sim/tag.h"
 
 #define ENTRIES_AT_ONCE 1000
@@ -25,12 +26,15 @@ static int begin_edit(struct world *world, size_t node, uint64_t number,
     const struct gossip_volume *entry =
         gossip_control_volume(gossip_peer_control(world_peer(world, node)), &view->volume);
     const struct replica_volume *replica = world_volume(world, node, &view->volume);
+    const size_t watched = oracle_index(world, &view->volume);
     char digest[2 * REPLICA_ID_SIZE + 1];
     if (entry == NULL || replica == NULL || (entry->features & GOSSIP_FEATURE_SHARED_TAGS) == 0 ||
         number % WORLD_TAG_OLDER == 0)
         return replica_tag_edit_new(&options, ret_edit);
     /* A node opens a new view for each edit, so its snapshot is always whole. */
-    if (replica_volume_state(replica)->map_lost || view->snapshot < replica_volume_state(replica)->swept_seq)
+    if (replica_volume_state(replica)->map_lost ||
+        view->snapshot < replica_volume_state(replica)->swept_seq ||
+        (watched != SIZE_MAX && view->snapshot < world->oracle->volumes[watched].nodes[node].whole_seq))
         return REPLICA_E_STALE;
     options.is_shared = true;
     options.contents = node_at(world, node)->disk.contents;
@@ -66,8 +70,8 @@ struct world_call *world_tag_start(struct world *world, size_t node, const struc
     struct replica_tag_edit *edit;
     int rv = REPLICA_E_AGAIN;
     replica_u64_encode(tree, options.tree.bytes);
-    if (view == NULL || replica_view_info(view)->dirty > 0 ||
-        replica_view_info(view)->commit != REPLICA_COMMIT_NONE ||
+    if (view == NULL || world_lean_want_trees(world, node, &replica_view_info(view)->options.volume) ||
+        replica_view_info(view)->dirty > 0 || replica_view_info(view)->commit != REPLICA_COMMIT_NONE ||
         begin_edit(world, node, tree, options, &edit) != 0)
         return NULL;
     while (rv == REPLICA_E_AGAIN)

@@ -34,7 +34,7 @@ static enum gossip_takeover_action choose_action(const struct takeover *takeover
     /* A voter that has not applied the history of earlier voters would have to cut below what is already final. */
     return volume != NULL &&
                    gossip_configuration_counts(&entry->configuration, &takeover->quorum->self.store) &&
-                   !replica_volume_state(volume)->map_lost &&
+                   !replica_volume_state(volume)->map_lost && !replica_volume_state(volume)->is_lean &&
                    replica_vector_covers(&replica_volume_state(volume)->applied, &entry->configuration.cut)
                ? GOSSIP_TAKEOVER_TAKEN
                : GOSSIP_TAKEOVER_ELSEWHERE;

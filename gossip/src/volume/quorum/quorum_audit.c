@@ -8,6 +8,7 @@
 
 #include "gossip/rpc.h"
 #include "volume/quorum/quorum_wire.h"
+#include "volume/replication/lean.h"
 
 #include <string.h>
 
@@ -95,7 +96,8 @@ static void continue_audit(struct gossip_quorum *quorum, struct attached_volume 
         begin_following(attached, update);
         return;
     }
-    if (!audit_is_disputed(attached, configuration) && is_cleared(audit, configuration, now_ms)) {
+    if (!audit_is_disputed(attached, configuration) && is_cleared(audit, configuration, now_ms) &&
+        !(audit->seated && lean_is_filling(attached))) {
         end_audit(audit, now_ms, update);
         return;
     }

@@ -623,8 +623,8 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
     rv = answer_at_once(quorum, event, attached, volume, &delta, asked.epoch, asked.phase, update, &verdict);
     if (rv == REPLICA_E_NOTFOUND && misses_purge(&asked, attached)) {
         verdict = (struct verdict){.verdict = QUORUM_VERDICT_PENDING};
-        deltas_push_records(attached, &delta.node, &(struct replica_buffer){.size = 0}, 0,
-                            update); /* It then pulls. */
+        deltas_push_records(quorum->replication, attached, &delta.node, &(struct replica_buffer){.size = 0},
+                            0, update); /* It then pulls. */
         rv = 0;
     }
     if (rv == 0)

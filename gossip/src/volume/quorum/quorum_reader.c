@@ -18,6 +18,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_wire.h"
+#include "volume/replication/lean.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -163,6 +164,13 @@ static void watch_applying(const struct gossip_quorum *quorum, struct reload *re
     gossip_update_wake(update, time.now_ms + REPORT_MS);
 }
 
+static bool reads_tag_in_map(const struct gossip_quorum *quorum, const struct reload *reload)
+{
+    const struct replica_view *view = reload->open ? NULL : replica_view_find(quorum->views, &reload->view);
+    return (view != NULL ? &replica_view_info(view)->options : &reload->options)->version.kind ==
+           REPLICA_VIEW_TAG;
+}
+
 /* Ends the reload if what it must show is applied here. */
 static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
                       struct gossip_update *update)
@@ -173,8 +181,13 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
         return 0;
     state = replica_volume_state(attached->volume);
     watch_applying(quorum, reload, time, update);
+    const bool reads_tag = reads_tag_in_map(quorum, reload);
+    attached->wants_trees |= reads_tag;
     if ((!replica_vector_covers(&state->applied, &reload->join) && !REPLICA_MUTANT(RELOAD_BEFORE_APPLIED)) ||
         awaits_audit(quorum, reload) || has_said_enough(update))
+        return 0;
+    if ((reads_tag || (attached->wants_trees && reload->mode != GOSSIP_RELOAD_LOCAL)) &&
+        lean_want_trees(attached, update))
         return 0;
     attached->has_reloaded |= reload->mode != GOSSIP_RELOAD_LOCAL;
     return reload->open ? quorum_reader_end_open(quorum, reload, attached, update)

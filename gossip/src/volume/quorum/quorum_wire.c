@@ -177,6 +177,8 @@ void quorum_wire_held(struct replica_codec *c, struct quorum_held *held)
         held->has_fingerprint = held->round != 0 && replica_codec_has_more(c, true);
     if (held->has_fingerprint)
         replication_wire_fingerprint(c, &held->fingerprint);
+    if (held->has_fingerprint && record_has_field_of(c, REPLICA_PACK_INT, held->fingerprint.trees != 0))
+        replica_codec_uint(c, &held->fingerprint.trees, UINT64_MAX);
 }
 
 void quorum_wire_refused(struct replica_codec *c, struct quorum_refused *refused)

@@ -15,6 +15,7 @@
 #include "replica/error.h"
 #include "replica/scan.h"
 #include "volume/replication/activity.h"
+#include "volume/replication/bundle.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -38,6 +39,7 @@ static void destroy(struct attached_volume *attached, void (*close_voting)(struc
     if (close_voting != NULL)
         close_voting(attached->voting);
     image_free(attached->image);
+    bundle_release(&attached->bundle);
     replica_volume_destroy(&attached->volume);
     free(attached->marks);
     free(attached->peers);

@@ -107,6 +107,13 @@ struct attached_volume {
     /* Counts the progress that applied_seq does not show: pieces of an op list, parts of an image and of a large delta. */
     uint64_t partial_steps;
     struct attached_image *image; /* being taken; NULL: none */
+    /* image_bundle.c */
+    struct bundle *bundle;      /* the image that is being fetched or merged; the table of bundles owns it */
+    unsigned bundle_failures;   /* since the replica was last up to date */
+    struct replica_id newcomer; /* the empty replica that was last served from the log */
+    uint64_t crowd_until_ms;    /* Until then, other empty replicas get a bundle. */
+    /* lean.h */
+    bool wants_trees, is_filling;
     struct attached_floor floor;
     struct attached_trim trim;
     struct attached_audit audit;

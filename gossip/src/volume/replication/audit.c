@@ -1,6 +1,8 @@
 /* Collects the evidence that a cache's history differs from the voters'. audit.h draws the states. */
 #include "volume/replication/audit.h"
 
+#include "replica/mutant.h"
+#include "volume/replication/lean.h"
 #include "volume/replication/replication.h"
 
 #include <string.h>
@@ -36,7 +38,9 @@ struct audit_fingerprint audit_fingerprint_of(const struct replica_vector *appli
         hash = gossip_mix(hash ^ actor->epoch);
         hash = gossip_mix(hash ^ applied->entries[i].seq);
     }
-    return (struct audit_fingerprint){.vector = hash, .state = replica_u64_decode(totals->state_hash)};
+    const struct replica_totals lean = replica_lean_totals(totals);
+    const uint64_t state = replica_u64_decode(totals->state_hash);
+    return (struct audit_fingerprint){hash, state, state ^ replica_u64_decode(lean.state_hash)};
 }
 
 struct audit_fingerprint audit_own_fingerprint(const struct attached_volume *attached)
@@ -47,19 +51,26 @@ struct audit_fingerprint audit_own_fingerprint(const struct attached_volume *att
 }
 
 /* This replica's state at that vector. False: it is not at that vector, and has not been lately. */
-static bool find_state(const struct attached_volume *attached, uint64_t vector, uint64_t *ret_state)
+static bool find_state(const struct attached_volume *attached, uint64_t vector,
+                       struct audit_fingerprint *ret_own)
 {
     struct audit_fingerprint own = audit_own_fingerprint(attached);
     for (size_t i = 0; i < AUDIT_RECENT && own.vector != vector; i++)
         own = attached->audit.recent[i];
-    *ret_state = own.state;
+    *ret_own = own;
     return vector != 0 && own.vector == vector;
+}
+
+/* Either of them may be of a lean replica. */
+static bool is_same_state(const struct audit_fingerprint *a, const struct audit_fingerprint *b)
+{
+    return a->state == b->state || a->state == (b->state ^ b->trees) || b->state == (a->state ^ a->trees);
 }
 
 bool audit_contradicts(const struct attached_volume *attached, const struct audit_fingerprint *theirs)
 {
-    uint64_t state;
-    return find_state(attached, theirs->vector, &state) && state != theirs->state;
+    struct audit_fingerprint own;
+    return find_state(attached, theirs->vector, &own) && !is_same_state(&own, theirs);
 }
 
 static void raise_doubt(struct attached_audit *audit, struct gossip_update *update)
@@ -80,10 +91,10 @@ static void note_contradiction(struct attached_audit *audit, size_t seat, struct
 static void compare_ahead(struct attached_volume *attached, size_t seat, struct gossip_update *update)
 {
     struct attached_audit *audit = &attached->audit;
-    uint64_t state;
-    if (!find_state(attached, audit->ahead[seat].vector, &state))
+    struct audit_fingerprint own;
+    if (!find_state(attached, audit->ahead[seat].vector, &own))
         return;
-    if (state == audit->ahead[seat].state) {
+    if (is_same_state(&own, &audit->ahead[seat])) {
         audit->dissent.contradicts &= ~((gossip_seat_set)1 << seat);
         audit->agreed = true;
         update->again = update->again || audit->phase == AUDIT_ASKING;
@@ -125,6 +136,8 @@ void audit_hear_fingerprint(const struct gossip_replication *replication, struct
     const int seat = audited_seat(replication, attached, from);
     if (seat < 0)
         return;
+    if (replica_volume_state(attached->volume)->is_lean && !lean_is_supported_by(replication, from))
+        return; /* That seat does not state the share of the trees. */
     if (theirs != NULL) {
         audit->ahead[seat] = *theirs;
         compare_ahead(attached, (size_t)seat, update);
@@ -202,6 +215,7 @@ void audit_follow_change(struct attached_volume *attached, const struct gossip_c
      * majority of them were silent, nobody would answer their audits. */
     const bool new_seat = audit->loaded ? !audit->seated && state->ordered_seq > 0 : foreign;
     audit->unchecked = seated && !alone && (audit->unchecked || (new_seat && !has_voted));
+    audit->unchecked |= seated && state->is_lean && !REPLICA_MUTANT(LEAN_VOTER);
     audit->seated = seated;
     audit->loaded = true;
     audit->foreign = audit_applies(attached) && foreign;
@@ -220,6 +234,7 @@ void audit_rewound(struct gossip_replication *replication, struct attached_volum
 {
     const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
     attached->audit = (struct attached_audit){.loaded = true, .seated = attached->audit.seated};
+    attached->audit.unchecked = attached->audit.seated && lean_is_filling(attached);
     attached->peers_n = 0;
     memset(&attached->floor, 0, sizeof attached->floor);
     replica_vector_clear(&attached->target);

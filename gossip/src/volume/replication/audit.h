@@ -27,6 +27,7 @@ struct gossip_replication;
 struct audit_fingerprint {
     uint64_t vector; /* a hash of the applied vector; 0: there is no fingerprint */
     uint64_t state;  /* the first bytes of the state hash */
+    uint64_t trees;  /* `state` xor the state of a lean replica; 0 without tags, and from earlier releases */
 };
 
 enum audit_phase { AUDIT_IDLE, AUDIT_ASKING, AUDIT_FOLLOWING };

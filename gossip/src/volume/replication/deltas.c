@@ -4,7 +4,9 @@
 #include "gossip/access.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/replication/image.h"
+#include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
 
 #include <assert.h>
@@ -86,15 +88,40 @@ static void send_deltas(const struct attached_volume *attached, const struct rep
                         struct gossip_update *update)
 {
     const struct deltas deltas = {attached->id, replica_volume_state(attached->volume)->committed, more,
-                                  record_items_of(records, count)};
+                                  record_items_of(records, count), false};
     assert(count <= DELTAS_MAX); /* the receiver takes a longer list for malformed */
     REPLICATION_SEND(update, to, type, &attached->id, replication_wire_deltas, &deltas, durable);
 }
 
-void deltas_push_records(const struct attached_volume *attached, const struct replica_id *to,
-                         const struct replica_buffer *records, size_t count, struct gossip_update *update)
+static void send_stripped(struct gossip_replication *replication, const struct attached_volume *attached,
+                          const struct replica_id *to, uint8_t type, const struct replica_buffer *records,
+                          size_t count, bool more, bool durable, struct gossip_update *update)
 {
-    send_deltas(attached, to, MESSAGE_PUSH, records, count, false, false, update);
+    struct lean_records lean = {0};
+    lean_strip_records(replication, attached, records, count, update, &lean);
+    const struct deltas deltas = {attached->id, replica_volume_state(attached->volume)->committed,
+                                  more || lean.n < count, record_items_of(&lean.bytes, lean.n),
+                                  lean.is_stripped};
+    REPLICATION_SEND(update, to, type, &attached->id, replication_wire_deltas, &deltas, durable);
+    replica_buffer_close(&lean.bytes);
+}
+
+/* A voter does not know which readers are lean. A whole one ignores stripped records, and pulls the originals. */
+static void push_to_reader(struct gossip_replication *replication, const struct attached_volume *attached,
+                           const struct replica_id *to, const struct replica_buffer *records, size_t count,
+                           bool durable, struct gossip_update *update)
+{
+    if (lean_is_supported_by(replication, to))
+        send_stripped(replication, attached, to, MESSAGE_PUSH, records, count, false, durable, update);
+    else
+        send_deltas(attached, to, MESSAGE_PUSH, records, count, false, durable, update);
+}
+
+void deltas_push_records(struct gossip_replication *replication, const struct attached_volume *attached,
+                         const struct replica_id *to, const struct replica_buffer *records, size_t count,
+                         struct gossip_update *update)
+{
+    push_to_reader(replication, attached, to, records, count, false, update);
 }
 
 static int give_deltas(struct gossip_replication *replication, const struct attached_volume *attached,
@@ -117,7 +144,11 @@ static int give_deltas(struct gossip_replication *replication, const struct atta
             rv = pack_deltas(attached, actor, from + 1, last, &records, &count, update);
     }
     if (rv == 0 || rv == REPLICA_E_AGAIN) {
-        send_deltas(attached, to, MESSAGE_DELTAS, &records, count, rv == REPLICA_E_AGAIN, true, update);
+        if (pull->is_lean)
+            send_stripped(replication, attached, to, MESSAGE_DELTAS, &records, count, rv == REPLICA_E_AGAIN,
+                          true, update);
+        else
+            send_deltas(attached, to, MESSAGE_DELTAS, &records, count, rv == REPLICA_E_AGAIN, true, update);
         rv = 0;
     }
     replica_buffer_close(&records);
@@ -141,11 +172,14 @@ int deltas_serve(struct gossip_replication *replication, const struct gossip_rep
     attached_volume_note_reader(attached, &from->store, readable);
     if (!readable)
         return rv;
-    if (attached->audit.unchecked ||
+    if (attached->audit.unchecked || replica_volume_state(attached->volume)->is_lean ||
         !replication_take_vectors(replication, &pull.volume, &from->store, &pull.have, NULL, update))
         return 0;
-    if (should_offer_image(replication, attached, &pull)) {
-        image_offer(attached, &from->store, update);
+    const bool is_bundled = image_bundle_is_worthwhile(replication, attached, &pull);
+    if (should_offer_image(replication, attached, &pull) ||
+        (is_bundled &&
+         image_bundle_joins_crowd(replication, attached, &pull, &from->store, event->time.now_ms))) {
+        image_offer(attached, &from->store, pull.is_lean, is_bundled, update);
         return 0;
     }
     pull.uncommitted = pull.uncommitted && gossip_control_from_seat(replication->control, &pull.volume, from);
@@ -190,7 +224,7 @@ static void push_committed(struct gossip_replication *replication, const struct 
     for (uint32_t i = 0; i < replication->options.fanout && !is_bulk; i++)
         if (replication_pick_told(replication, attached, &to) && gossip_seats_index(&seats, &to) < 0 &&
             !replica_id_equal(&to, &writer) && replication_may_push(replication, &attached->id, &to))
-            send_deltas(attached, &to, MESSAGE_PUSH, records, count, false, true, update);
+            push_to_reader(replication, attached, &to, records, count, true, update);
 }
 
 int deltas_push(struct gossip_replication *replication, struct attached_volume *attached,
@@ -316,7 +350,7 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
     const struct replica_id *from = &event->message.from->store, *hint = from;
     struct replica_vector before;
     struct attached_volume *attached;
-    struct deltas deltas;
+    struct deltas deltas = {0};
     bool rose;
     int rv;
     if (VOLUME_DECODE(&event->message, &deltas.volume, replication_wire_deltas, &deltas) != 0 ||
@@ -334,6 +368,12 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
         return 0;
     if (audit_blocks_deltas(attached))
         return image_receive_nothing(replication, attached, event, &deltas.committed, update);
+    if (lean_is_filling(attached) || attached->bundle != NULL)
+        return 0;
+    if (deltas.is_stripped && lean_is_possible(replication, attached))
+        replica_lean_begin(attached->volume, &update->log);
+    else if (deltas.is_stripped && !REPLICA_MUTANT(STRIPPED_FOR_ANYONE))
+        deltas.records.n = 0;
     before = replica_volume_state(attached->volume)->stored;
     rv = store_deltas(replication, attached, deltas.records, update);
     if (rv == 0)

@@ -10,7 +10,7 @@
 #include <assert.h>
 
 static void pack_digest_volume(const struct attached_volume *attached, struct replica_buffer *volumes,
-                               struct replica_buffer *fingerprints)
+                               struct replica_buffer *fingerprints, struct replica_buffer *trees)
 {
     struct digest_volume own = {.volume = attached->id,
                                 .committed = replica_volume_state(attached->volume)->committed,
@@ -18,13 +18,14 @@ static void pack_digest_volume(const struct attached_volume *attached, struct re
     replica_volume_stored(attached->volume, &own.stored);
     REPLICA_ENCODE(volumes, replication_wire_digest_volume, &own);
     REPLICA_ENCODE(fingerprints, replication_wire_fingerprint, &own.fingerprint);
+    replica_pack_uint(trees, own.fingerprint.trees);
 }
 
 /* Of up to `max` volumes, from the first one on. */
 static void send_digest(struct gossip_replication *replication, const struct replica_id *to, size_t first,
                         size_t max, bool answer, struct gossip_update *update)
 {
-    struct replica_buffer payload = {0}, volumes = {0}, promise = {0}, fingerprints = {0};
+    struct replica_buffer payload = {0}, volumes = {0}, promise = {0}, fingerprints = {0}, trees = {0};
     struct digest digest = {.is_answer = answer};
     size_t n = 0;
     assert(first < replication->table->n);
@@ -32,7 +33,7 @@ static void send_digest(struct gossip_replication *replication, const struct rep
         const struct attached_volume *attached =
             replication->table->items[(first + i) % replication->table->n];
         if (replication_is_told(replication, attached, to) && !attached->audit.unchecked) {
-            pack_digest_volume(attached, &volumes, &fingerprints);
+            pack_digest_volume(attached, &volumes, &fingerprints, &trees);
             n++;
         }
     }
@@ -40,10 +41,13 @@ static void send_digest(struct gossip_replication *replication, const struct rep
     digest.volumes = record_items_of(&volumes, n * DIGEST_VOLUME_ITEMS);
     digest.promise = record_items_of(&promise, promise.size > 0 ? DIGEST_PROMISE_ITEMS : 0);
     digest.fingerprints = record_items_of(&fingerprints, n * DIGEST_FINGERPRINT_ITEMS);
+    if (n > 0 && !replica_is_zero(trees.data, trees.size))
+        digest.trees = record_items_of(&trees, n);
     REPLICA_ENCODE(&payload, replication_wire_digest, &digest);
     if (n > 0)
         gossip_update_send(update, to, GOSSIP_MODULE_REPLICATION, MESSAGE_DIGEST, &payload, true);
     replica_buffer_close(&fingerprints);
+    replica_buffer_close(&trees);
     replica_buffer_close(&promise);
     replica_buffer_close(&volumes);
     replica_buffer_close(&payload);
@@ -156,6 +160,9 @@ int digest_receive(struct gossip_replication *replication, const struct gossip_r
         theirs.has_fingerprint =
             digest.fingerprints.n == n * DIGEST_FINGERPRINT_ITEMS &&
             REPLICA_READ(&digest.fingerprints.reader, replication_wire_fingerprint, &theirs.fingerprint) == 0;
+        if (digest.trees.n != n ||
+            replica_pack_read_uint(&digest.trees.reader, UINT64_MAX, &theirs.fingerprint.trees) != 0)
+            theirs.fingerprint.trees = 0;
         bool behind = false;
         rv = take_digest_volume(replication, event, &theirs, &behind, update);
         if (behind && replica_id_is_zero(&lagging))

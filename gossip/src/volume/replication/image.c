@@ -5,7 +5,8 @@
  *      └───────────┴──────────────────────┴─give up─▶ CLEARING ──▶ DROPPING ──▶ the pull begins anew
  *
  *   FORGETTING comes first if the image replaces the state (audit.h): the known commit ids leave the log
- *   TAKING     one part was asked for, and is asked for again until its giver is given up
+ *   TAKING     one part was asked for, and is asked for again until its giver is given up. The parts of a
+ *              bundle or a spare are on this node already
  *   MERGING    it has come, and goes into the map, a piece in each step
  *   RESCUING   follows the last part of such an image: the state that the rescue is to show is searched for
  *   SYNCING    all parts are in the map; they count once that is durable
@@ -18,9 +19,10 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "replica/purge.h"
 #include "replica/rewind.h"
 #include "replica/spare.h"
+#include "volume/replication/bundle.h"
+#include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
 #include "volume/replication/rescue.h"
 #include "volume/replication/trim.h"
@@ -84,18 +86,15 @@ bool image_should_offer(const struct attached_volume *attached, const struct rep
     return !voter && deltas >= IMAGE_DELTAS_MIN && (have->n == 0 || deltas >= state->totals.inodes);
 }
 
-void image_offer(const struct attached_volume *attached, const struct replica_id *to,
-                 struct gossip_update *update)
+void image_offer(const struct attached_volume *attached, const struct replica_id *to, bool is_lean,
+                 bool is_bundled, struct gossip_update *update)
 {
-    struct replica_image *image = malloc(sizeof *image);
+    struct image_offer offer = {.is_bundled = is_bundled};
     assert(replica_volume_state(attached->volume)->applied_seq > 0); /* there is no image of nothing */
-    if (image == NULL) {
-        update->failed = true;
-        return;
-    }
-    replica_image_give_description(attached->volume, image);
-    REPLICATION_SEND(update, to, MESSAGE_IMAGE_OFFER, &attached->id, replica_image_code, image, true);
-    free(image);
+    (is_lean ? replica_image_give_lean_description : replica_image_give_description)(attached->volume,
+                                                                                     &offer.image);
+    REPLICATION_SEND(update, to, MESSAGE_IMAGE_OFFER, &attached->id, replication_wire_image_offer, &offer,
+                     true);
 }
 
 /* Taking */
@@ -105,7 +104,7 @@ static void ask_for_part(struct gossip_replication *replication, struct attached
 {
     struct attached_image *image = attached->image;
     const struct image_place place = {image->image.apply_seq, image->image.floor, image->position,
-                                      image->position_n};
+                                      image->position_n, image->image.is_lean};
     assert(image->phase == IMAGE_TAKING);
     /* No part may come before the mark in the log is durable. */
     REPLICATION_SEND(update, &image->source, MESSAGE_IMAGE_PULL, &attached->id, replication_wire_image_pull,
@@ -127,6 +126,7 @@ static void end_image(struct attached_volume *attached, struct gossip_update *up
     assert(attached->image != NULL);
     image_free(attached->image);
     attached->image = NULL;
+    image_bundle_end(attached, true, update);
     attached->applying = true;
     memset(&attached->source, 0, sizeof attached->source);
     update->again = true; /* the pull begins anew */
@@ -137,6 +137,7 @@ static void end_image(struct attached_volume *attached, struct gossip_update *up
 static void give_up(struct attached_volume *attached, struct gossip_update *update)
 {
     assert(attached->image != NULL);
+    image_bundle_end(attached, false, update);
     attached->image->phase = IMAGE_CLEARING;
     attached->image->sync_asked = false;
     update->again = true;
@@ -156,10 +157,11 @@ static bool is_ready(const struct attached_volume *attached)
 }
 
 /* Whether the image that this seat offers is to be taken now. */
-static bool is_wanted(const struct attached_volume *attached, const struct replica_id *from,
-                      const struct replica_image *offered)
+static bool is_wanted(const struct gossip_replication *replication, const struct attached_volume *attached,
+                      const struct replica_id *from, const struct replica_image *offered)
 {
-    if (!replica_id_equal(&attached->source, from) || image_is_coming(attached) || !is_ready(attached))
+    if (!replica_id_equal(&attached->source, from) || image_is_coming(attached) || !is_ready(attached) ||
+        (offered->is_lean && !lean_is_possible(replication, attached)))
         return false;
     return attached->audit.phase == AUDIT_FOLLOWING
                ? replica_rewind_can_begin(attached->volume)
@@ -188,11 +190,11 @@ static int begin_image(struct gossip_replication *replication, struct attached_v
     image->progress.rescue = rescue;
     image->rescue_seq = replica_volume_state(attached->volume)->applied_seq;
     image->mark_batch = event->batch;
-    image->source = event->message.from->store;
+    image->source = attached->source;
     image->image = *offered;
     image->phase = following ? IMAGE_FORGETTING : IMAGE_TAKING;
     attached->image = image;
-    if (following)
+    if (following || attached->bundle != NULL)
         update->again = update->sync = true;
     else
         ask_for_part(replication, attached, event->time, update);
@@ -205,17 +207,20 @@ int image_receive_offer(struct gossip_replication *replication, struct attached_
 {
     const struct replica_id *from = &event->message.from->store;
     struct audit_fingerprint fingerprint;
-    struct replica_image offered;
-    if (replica_image_read(reader, &offered) != 0)
+    struct image_offer offer = {0};
+    if (REPLICA_READ(reader, replication_wire_image_offer, &offer) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_control_from_seat(replication->control, &attached->id, event->message.from))
         return REPLICA_E_DENIED; /* a state names no signers: only a voter's word stands for it */
-    fingerprint = audit_fingerprint_of(&offered.applied, &offered.totals);
+    fingerprint = audit_fingerprint_of(&offer.image.applied, &offer.image.totals);
     if (audit_take_probe(replication, attached, from, &fingerprint, update) ||
-        !replication_take_vectors(replication, &attached->id, from, &offered.applied, NULL, update) ||
-        !is_wanted(attached, from, &offered))
+        !replication_take_vectors(replication, &attached->id, from, &offer.image.applied, NULL, update) ||
+        attached->bundle != NULL || !is_wanted(replication, attached, from, &offer.image))
         return 0;
-    return begin_image(replication, attached, event, &offered, update);
+    if (offer.is_bundled &&
+        image_bundle_fetch(replication, attached, from, lean_is_possible(replication, attached)))
+        return 0;
+    return begin_image(replication, attached, event, &offer.image, update);
 }
 
 int image_receive_nothing(struct gossip_replication *replication, struct attached_volume *attached,
@@ -224,8 +229,8 @@ int image_receive_nothing(struct gossip_replication *replication, struct attache
 {
     static const struct replica_image empty = {.apply_seq = 0};
     if (attached->audit.phase != AUDIT_FOLLOWING || committed->n > 0 ||
-        replication_configuration(replication, attached)->cut.n > 0 ||
-        !is_wanted(attached, &event->message.from->store, &empty))
+        replication_configuration(replication, attached)->cut.n > 0 || attached->bundle != NULL ||
+        !is_wanted(replication, attached, &event->message.from->store, &empty))
         return 0;
     return begin_image(replication, attached, event, &empty, update);
 }
@@ -313,7 +318,7 @@ static int merge_some(struct gossip_replication *replication, struct attached_vo
     image->phase = next_n > 0 ? IMAGE_TAKING : replaces(image) ? IMAGE_RESCUING : IMAGE_SYNCING;
     if (next_n == 0 && image->spare_part > 0)
         replica_spare_end(attached->volume, &image->image, &update->map);
-    if (next_n > 0 && image->spare_part == 0)
+    if (next_n > 0 && image->spare_part == 0 && attached->bundle == NULL)
         ask_for_part(replication, attached, time, update);
     else
         update->again = true;
@@ -350,7 +355,27 @@ static int begin_spare(struct attached_volume *attached, uint64_t batch, struct 
     return 0;
 }
 
-static int read_spare(struct attached_volume *attached, uint64_t now_ms, struct gossip_update *update)
+/* The map stays usable until the whole bundle is here. */
+static int await_bundle(struct gossip_replication *replication, struct attached_volume *attached,
+                        const struct gossip_replication_event *event, struct gossip_update *update)
+{
+    const struct bundle *bundle = attached->bundle;
+    struct replica_image offered = bundle->manifest.image;
+    int rv = 0;
+    if (bundle->phase == BUNDLE_ASKING || bundle->phase == BUNDLE_FETCHING)
+        return 0;
+    if (bundle->phase == BUNDLE_READY && !audit_blocks_deltas(attached) &&
+        replication_take_vectors(replication, &attached->id, &bundle->voter, &offered.applied, NULL,
+                                 update) &&
+        is_wanted(replication, attached, &bundle->voter, &offered))
+        rv = begin_image(replication, attached, event, &offered, update);
+    if (attached->image == NULL)
+        image_bundle_end(attached, false, update);
+    return rv;
+}
+
+static int read_local_part(struct gossip_replication *replication, struct attached_volume *attached,
+                           uint64_t now_ms, struct gossip_update *update)
 {
     struct attached_image *image = attached->image;
     if (attached->synced < image->mark_batch) {
@@ -359,7 +384,11 @@ static int read_spare(struct attached_volume *attached, uint64_t now_ms, struct 
     }
     image->phase = IMAGE_MERGING;
     update->again = true;
-    return replica_spare_read(attached->volume, image->spare_part++, &image->part);
+    if (image->spare_part > 0)
+        return replica_spare_read(attached->volume, image->spare_part++, &image->part);
+    if (bundle_fetch_read(replication, attached->bundle, &image->part) != 0)
+        give_up(attached, update);
+    return 0;
 }
 
 int image_tick(struct gossip_replication *replication, struct attached_volume *attached,
@@ -372,12 +401,14 @@ int image_tick(struct gossip_replication *replication, struct attached_volume *a
             return rv;
         image = attached->image;
     }
+    if (image == NULL && attached->bundle != NULL)
+        return await_bundle(replication, attached, event, update);
     if (image == NULL)
         return replica_volume_state(attached->volume)->map_lost && trim_is_alone(replication, attached)
                    ? begin_spare(attached, event->batch, update)
                    : 0;
-    if (image->phase == IMAGE_TAKING && image->spare_part > 0)
-        return read_spare(attached, event->time.now_ms, update);
+    if (image->phase == IMAGE_TAKING && (image->spare_part > 0 || attached->bundle != NULL))
+        return read_local_part(replication, attached, event->time.now_ms, update);
     if (image->phase == IMAGE_FORGETTING)
         return forget_some(replication, attached, event, update);
     if (image->phase == IMAGE_RESCUING)
@@ -410,7 +441,7 @@ int image_receive_part(struct gossip_replication *replication, struct attached_v
     struct image_place place;
     if (REPLICA_READ(reader, replication_wire_image_part, &place) != 0)
         return REPLICA_E_MALFORMED;
-    if (image == NULL || image->phase != IMAGE_TAKING ||
+    if (image == NULL || image->phase != IMAGE_TAKING || attached->bundle != NULL ||
         !replica_id_equal(&image->source, &event->message.from->store) ||
         place.apply_seq != image->image.apply_seq)
         return 0; /* late */
@@ -450,6 +481,9 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
         gossip_update_note(update, GOSSIP_NOTE_APPLIED, &attached->id, NULL, NULL);
         return rv;
     }
+    if (replica_volume_state(attached->volume)
+            ->is_lean) /* An older seat could not match these after a fill. */
+        memset(attached->audit.recent, 0, sizeof attached->audit.recent);
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
     attached->took_image = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
@@ -475,32 +509,24 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
 
 /* Giving */
 
-/* It was offered in this state, which is whole still; nothing is forgotten while somebody takes it. */
-static bool is_there(const struct attached_volume *attached, uint64_t apply_seq, uint64_t floor)
-{
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    return apply_seq <= state->applied_seq && apply_seq >= state->swept_seq && floor == state->swept_floor &&
-           apply_seq >= replica_purge_state(attached->volume)->erased_seq;
-}
-
 int image_serve(struct attached_volume *attached, const struct gossip_replication_event *event,
                 struct replica_pack_reader *reader, struct gossip_update *update)
 {
     struct replica_buffer payload = {0};
     struct replica_codec message = {.out = &payload};
-    struct image_place place;
+    struct image_place place = {0};
     int rv;
     if (REPLICA_READ(reader, replication_wire_image_pull, &place) != 0)
         return REPLICA_E_MALFORMED;
-    if (!is_there(attached, place.apply_seq, place.floor))
+    if (!replica_image_give_is_possible(attached->volume, place.apply_seq, place.floor))
         return 0; /* the asker gives up and begins anew */
     attached->trim.giving_until_ms = event->time.now_ms + IMAGE_GIVING_MS;
     volume_message_begin(&message, &attached->id);
     replication_wire_image_part(&message, &place);
     replica_codec_count(&message, 1); /* the part */
     replica_codec_end(&message);
-    rv = replica_image_give_part(attached->volume, place.apply_seq, place.position, place.position_n,
-                                 &payload, &update->reads);
+    rv = (place.is_lean ? replica_image_give_lean_part : replica_image_give_part)(
+        attached->volume, place.apply_seq, place.position, place.position_n, &payload, &update->reads);
     if (rv == 0)
         gossip_update_send(update, &event->message.from->store, GOSSIP_MODULE_REPLICATION, MESSAGE_IMAGE_PART,
                            &payload, true);

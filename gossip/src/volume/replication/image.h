@@ -24,8 +24,8 @@ enum { MESSAGE_IMAGE_OFFER = 5, MESSAGE_IMAGE_PULL = 6, MESSAGE_IMAGE_PART = 7 }
  * all closures anew, and takes an image only if the log cannot serve it. */
 bool image_should_offer(const struct attached_volume *attached, const struct replica_vector *have,
                         bool voter);
-void image_offer(const struct attached_volume *attached, const struct replica_id *to,
-                 struct gossip_update *update);
+void image_offer(const struct attached_volume *attached, const struct replica_id *to, bool is_lean,
+                 bool is_bundled, struct gossip_update *update);
 
 /* reader: at the message's items after the volume. */
 int image_receive_offer(struct gossip_replication *replication, struct attached_volume *attached,
@@ -52,5 +52,20 @@ int image_tick(struct gossip_replication *replication, struct attached_volume *a
 int image_map_synced(struct gossip_replication *replication, struct attached_volume *attached,
                      struct gossip_update *update);
 void image_free(struct attached_image *image);
+
+/* image_bundle.c: large images travel as bundles (bundle.h). */
+struct pull;
+/* Whether this voter would give an image for that pull as a bundle. */
+bool image_bundle_is_worthwhile(const struct gossip_replication *replication,
+                                const struct attached_volume *attached, const struct pull *pull);
+/* Notes a pull that the log could serve. True: it is from an empty replica, and another one has asked recently. */
+bool image_bundle_joins_crowd(const struct gossip_replication *replication, struct attached_volume *attached,
+                              const struct pull *pull, const struct replica_id *from, uint64_t now_ms);
+bool image_bundle_is_welcome(const struct attached_volume *attached);
+/* Sets attached->bundle. False: the image has to come in parts. */
+bool image_bundle_fetch(struct gossip_replication *replication, struct attached_volume *attached,
+                        const struct replica_id *voter, bool is_lean);
+/* Releases attached->bundle, if there is one, so that the pull begins again. */
+void image_bundle_end(struct attached_volume *attached, bool is_adopted, struct gossip_update *update);
 
 #endif

@@ -2,6 +2,7 @@
 #include "volume/replication/replication.h"
 
 #include "volume/replication/image.h"
+#include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
 
 #include <assert.h>
@@ -30,7 +31,7 @@ bool pull_is_needed(const struct attached_volume *attached, const struct replica
     struct replica_vector stored;
     replica_volume_stored(attached->volume, &stored);
     return replica_volume_state(attached->volume)->map_lost || attached->audit.phase == AUDIT_FOLLOWING ||
-           !replica_vector_covers(&stored, theirs);
+           lean_is_filling(attached) || !replica_vector_covers(&stored, theirs);
 }
 
 /* A delta whose op list does not come is stored for nothing: whoever has cut it from its log answers with an
@@ -40,37 +41,32 @@ static bool is_stuck(const struct attached_volume *attached, struct gossip_time 
     return attached->wanted.length > 0 && time.now_ms >= attached->wanted_ms;
 }
 
-static void send_pull(const struct attached_volume *attached, const struct replica_id *to,
-                      const struct replica_vector *have, bool uncommitted, bool wants_image,
-                      struct gossip_update *update)
-{
-    const struct pull pull = {attached->id, *have, uncommitted, wants_image};
-    REPLICATION_SEND(update, to, MESSAGE_PULL, &attached->id, replication_wire_pull, &pull, true);
-}
-
 void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,
                      struct gossip_update *update)
 {
-    struct replica_vector stored;
-    replica_volume_stored(attached->volume, &stored);
-    send_pull(attached, to, &stored, false, true, update);
+    struct pull pull = {.lost = true};
+    replica_volume_stored(attached->volume, &pull.have);
+    REPLICATION_SEND(update, to, MESSAGE_PULL, &attached->id, replication_wire_pull, &pull, true);
 }
 
 void pull_send(struct gossip_replication *replication, struct attached_volume *attached,
                const struct replica_id *to, struct gossip_time time, struct gossip_update *update)
 {
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const bool following = attached->audit.phase == AUDIT_FOLLOWING;
-    struct replica_vector stored;
+    const bool has_seat = gossip_control_has_seat(replication->control, &attached->id, &replication->self);
+    struct pull pull = {.uncommitted = has_seat,
+                        .lost = state->map_lost || following || lean_is_filling(attached),
+                        .is_lean = lean_is_possible(replication, attached),
+                        .takes_bundle = image_bundle_is_welcome(attached)};
     assert(!image_is_coming(attached)); /* what came would be of another state than the image */
     assert(!replica_id_equal(to, &replication->self));
-    replica_volume_stored(attached->volume, &stored);
+    replica_volume_stored(attached->volume, &pull.have);
     if (is_stuck(attached, time))
-        stored = replica_volume_state(attached->volume)->applied;
+        pull.have = state->applied;
     if (following) /* the seat would ignore a vector with actors that it does not know */
-        replica_vector_clear(&stored);
-    send_pull(attached, to, &stored,
-              gossip_control_has_seat(replication->control, &attached->id, &replication->self),
-              replica_volume_state(attached->volume)->map_lost || following, update);
+        replica_vector_clear(&pull.have);
+    REPLICATION_SEND(update, to, MESSAGE_PULL, &attached->id, replication_wire_pull, &pull, true);
     attached->source = *to;
     attached->pull_deadline_ms = time.now_ms + pull_wait_ms(replication, attached);
     gossip_update_wake(update, attached->pull_deadline_ms);
@@ -108,13 +104,13 @@ void pull_begin(struct gossip_replication *replication, struct attached_volume *
                 const struct replica_id *hint, struct gossip_time time, struct gossip_update *update)
 {
     struct replica_id source;
-    if (image_is_coming(attached))
+    if (image_is_coming(attached) || attached->bundle != NULL || lean_is_truncating(attached))
         return;
     if (!pull_is_needed(attached, &attached->target) && !is_stuck(attached, time)) {
         if (attached->wanted.length > 0)
             gossip_update_wake(update, attached->wanted_ms);
         memset(&attached->source, 0, sizeof attached->source);
-        attached->pull_doublings = 0;
+        attached->pull_doublings = attached->bundle_failures = 0;
         return;
     }
     if (time.now_ms < attached->quiet_until_ms) {

@@ -8,7 +8,9 @@
 #include "replica/history.h"
 #include "replica/mutant.h"
 #include "volume/replication/activity.h"
+#include "volume/replication/bundle.h"
 #include "volume/replication/image.h"
+#include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
 #include "volume/replication/trim.h"
 
@@ -26,6 +28,7 @@ void gossip_replication_options_default(struct gossip_replication_options *optio
     options->history_ms = (uint64_t)7 * 24 * 3600 * 1000;
     options->history_min_ms = 3600 * 1000;
     options->history_percent = 10;
+    options->bundle_bytes = 1 << 20;
 }
 
 void gossip_replication_init(struct gossip_replication *replication,
@@ -42,6 +45,14 @@ void gossip_replication_init(struct gossip_replication *replication,
     replication->views = views;
     replication->self = *self;
     gossip_random_init(&replication->random, seed, GOSSIP_STREAM_REPLICATION);
+}
+
+void gossip_replication_close(struct gossip_replication *replication)
+{
+    subscription_close(replication);
+    lean_strip_close(replication);
+    REPLICA_LIST_EACH (struct bundle, bundle, &replication->bundles, link)
+        bundle_free(replication, bundle);
 }
 
 const struct gossip_configuration *replication_configuration(const struct gossip_replication *replication,
@@ -159,7 +170,8 @@ static int tick_volume(struct gossip_replication *replication, struct attached_v
     if (rv != 0)
         return rv;
     pull_begin(replication, attached, NULL, event->time, update);
-    if (update->reads > reads || attached->image != NULL || replica_volume_is_sweeping(attached->volume))
+    if (update->reads > reads || attached->image != NULL || attached->bundle != NULL ||
+        lean_is_filling(attached) || replica_volume_is_sweeping(attached->volume))
         activity_mark(attached);
     return 0;
 }
@@ -183,7 +195,8 @@ static int tick(struct gossip_replication *replication, const struct gossip_repl
             return rv;
     }
     subscription_tick(replication, event->time.now_ms, update);
-    return subscribers_tick(replication, event->time.now_ms, update);
+    const int rv = subscribers_tick(replication, event->time.now_ms, update);
+    return rv != 0 ? rv : bundle_tick(replication, event->time.now_ms, update);
 }
 
 static int receive_image(struct gossip_replication *replication, const struct gossip_replication_event *event,
@@ -221,6 +234,10 @@ static int receive(struct gossip_replication *replication, const struct gossip_r
         return deltas_receive(replication, event, update);
     case MESSAGE_SUBSCRIBE:
         return subscribers_receive(replication, event, update);
+    case MESSAGE_BUNDLE_ASK:
+        return bundle_give_receive(replication, event, update);
+    case MESSAGE_BUNDLE:
+        return bundle_fetch_receive(replication, event, update);
     case MESSAGE_IMAGE_OFFER:
     case MESSAGE_IMAGE_PULL:
     case MESSAGE_IMAGE_PART:
@@ -257,6 +274,7 @@ int gossip_replication_step(struct gossip_replication *replication,
             attached->applying = true;
         break;
     case GOSSIP_REPLICATION_EVENT_HAVE:
+        bundle_fetch_notify(replication, &event->content, true, update);
         for (size_t i = 0; i < replication->table->n; i++)
             if (replication->table->items[i]->wanted.length > 0 &&
                 replica_content_id_equal(&replication->table->items[i]->wanted, &event->content)) {

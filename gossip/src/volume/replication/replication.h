@@ -5,6 +5,7 @@
 #include "cluster/readers/readers.h"
 #include "gossip/member.h"
 #include "gossip/replication.h"
+#include "replica/list.h"
 #include "replica/view.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/subscription.h"
@@ -22,6 +23,10 @@ struct gossip_replication {
     struct gossip_readers *readers; /* borrowed; the peer sets it */
     struct subscriptions subscriptions;
     struct subscribers subscribers;
+    struct gossip_rpc *rpc;             /* borrowed; the peer sets it */
+    struct replica_list stripped_lists; /* lean_strip.c */
+    struct replica_list bundles;        /* bundle.h; the newest first */
+    uint64_t bundles_rest_ms;           /* After a lack of space, no bundle is built before this time. */
 };
 
 void gossip_replication_init(struct gossip_replication *replication,
@@ -29,6 +34,8 @@ void gossip_replication_init(struct gossip_replication *replication,
                              struct attached_volume_table *table, const struct gossip_member *member,
                              const struct gossip_control *control, struct replica_views *views,
                              const struct replica_id *self, uint64_t seed);
+
+void gossip_replication_close(struct gossip_replication *replication);
 
 enum gossip_replication_event_kind {
     GOSSIP_REPLICATION_EVENT_TIMER,
@@ -109,8 +116,9 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
 int deltas_push(struct gossip_replication *replication, struct attached_volume *attached,
                 struct gossip_update *update);
 /* Sends a PUSH of `count` packed records of committed deltas, without waiting for a sync. */
-void deltas_push_records(const struct attached_volume *attached, const struct replica_id *to,
-                         const struct replica_buffer *records, size_t count, struct gossip_update *update);
+void deltas_push_records(struct gossip_replication *replication, const struct attached_volume *attached,
+                         const struct replica_id *to, const struct replica_buffer *records, size_t count,
+                         struct gossip_update *update);
 
 /* digest.c: one to somebody, about as many volumes as find place. */
 void digest_send(struct gossip_replication *replication, struct gossip_update *update);

@@ -1,13 +1,15 @@
 #include "volume/replication/replication_wire.h"
 
-#include "replica/image.h"
-
 void replication_wire_pull(struct replica_codec *c, struct pull *pull)
 {
     replica_codec_vector(c, &pull->have);
     replica_codec_bool(c, &pull->uncommitted);
     if (replica_codec_has_more(c, true))
         replica_codec_bool(c, &pull->lost);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, pull->is_lean || pull->takes_bundle)) {
+        replica_codec_bool(c, &pull->is_lean);
+        replica_codec_bool(c, &pull->takes_bundle);
+    }
 }
 
 void replication_wire_deltas(struct replica_codec *c, struct deltas *deltas)
@@ -15,6 +17,15 @@ void replication_wire_deltas(struct replica_codec *c, struct deltas *deltas)
     replica_codec_vector(c, &deltas->committed);
     replica_codec_bool(c, &deltas->more);
     record_code_items(c, &deltas->records, DELTAS_MAX);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, deltas->is_stripped))
+        replica_codec_bool(c, &deltas->is_stripped);
+}
+
+void replication_wire_image_offer(struct replica_codec *c, struct image_offer *offer)
+{
+    replica_image_code(c, &offer->image);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, offer->is_bundled))
+        replica_codec_bool(c, &offer->is_bundled);
 }
 
 void replication_wire_image_part(struct replica_codec *c, struct image_place *part)
@@ -28,6 +39,8 @@ void replication_wire_image_pull(struct replica_codec *c, struct image_place *pu
     replication_wire_image_part(c, pull);
     replica_codec_uint(c, &pull->floor, UINT64_MAX);
     replica_codec_require(c, pull->apply_seq != 0);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, pull->is_lean))
+        replica_codec_bool(c, &pull->is_lean);
 }
 
 void replication_wire_subscribe(struct replica_codec *c, const void *nothing)
@@ -46,6 +59,8 @@ void replication_wire_digest(struct replica_codec *c, struct digest *digest)
         record_code_items(c, &digest->promise, VOLUME_MESSAGE_FIELDS_MAX);
     if (record_has_field_of(c, REPLICA_PACK_ARRAY, true))
         record_code_items(c, &digest->fingerprints, GOSSIP_MESSAGE_SIZE_MAX);
+    if (record_has_field_of(c, REPLICA_PACK_ARRAY, digest->trees.n > 0))
+        record_code_items(c, &digest->trees, GOSSIP_MESSAGE_SIZE_MAX);
     replica_codec_end(c);
 }
 

@@ -3,6 +3,7 @@
 #ifndef GOSSIP_SRC_REPLICATION_WIRE_H
 #define GOSSIP_SRC_REPLICATION_WIRE_H
 
+#include "replica/image.h"
 #include "volume/replication/replication.h"
 #include "volume/volume_message.h"
 
@@ -15,6 +16,7 @@ struct pull {
     struct replica_id volume;
     struct replica_vector have;
     bool uncommitted, lost;
+    bool is_lean, takes_bundle;
 };
 void replication_wire_pull(struct replica_codec *c, struct pull *pull);
 
@@ -23,13 +25,21 @@ struct deltas {
     struct replica_vector committed;
     bool more;
     struct record_items records; /* Each is a binary. */
+    bool is_stripped;
 };
 void replication_wire_deltas(struct replica_codec *c, struct deltas *deltas);
+
+struct image_offer {
+    struct replica_image image;
+    bool is_bundled; /* The receiver should ask for a bundle instead of the parts. */
+};
+void replication_wire_image_offer(struct replica_codec *c, struct image_offer *offer);
 
 struct image_place {
     uint64_t apply_seq, floor;
     const uint8_t *position;
     size_t position_n;
+    bool is_lean;
 };
 void replication_wire_image_part(struct replica_codec *c,
                                  struct image_place *part); /* The part itself follows. */
@@ -41,6 +51,7 @@ void replication_wire_subscribe(struct replica_codec *c, const void *nothing);
 struct digest {
     bool is_answer;
     struct record_items volumes, promise, fingerprints;
+    struct record_items trees; /* the third number of each fingerprint; empty if all are 0 */
 };
 void replication_wire_digest(struct replica_codec *c, struct digest *digest);
 

@@ -77,13 +77,13 @@ static int read_backlog(struct backlog *backlog, const struct attached_volume *a
     return rv == REPLICA_E_TOOBIG || rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int push(struct subscriber *subscriber, const struct attached_volume *attached,
-                struct backlog *backlog, struct gossip_update *update)
+static int push(struct gossip_replication *replication, struct subscriber *subscriber,
+                const struct attached_volume *attached, struct backlog *backlog, struct gossip_update *update)
 {
     const int rv = read_backlog(backlog, attached, subscriber->sent_seq, update);
     if (rv != 0)
         return rv;
-    deltas_push_records(attached, &subscriber->store, &backlog->records, backlog->count, update);
+    deltas_push_records(replication, attached, &subscriber->store, &backlog->records, backlog->count, update);
     subscriber->sent_seq = replica_volume_state(attached->volume)->ordered_seq;
     return 0;
 }
@@ -114,7 +114,7 @@ static int push_some(struct gossip_replication *replication, uint64_t now_ms, st
         update->reads++;
         if (attached != NULL && subscriber->sent_seq != replica_volume_state(attached->volume)->ordered_seq &&
             replication_may_push(replication, &attached->id, &subscriber->store))
-            rv = push(subscriber, attached, &backlog, update);
+            rv = push(replication, subscriber, attached, &backlog, update);
     }
     replica_buffer_close(&backlog.records);
     all->turn %= all->n;
@@ -203,7 +203,7 @@ int subscribers_receive(struct gossip_replication *replication, const struct gos
         return 0;
     subscriber->expires_ms = event->time.now_ms + SUBSCRIPTION_LEASE_MS;
     replica_buffer_init(&backlog.records);
-    rv = push(subscriber, attached, &backlog, update);
+    rv = push(replication, subscriber, attached, &backlog, update);
     replica_buffer_close(&backlog.records);
     return rv;
 }

@@ -10,6 +10,7 @@
 #include "replica/hlc.h"
 #include "volume/replication/floor.h"
 #include "volume/replication/image.h"
+#include "volume/replication/lean.h"
 
 #include <assert.h>
 
@@ -94,7 +95,8 @@ bool trim_is_alone(const struct gossip_replication *replication, const struct at
 const struct replica_vector *trim_may_leave_log(const struct gossip_replication *replication,
                                                 const struct attached_volume *attached)
 {
-    return gossip_control_has_seat(replication->control, &attached->id, &replication->self)
+    return gossip_control_has_seat(replication->control, &attached->id, &replication->self) &&
+                   !lean_is_filling(attached)
                ? &attached->durable
                : NULL;
 }
@@ -104,6 +106,8 @@ static int truncate_some(struct gossip_replication *replication, struct attached
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const bool alone = trim_is_alone(replication, attached);
+    if (lean_is_filling(attached))
+        past_seq = state->applied_seq;
     const uint64_t bytes_max =
         alone ? replication->options.log_bytes * ALONE_LONGER : replication->options.log_bytes;
     int rv = replica_volume_truncate(attached->volume, bytes_max, alone ? 0 : past_seq,

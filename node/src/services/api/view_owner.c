@@ -28,6 +28,7 @@ void api_view_owner_set(struct api_call *call, const struct replica_id *view)
         session->views[session->views_n++] = *view;
 }
 
+/* Only tags and purges ask the voters here, and both edit the trees of tags. */
 void api_view_owner_open(struct api_call *call, struct replica_view_options options,
                          enum gossip_reload_mode mode, struct replica_id *ret_view)
 {
@@ -41,6 +42,7 @@ void api_view_owner_open(struct api_call *call, struct replica_view_options opti
     api_request_await(call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_OPEN,
                                                           .volume = options.volume,
                                                           .mode = mode,
+                                                          .needs_trees = mode != GOSSIP_RELOAD_LOCAL,
                                                           .view_options = options});
 }
 

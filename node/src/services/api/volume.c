@@ -7,6 +7,7 @@
 
 #include "replica/bookkeeping.h"
 #include "replica/horizon.h"
+#include "replica/tag.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -345,6 +346,19 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
     return kept && volume->bucket.address[0] == '\0';
 }
 
+/* A lean replica has only the pointers of the tags, which state the sizes of their trees. */
+static uint64_t count_inodes(const struct replica_volume *replica)
+{
+    const struct replica_volume_state *state = replica_volume_state(replica);
+    const struct replica_path dir = {REPLICA_TAG_POINTERS, strlen(REPLICA_TAG_POINTERS)};
+    const uint64_t inodes = replica_bookkeeping_inodes_without(replica);
+    uint64_t pointers;
+    if (!state->is_lean ||
+        replica_map_children(replica_volume_map(replica), dir, state->applied_seq, &pointers) != 0)
+        return inodes;
+    return inodes - pointers + api_tag_list_count_inodes(replica);
+}
+
 static uint64_t count_directories(const struct replica_volume *replica, uint64_t inodes)
 {
     const uint64_t others = replica_volume_state(replica)->totals.files + api_tag_list_count_inodes(replica);
@@ -358,7 +372,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     const struct gossip_volume *volume = api_call_volume(call);
     const struct replica_volume *replica = api_call_replica(call);
     const struct replica_volume_state *state = replica == NULL ? &UNKNOWN : replica_volume_state(replica);
-    const uint64_t inodes = replica == NULL ? 0 : replica_bookkeeping_inodes_without(replica);
+    const uint64_t inodes = replica == NULL ? 0 : count_inodes(replica);
     const char *warnings[WARNINGS_MAX];
     struct gossip_bucket_status bucket;
     size_t n;
@@ -382,6 +396,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     api_pack_uint(&call->result, "log_commits", state->ordered_seq - state->base_seq);
     api_pack_uint_or_nil(&call->result, "last_commit_ms", state->last_commit_ms != 0, state->last_commit_ms);
     api_pack_bin(&call->result, "state_hash", state->totals.state_hash, REPLICA_HASH_SIZE);
+    api_pack_bool(&call->result, "lean", state->is_lean);
     api_pack_bool(&call->result, "kept", is_kept(call, volume));
     if (api_pack_has(&call->result, "bucket_status",
                      api_volume_bucket_read_status(status, status_n, &bucket))) {

@@ -29,6 +29,7 @@ static void open_version(struct api_call *call, const struct replica_view_versio
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_VIEW_OPEN,
         .mode = mode,
+        .needs_trees = call->version.kind == REPLICA_VIEW_TAG,
         .volume = call->volume_id,
         .view_options = {.volume = call->volume_id,
                          .flags = REPLICA_VIEW_PRIVATE | REPLICA_VIEW_READ_ONLY,

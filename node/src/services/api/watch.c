@@ -194,6 +194,13 @@ static int read_params(struct watch *watch, bool *ret_has_cursor)
     return 0;
 }
 
+static bool lacks_trees(struct api_call *call)
+{
+    const struct replica_volume *replica = api_call_replica(call);
+    return call->version.kind == REPLICA_VIEW_TAG && replica != NULL &&
+           replica_volume_state(replica)->is_lean;
+}
+
 /* Only a first call asks the voters, so that its cursor lies after every commit that has returned. */
 void api_watch(struct api_call *call)
 {
@@ -211,7 +218,9 @@ void api_watch(struct api_call *call)
             api_call_fail(call, REPLICA_E_INVALID, "%s", message);
             return;
         }
-        if (cursor == NULL || api_call_replica(call) == NULL)
+        if (lacks_trees(call))
+            API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
+        else if (cursor == NULL || api_call_replica(call) == NULL)
             API_AWAIT(call, api_volume_refresh(call, local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM));
         if (call->code != 0) {
             api_volume_refresh_fail(call);

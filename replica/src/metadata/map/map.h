@@ -84,6 +84,8 @@ int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max
 void map_apply_count(struct replica_totals *totals, const struct replica_target_name *name,
                      const struct replica_stamp *stamp, const struct replica_entry *entry, bool add);
 
+void map_apply_subtract_trees(struct replica_totals *totals);
+
 /* Merges an op with the version that it follows (NULL: there is none), without reading. Returns the change in the number
  * of live names in the op's directory, which the caller has to record. */
 int map_apply_over(const struct replica_map *map, const struct replica_apply *apply,

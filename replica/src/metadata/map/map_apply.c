@@ -3,6 +3,7 @@
 
 #include "metadata/map/map_filter.h"
 #include "replica/error.h"
+#include "replica/lean.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 #include "replica/tag_store.h"
@@ -68,6 +69,10 @@ void map_apply_count(struct replica_totals *totals, const struct replica_target_
         hash_add(totals->state_hash, &hash);
     else
         hash_subtract(totals->state_hash, &hash);
+    if (replica_lean_omits(name)) {
+        (add ? hash_add : hash_subtract)(totals->trees.state_hash, &hash);
+        totals->trees.inodes += entry->kind == REPLICA_KIND_LINK ? 0 : one;
+    }
     if (entry->kind == REPLICA_KIND_LINK)
         return; /* its object counts */
     totals->inodes += one;
@@ -76,6 +81,15 @@ void map_apply_count(struct replica_totals *totals, const struct replica_target_
     totals->files += one;
     if (entry->kind == REPLICA_KIND_FILE)
         totals->bytes += add ? entry->size : 0 - entry->size;
+}
+
+void map_apply_subtract_trees(struct replica_totals *totals)
+{
+    struct replica_hash hash;
+    memcpy(hash.bytes, totals->trees.state_hash, sizeof hash.bytes);
+    hash_subtract(totals->state_hash, &hash);
+    totals->inodes -= totals->trees.inodes;
+    totals->trees = (struct replica_totals_trees){0};
 }
 
 static void put_link(const struct replica_map *map, const struct replica_id *object,

@@ -132,6 +132,16 @@ struct replica_log_key replica_log_key_image(const struct replica_id *volume)
     return key_start(volume, 'i');
 }
 
+struct replica_log_key replica_log_key_lean(const struct replica_id *volume)
+{
+    return key_start(volume, 'l');
+}
+
+struct replica_log_key replica_log_key_trees(const struct replica_id *volume)
+{
+    return key_start(volume, 'T');
+}
+
 struct replica_log_key replica_log_key_rewound(const struct replica_id *volume)
 {
     return key_start(volume, 'r');

@@ -171,12 +171,16 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
         rv = load_record(volume, replica_log_key_rewound(&options->volume), read_rewound);
     if (rv == 0)
         rv = load_record(volume, replica_log_key_purge(&options->volume), purge_load);
+    if (rv == 0)
+        rv = load_record(volume, replica_log_key_lean(&options->volume), lean_load);
     if (rv == 0 && volume->state.applied_seq > volume->state.ordered_seq)
         rv = REPLICA_E_CORRUPT;
     if (rv == 0)
         rv = volume_places_load(volume);
     if (rv == 0)
         rv = check_map(volume);
+    if (rv == 0 && volume->state.applied_seq > 0)
+        rv = lean_load_totals(volume);
     if (rv != 0) {
         replica_volume_destroy(&volume);
         return rv;
@@ -461,6 +465,7 @@ void replica_volume_check_invariants(const struct replica_volume *volume)
     const struct replica_volume_state *state = &volume->state;
     assert(state->checkpoint_seq <= state->applied_seq);
     assert(state->applied_seq <= state->ordered_seq);
+    assert(!state->is_lean || state->totals.trees.inodes == 0);
     assert(state->base_seq <= state->applied_seq || state->map_lost);
     assert(replica_vector_covers(&state->ordered, &state->applied));
     assert(replica_vector_covers(&state->committed, &state->ordered));

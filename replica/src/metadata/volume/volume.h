@@ -100,6 +100,14 @@ void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purg
                        struct replica_kv_batch *log);
 void purge_note_image(struct replica_volume *volume, struct replica_kv_batch *log);
 
+/* lean.c */
+int lean_load(struct replica_volume *volume, const struct replica_buffer *value);
+/* The trees' share of the totals is stored beside each checkpoint. Errors: CORRUPT, IO, NOMEM. */
+void lean_save_totals(const struct replica_volume *volume, struct replica_kv_batch *log);
+int lean_load_totals(struct replica_volume *volume);
+/* has_missed_trees: trees were removed that this replica never had. */
+void lean_end(struct replica_volume *volume, bool has_missed_trees, struct replica_kv_batch *log);
+
 struct replica_volume {
     struct replica_volume_state state;
     struct replica_kv *log;
@@ -134,6 +142,7 @@ struct replica_volume {
     struct volume_places places;
     struct volume_bookkeeping bookkeeping;
     struct volume_purge purge;
+    uint64_t missed_trees_seq; /* The history before this place lacks trees that were removed. */
     /* All targets of the map while an archive is imported, and otherwise NULL. The volume owns it. */
     struct map_filter *imported;
 };

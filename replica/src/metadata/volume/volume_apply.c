@@ -1,6 +1,7 @@
 /* From log to map: applying the deltas in their order, each in pieces (struct replica_volume_job). */
 #include "metadata/volume/volume.h"
 #include "replica/error.h"
+#include "replica/lean.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -127,9 +128,13 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
             reader.offset = reader.size;
             break;
         }
-        rv = job->done == VOLUME_DONE ? 0
-                                      : map_apply_filtered(&volume->map, volume->imported, &apply, &op, map,
-                                                           &job->totals, &job->run, reads);
+        const bool is_omitted =
+            volume->state.is_lean &&
+            replica_lean_omits(&(struct replica_target_name){op.target, op.path, op.object});
+        rv = job->done == VOLUME_DONE || is_omitted
+                 ? 0
+                 : map_apply_filtered(&volume->map, volume->imported, &apply, &op, map, &job->totals,
+                                      &job->run, reads);
         if (rv != 0)
             return rv;
         job->is_purge = job->is_purge || replica_purge_has_path(op.path);

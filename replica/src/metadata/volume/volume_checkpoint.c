@@ -47,6 +47,7 @@ int replica_volume_checkpoint_write(struct replica_volume *volume, struct replic
     assert(volume->mark.seq <= volume->state.applied_seq);
     volume->mark.taken = false;
     REPLICA_RECORD_PUT(log, key.bytes, key.size, code_mark, &volume->mark);
+    lean_save_totals(volume, log);
     volume->state.checkpoint_seq = volume->mark.seq;
     volume->checkpoint = volume->mark.applied;
     return log->failed ? REPLICA_E_NOMEM : 0;

@@ -13,6 +13,7 @@
 #include "versions/image/image.h"
 
 #include "replica/error.h"
+#include "replica/lean.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -44,8 +45,10 @@ void replica_image_code(struct replica_codec *c, struct replica_image *image)
     replica_codec_uint(c, &image->hlc_high, UINT64_MAX);
     replica_codec_uint(c, &image->last_commit_ms, UINT64_MAX);
     replica_codec_uint(c, &image->floor, UINT64_MAX);
-    if (replica_codec_has_more(c, image->ids_from != 0))
+    if (replica_codec_has_more(c, image->ids_from != 0 || image->is_lean))
         replica_codec_uint(c, &image->ids_from, UINT64_MAX);
+    if (replica_codec_has_more(c, image->is_lean))
+        replica_codec_bool(c, &image->is_lean);
     replica_codec_end(c);
 }
 
@@ -69,11 +72,30 @@ int replica_image_read(struct replica_pack_reader *reader, struct replica_image 
     return REPLICA_READ(reader, replica_image_code, ret_image);
 }
 
+static bool fills(const struct replica_volume *volume, const struct replica_image *image)
+{
+    return volume->state.is_lean && !image->is_lean;
+}
+
+/* Any stored delta that is committed may be stripped. */
+static bool covers_stripped(const struct replica_volume_state *state, const struct replica_image *image)
+{
+    for (size_t i = 0; i < state->stored.n; i++) {
+        const struct replica_actor *actor = &state->stored.entries[i].actor;
+        const uint64_t seq = replica_vector_get(&image->applied, actor);
+        if (seq < state->stored.entries[i].seq && seq < replica_vector_get(&state->committed, actor))
+            return false;
+    }
+    return replica_vector_covers(&image->applied, &state->ordered);
+}
+
 bool replica_image_can_begin(const struct replica_volume *volume, const struct replica_image *image)
 {
     const struct replica_volume_state *state = &volume->state;
     if (volume->image_seq != 0 || volume->job.active)
         return false;
+    if (fills(volume, image))
+        return covers_stripped(state, image);
     return state->map_lost ? replica_vector_covers(&image->applied, &state->base) /* the log has the rest */
                            : !replica_vector_covers(&state->applied, &image->applied);
 }
@@ -118,6 +140,8 @@ int replica_image_begin(struct replica_volume *volume, const struct replica_imag
     replica_volume_write_head(volume, log);
     if (rv != 0)
         return rv;
+    if (image->is_lean)
+        replica_lean_begin(volume, log);
     memset(progress, 0, sizeof *progress);
     progress->merged = volume->state.totals;
     volume->image_seq = volume->state.applied_seq + 1;
@@ -146,6 +170,13 @@ static int merge(struct taking *taking, const struct replica_version *version, c
                                   .floor = taking->volume->state.swept_floor,
                                   .replaces = replaces(taking->progress)};
     assert(taking->volume->image_seq != 0); /* so that a restart takes out what is written now */
+    if (taking->volume->state.is_lean &&
+        replica_lean_omits(&(struct replica_target_name){op->target, op->path, op->object})) {
+        if (taking->image->is_lean)
+            return REPLICA_E_MALFORMED;
+        apply.floor = 0; /* This replica has never had the target, so it has not forgotten a removal. */
+        taking->progress->has_removed_trees |= op->tombstone;
+    }
     if (apply.replaces) {
         const int rv =
             rewind_keep_content(taking->volume, &taking->progress->rescue, op, apply.apply_seq, taking->log);
@@ -420,6 +451,18 @@ static bool is_as_promised(const struct replica_volume *volume, const struct rep
            memcmp(progress->merged.state_hash, image->totals.state_hash, REPLICA_HASH_SIZE) == 0;
 }
 
+/* A fill that skips no commit keeps the history. Its place gets the summary of a commit that no list shows. */
+static void summarize_fill(struct replica_volume *volume, const struct replica_image *image,
+                           struct replica_kv_batch *log)
+{
+    const struct replica_volume_state *state = &volume->state;
+    struct replica_delta summary = {
+        .volume = state->id, .commit = state->id, .tag.action = REPLICA_TAG_CATALOG};
+    if (!state->map_lost && state->base_seq == state->applied_seq && volume_places_are_known(volume) &&
+        replica_vector_covers(&state->applied, &image->applied))
+        volume_places_keep_summary(volume, volume->image_seq, &summary, log);
+}
+
 int replica_image_adopt(struct replica_volume *volume, const struct replica_image *image,
                         const struct replica_image_progress *progress, struct replica_kv_batch *log)
 {
@@ -437,6 +480,8 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     if (replica_vector_join(&applied, &image->applied) != 0 || replica_vector_join(&stored, &applied) != 0 ||
         replica_vector_join(&committed, &applied) != 0)
         return REPLICA_E_TOOBIG;
+    if (fills(volume, image) && !replaces(progress))
+        summarize_fill(volume, image, log);
     state->ordered = state->applied = state->base = applied;
     state->stored = stored;
     state->committed = committed;
@@ -445,6 +490,8 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
         state->swept_seq = state->applied_seq;
     state->map_lost = false;
     state->totals = progress->merged;
+    if (fills(volume, image))
+        lean_end(volume, progress->has_removed_trees, log);
     if (image->last_commit_ms > state->last_commit_ms)
         state->last_commit_ms = image->last_commit_ms;
     if (image->hlc_high > state->hlc_high)

@@ -1,6 +1,7 @@
 /* Giving an image: the state of a volume as of one place in its order, part by part. */
 #include "versions/image/image.h"
 
+#include "metadata/map/lean.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -19,9 +20,25 @@ void replica_image_give_description(const struct replica_volume *volume, struct 
     ret_image->last_commit_ms = state->last_commit_ms;
     ret_image->floor = state->swept_floor;
     ret_image->ids_from = volume->forgotten_hlc == state->swept_floor ? 0 : volume->forgotten_hlc + 1;
+    ret_image->is_lean = state->is_lean;
+}
+
+void replica_image_give_lean_description(const struct replica_volume *volume, struct replica_image *ret_image)
+{
+    replica_image_give_description(volume, ret_image);
+    ret_image->is_lean = ret_image->is_lean || replica_lean_finds_trees(&volume->map);
+    ret_image->totals = replica_lean_totals(&ret_image->totals);
+}
+
+bool replica_image_give_is_possible(const struct replica_volume *volume, uint64_t apply_seq, uint64_t floor)
+{
+    const struct replica_volume_state *state = &volume->state;
+    return apply_seq <= state->applied_seq && apply_seq >= state->swept_seq && floor == state->swept_floor &&
+           apply_seq >= volume->purge.state.erased_seq;
 }
 
 struct part {
+    bool is_lean;
     struct replica_buffer items;
     size_t count;
     /* Where the next part begins: a kind, then the end of a key; empty: there is no next part. */
@@ -114,6 +131,8 @@ static int give_map(const struct replica_volume *volume, uint64_t apply_seq, con
         if (part_is_at(part, scan.key, scan.key_n)) {
             skip_versions(&scan, true, 0);
             has_record = replica_scan_next(&scan);
+        } else if (part->is_lean && lean_skip_trees(&scan)) {
+            has_record = replica_scan_next(&scan);
         } else if (part_is_full(part) || left-- == 0) {
             scan.rv = REPLICA_E_AGAIN;
         } else {
@@ -144,10 +163,10 @@ static int give_commits(const struct replica_volume *volume, const uint8_t *afte
     return replica_scan_end(&scan);
 }
 
-int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *position,
-                            size_t n, struct replica_buffer *out, size_t *reads)
+static int give_part(const struct replica_volume *volume, uint64_t apply_seq, bool is_lean,
+                     const uint8_t *position, size_t n, struct replica_buffer *out, size_t *reads)
 {
-    struct part part = {.count = 0};
+    struct part part = {.is_lean = is_lean};
     int rv;
     if (n > REPLICA_IMAGE_POSITION_MAX ||
         (n > 0 && position[0] != POSITION_MAP && position[0] != POSITION_COMMITS))
@@ -169,4 +188,16 @@ int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_
     }
     replica_buffer_close(&part.items);
     return rv;
+}
+
+int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *position,
+                            size_t n, struct replica_buffer *out, size_t *reads)
+{
+    return give_part(volume, apply_seq, false, position, n, out, reads);
+}
+
+int replica_image_give_lean_part(const struct replica_volume *volume, uint64_t apply_seq,
+                                 const uint8_t *position, size_t n, struct replica_buffer *out, size_t *reads)
+{
+    return give_part(volume, apply_seq, true, position, n, out, reads);
 }

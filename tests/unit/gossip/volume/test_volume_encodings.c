@@ -6,6 +6,7 @@
 #include "versions/image/image.h"
 #include "volume/lock/lock_wire.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/replication/bundle.h"
 #include "volume/replication/image.h"
 #include "volume/replication/replication.h"
 
@@ -84,6 +85,50 @@ static void replication_pull_is_unchanged(void **state)
     EXPECT_VOLUME(replication_wire_pull, &m, "94c4109cc3395a29128f9a75fb408ff4ee5b1d9100c3c2");
     assert_int_equal(m.uncommitted, true);
     assert_int_equal(m.lost, false);
+}
+
+static void replication_fields_of_lean_replicas_are_unchanged(void **state)
+{
+    struct pull pull = {0};
+    struct deltas deltas = {0};
+    struct image_offer offer = {0};
+    struct image_place place = {0};
+    (void)state;
+    EXPECT_VOLUME(replication_wire_pull, &pull, "96c410000102030405060708090a0b0c0d0e0f9100c2c2c3c2");
+    assert_true(pull.is_lean && !pull.takes_bundle);
+    EXPECT_VOLUME(replication_wire_deltas, &deltas, "95c410000102030405060708090a0b0c0d0e0f9100c290c3");
+    assert_true(deltas.is_stripped);
+    EXPECT_VOLUME(replication_wire_image_offer, &offer,
+                  "93c410000102030405060708090a0b0c0d0e0f980591009501010200c420030303030303030303030303"
+                  "030303030303030303030303030303030303030306070000c3c3");
+    assert_true(offer.image.is_lean && offer.is_bundled);
+    EXPECT_VOLUME(replication_wire_image_pull, &place, "95c410000102030405060708090a0b0c0d0e0f05c40000c3");
+    assert_true(place.is_lean);
+}
+
+static void replication_bundle_is_unchanged(void **state)
+{
+    static struct replica_content_id segments[BUNDLE_SEGMENTS_MAX];
+    struct bundle_question question = {0};
+    struct bundle_answer answer = {.manifest.segments = segments};
+    (void)state;
+    assert_int_equal(MESSAGE_BUNDLE_ASK, 9);
+    EXPECT_VOLUME(bundle_wire_question, &question,
+                  "96c410000102030405060708090a0b0c0d0e0fc410000102030405060708090a0b0c0d0e0f02c4100001"
+                  "02030405060708090a0b0c0d0e0f9100c428070707070707070707070707070707070707070707070707"
+                  "07070707070707070000000000000009");
+    assert_int_equal(question.subject.kind, BUNDLE_TREE);
+    assert_int_equal(question.awaited.length, 9);
+    assert_int_equal(MESSAGE_BUNDLE, 10);
+    EXPECT_VOLUME(bundle_wire_answer, &answer,
+                  "95c410000102030405060708090a0b0c0d0e0fc410000102030405060708090a0b0c0d0e0f0209959805"
+                  "91009501010200c420030303030303030303030303030303030303030303030303030303030303030306"
+                  "070000c304c410000102030405060708090a0b0c0d0e0f91c42807070707070707070707070707070707"
+                  "07070707070707070707070707070707000000000000000991c410000102030405060708090a0b0c0d0e"
+                  "0f");
+    assert_int_equal(answer.phase, BUNDLE_READY);
+    assert_int_equal(answer.manifest.purges_n, 4);
+    assert_true(replica_content_id_equal(&segments[0], &question.awaited));
 }
 
 static void replication_deltas_is_unchanged(void **state)
@@ -552,6 +597,8 @@ int main(void)
         cmocka_unit_test(replication_digest_is_unchanged),
         cmocka_unit_test(quorum_offer_of_a_span_is_unchanged),
         cmocka_unit_test(replication_pull_is_unchanged),
+        cmocka_unit_test(replication_fields_of_lean_replicas_are_unchanged),
+        cmocka_unit_test(replication_bundle_is_unchanged),
         cmocka_unit_test(replication_deltas_is_unchanged),
         cmocka_unit_test(replication_image_pull_is_unchanged),
         cmocka_unit_test(replication_image_part_is_unchanged),

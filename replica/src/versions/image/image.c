@@ -451,16 +451,21 @@ static bool is_as_promised(const struct replica_volume *volume, const struct rep
            memcmp(progress->merged.state_hash, image->totals.state_hash, REPLICA_HASH_SIZE) == 0;
 }
 
-/* A fill that skips no commit keeps the history. Its place gets the summary of a commit that no list shows. */
-static void summarize_fill(struct replica_volume *volume, const struct replica_image *image,
-                           struct replica_kv_batch *log)
+static bool is_only_fill(const struct replica_volume *volume, const struct replica_image *image)
+{
+    const struct replica_volume_state *state = &volume->state;
+    return fills(volume, image) && !state->map_lost && state->base_seq == state->applied_seq &&
+           volume_places_are_known(volume) && replica_vector_covers(&state->applied, &image->applied);
+}
+
+/* A fill that skips no commit keeps the history. Its place counts as a commit of the catalog, which users never see. */
+static void summarize_fill(struct replica_volume *volume, struct replica_kv_batch *log)
 {
     const struct replica_volume_state *state = &volume->state;
     struct replica_delta summary = {
         .volume = state->id, .commit = state->id, .tag.action = REPLICA_TAG_CATALOG};
-    if (!state->map_lost && state->base_seq == state->applied_seq && volume_places_are_known(volume) &&
-        replica_vector_covers(&state->applied, &image->applied))
-        volume_places_keep_summary(volume, volume->image_seq, &summary, log);
+    volume_places_keep_summary(volume, state->applied_seq, &summary, log);
+    volume_bookkeeping_note(volume, &summary);
 }
 
 int replica_image_adopt(struct replica_volume *volume, const struct replica_image *image,
@@ -480,8 +485,7 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     if (replica_vector_join(&applied, &image->applied) != 0 || replica_vector_join(&stored, &applied) != 0 ||
         replica_vector_join(&committed, &applied) != 0)
         return REPLICA_E_TOOBIG;
-    if (fills(volume, image) && !replaces(progress))
-        summarize_fill(volume, image, log);
+    const bool keeps_history = !replaces(progress) && is_only_fill(volume, image);
     state->ordered = state->applied = state->base = applied;
     state->stored = stored;
     state->committed = committed;
@@ -490,6 +494,8 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
         state->swept_seq = state->applied_seq;
     state->map_lost = false;
     state->totals = progress->merged;
+    if (keeps_history)
+        summarize_fill(volume, log);
     if (fills(volume, image))
         lean_end(volume, progress->has_removed_trees, log);
     if (image->last_commit_ms > state->last_commit_ms)

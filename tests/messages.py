@@ -12,7 +12,7 @@ CONSTANT = r"([A-Z][A-Z0-9_]+)\b"
 AFTER_MODULE = re.compile(r"_MODULE_[A-Z_]+,\s*(?:\.type = |\(uint8_t\))?" + CONSTANT)
 # These modules send through functions of their own, so one type of each is listed here.
 KNOWN_TYPES = {"MEMBER_PING", "CONTROL_PULL", "MESSAGE_DIGEST", "MESSAGE_IMAGE_OFFER", "MESSAGE_SUBSCRIBE", "QUORUM_PREPARE", "SWARM_CONNECT",
-               "BUCKET_METHOD_READ_URLS", "OVERVIEW_ASK", "BENCH_MESSAGE_ASK"}
+               "QUORUM_SLICE_ASK", "BUCKET_METHOD_READ_URLS", "OVERVIEW_ASK", "BENCH_MESSAGE_ASK"}
 LIMITS = re.compile(r"_(N|MAX|END|TYPES|METHODS)$")
 
 

@@ -1,9 +1,11 @@
 /* The state of a cut, which any reader can send to a voter, and parts, which a voter sends back. An input is a packed cut
- * and then a part. A store takes steps of that cut, builds a layer of that part, shows it, and erases all of it again. */
+ * and then a part. A store takes steps of that cut, builds a layer of that part, shows it, and erases all of it again.
+ * The same is done with a snapshot that is followed by a slice. */
 #include "memory_contents.h"
 #include "replica/error.h"
 #include "replica/kv_memory.h"
 #include "replica/layer.h"
+#include "replica/partial.h"
 #include "replica/transaction.h"
 
 #include <assert.h>
@@ -17,6 +19,7 @@ static struct replica_kv *log_kv, *map_kv;
 static struct replica_contents *contents;
 static struct replica_volume *volume;
 static struct replica_kv_batch log_batch, map_batch;
+static struct replica_transaction transaction; /* of the log */
 
 static void flush(void)
 {
@@ -64,12 +67,11 @@ static void open_store(void)
            memory_contents_new(&contents) == 0);
     replica_kv_batch_init(&log_batch);
     replica_kv_batch_init(&map_batch);
-    static struct replica_transaction log;
-    replica_transaction_init(&log, log_kv);
-    replica_transaction_begin(&log, &log_batch);
+    replica_transaction_init(&transaction, log_kv);
+    replica_transaction_begin(&transaction, &log_batch);
     assert(replica_volume_new(
                &(struct replica_volume_options){
-                   .log = &log.kv, .map = map_kv, .contents = contents, .volume = VOLUME},
+                   .log = &transaction.kv, .map = map_kv, .contents = contents, .volume = VOLUME},
                &volume) == 0);
     for (size_t i = 0; i < sizeof HLCS; i++)
         store_commit(i + 1, HLCS[i]);
@@ -110,10 +112,22 @@ static int visit_name(void *context, struct replica_path name, const struct repl
     return visit_version(context, NULL, version);
 }
 
+static void erase_layer(void)
+{
+    struct replica_buffer position = {.size = 0};
+    size_t reads = 0;
+    bool has;
+    while (replica_layer_erase(log_kv, &VIEW, &position, &reads, &log_batch) == REPLICA_E_AGAIN)
+        flush();
+    flush();
+    assert(replica_kv_has_prefix(log_kv, "z", 1, &has) == 0 && !has);
+    assert(replica_kv_has_prefix(log_kv, "Z", 1, &has) == 0 && !has);
+    replica_buffer_close(&position);
+}
+
 static void build_layer(const uint8_t *part, size_t n)
 {
     static struct replica_layer_build build;
-    struct replica_buffer position = {.size = 0};
     struct replica_layer layer;
     size_t reads = 0;
     bool has;
@@ -128,12 +142,31 @@ static void build_layer(const uint8_t *part, size_t n)
     assert(rv != 0 || replica_map_list(&(struct replica_map){.kv = &layer.kv, .volume = VOLUME},
                                        (struct replica_path){"", 0}, (struct replica_path){"", 0}, 4, 100,
                                        &reads, &has, visit_name, NULL) != REPLICA_E_CORRUPT);
-    while (replica_layer_erase(log_kv, &VIEW, &position, &reads, &log_batch) == REPLICA_E_AGAIN)
-        flush();
+    erase_layer();
+}
+
+static void try_slice(const uint8_t *data, size_t n)
+{
+    struct replica_pack_reader reader = {.data = data, .size = n};
+    struct replica_partial layer = {.id = VIEW, .volume = VOLUME};
+    struct replica_slice slice = {0};
+    if (REPLICA_READ(&reader, replica_slice_code_snapshot, &layer.snapshot) != 0 ||
+        REPLICA_READ(&reader, replica_slice_code, &slice) != 0)
+        return;
+    struct replica_partial_kv kv = {0};
+    const struct replica_map map = replica_partial_kv_map(&kv, log_kv, &VIEW, &VOLUME);
+    struct replica_buffer records = {0};
+    size_t reads = 0;
+    int rv = replica_partial_add(&transaction.kv, &layer, &slice, &log_batch);
+    assert(rv == 0 || rv == REPLICA_E_MALFORMED);
+    rv = replica_slice_give(volume, &layer.snapshot, n, &slice, &records, &reads);
+    assert(rv == 0 ? replica_partial_add(&transaction.kv, &layer, &slice, &log_batch) == 0
+                   : rv != REPLICA_E_CORRUPT);
     flush();
-    assert(replica_kv_has_prefix(log_kv, "z", 1, &has) == 0 && !has);
-    assert(replica_kv_has_prefix(log_kv, "Z", 1, &has) == 0 && !has);
-    replica_buffer_close(&position);
+    assert(replica_map_list(&map, (struct replica_path){"", 0}, (struct replica_path){"", 0}, 0, 100, &reads,
+                            &(bool){false}, visit_name, NULL) != REPLICA_E_CORRUPT);
+    replica_buffer_close(&records);
+    erase_layer();
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
@@ -142,6 +175,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct replica_pack_reader reader;
     if (volume == NULL)
         open_store();
+    try_slice(data, n);
     replica_pack_reader_init(&reader, data, n);
     if (replica_cut_read(&reader, &cut) != 0)
         return 0;

@@ -69,6 +69,9 @@ struct gossip_quorum_options {
     uint32_t away_ms;
     /* At which a new voter asks for contents that it lacks; 64 MiB; 0: as fast as they come */
     uint64_t learn_bytes_per_s;
+    /* A new cache waits for the whole map of a volume with fewer inodes, which takes about as long as a few slices; 2000 */
+    uint64_t partial_inodes_min;
+    uint32_t slice_size_max; /* REPLICA_SLICE_SIZE_MAX */
 };
 void gossip_quorum_options_default(struct gossip_quorum_options *options);
 

@@ -5,6 +5,7 @@
 #include "gossip/control.h"
 #include "gossip/quorum.h"
 #include "replica/path_set.h"
+#include "replica/view_partial.h"
 
 enum gossip_peer_request_kind {
     GOSSIP_PEER_CONTROL, /* control: the volume registry and `cluster init`; its token is set from this one */
@@ -65,6 +66,9 @@ enum gossip_peer_request_kind {
     /* volume: a voter pushes its commits to this node until CANCEL → an empty progress answer at once, and whenever the
      * volume's applied state or registry entry changes. NOTFOUND: the volume is not attached; BUSY: too many follow */
     GOSSIP_PEER_FOLLOW,
+    /* view, timeout_ms, and `read` or needs_whole → nothing, once the view has the names for that (gossip/partial.h).
+     * UNAVAILABLE: no voter has sent them; STALE: none has them any more */
+    GOSSIP_PEER_NAMES,
     GOSSIP_PEER_TAKE_OVER, /* dry_run: gossip/takeover.h */
     GOSSIP_PEER_BUCKET,    /* volume, bucket: gossip/bucket.h */
     /* The last three are for views with REPLICA_VIEW_SHARED (docs/internals/protocol-shared.md), whose snapshots they move.
@@ -127,6 +131,8 @@ struct gossip_peer_request {
     /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
     const struct replica_path_set *targets;
     const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
+    struct replica_view_read read;              /* NAMES: borrowed for the step */
+    bool needs_whole;                           /* NAMES */
     bool held, updates;
     bool
         needs_trees; /* VIEW_OPEN, unless it is local: waits until the map has the trees of all tags (replica/lean.h). */

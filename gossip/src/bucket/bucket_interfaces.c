@@ -5,6 +5,8 @@
 #include "bucket/write/bucket_conflicts.h"
 #include "bucket/write/bucket_early.h"
 #include "bucket/write/bucket_stage.h"
+#include "replica/layer.h"
+#include "volume/quorum/quorum_partial.h"
 #include "volume/replication/attached_volume.h"
 
 static const struct gossip_running *running_step(const struct gossip_bucket *bucket)
@@ -29,6 +31,8 @@ static int find_object(const struct gossip_bucket *bucket, const struct replica_
     const struct replica_volume *replica = attached_volume_replica(bucket->table, volume);
     if (replica == NULL)
         return REPLICA_E_NOTFOUND;
+    if (quorum_partial_data_lacks_catalog(bucket->quorum, volume))
+        return quorum_partial_data_find_object(bucket->quorum, volume, id, ret_object);
     return replica_catalog_object(replica_volume_map(replica), replica_volume_state(replica)->applied_seq, id,
                                   ret_object);
 }
@@ -36,7 +40,8 @@ static int find_object(const struct gossip_bucket *bucket, const struct replica_
 static int map_refers(const struct gossip_bucket *bucket, const struct replica_id *volume,
                       const struct replica_content_id *content, bool *ret_refers)
 {
-    return replica_map_refers(bucket->map, volume, content, ret_refers);
+    const int rv = replica_map_refers(bucket->map, volume, content, ret_refers);
+    return rv != 0 || *ret_refers ? rv : replica_layer_refers(bucket->log, volume, content, ret_refers);
 }
 
 static int reload_catalog(struct gossip_bucket *bucket, const struct replica_id *volume, uint32_t timeout_ms,

@@ -1,11 +1,14 @@
 /* Finds the path of a content, and from there the candidates for its base. */
 #include "gossip/bases.h"
 
+#include "gossip/partial.h"
 #include "peer/peer.h"
 #include "replica/map_bases.h"
 #include "replica/view_written.h"
+#include "volume/quorum/quorum_partial.h"
 #include "volume/quorum/quorum_voter.h"
 
+#define LAYERS_MAX 3 /* the most recently opened partial layers, which are searched */
 #define MOUNTS_MAX 2 /* following mounts whose versions are searched */
 
 /* The mount may be any number of versions behind, and the files of a tag may exist nowhere else. */
@@ -19,6 +22,28 @@ static void add_shown(struct replica_map_bases *bases, const struct replica_view
         replica_map_bases_add(bases, path, view->snapshot);
 }
 
+static void add_from_layers(const struct gossip_peer *peer, struct replica_map_bases *bases,
+                            struct replica_path path)
+{
+    const struct replica_map *own = bases->map;
+    size_t n = 0;
+    REPLICA_LIST_EACH (const struct partial_layer, layer, &peer->quorum.partials.layers, link) {
+        if (!replica_id_equal(&layer->stored.volume, &own->volume) || n++ >= LAYERS_MAX)
+            continue;
+        const struct replica_tag_path root = replica_tag_tree_path(&layer->stored.snapshot.tree);
+        struct replica_partial_kv kv = {0};
+        const struct replica_map map =
+            replica_partial_kv_map(&kv, peer->table.log, &layer->stored.id, &own->volume);
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path full;
+        bases->map = &map;
+        if (replica_path_join((struct replica_path){root.text, partial_is_of_tag(layer) ? root.size : 0},
+                              path, text, &full) == 0)
+            replica_map_bases_add(bases, full, 0);
+        bases->map = own;
+    }
+}
+
 static void search(const struct gossip_peer *peer, struct replica_volume *volume, struct replica_path path,
                    struct replica_map_bases *bases)
 {
@@ -29,6 +54,7 @@ static void search(const struct gossip_peer *peer, struct replica_volume *volume
     bases->contents = peer->contents;
     if (replica_tag_of_tree(path, &tree, &below))
         path = below;
+    add_from_layers(peer, bases, path);
     for (size_t i = 0, followers = 0; i < replica_view_table_count(peer->views) && followers < MOUNTS_MAX;
          i++) {
         const struct replica_view_options *view =
@@ -79,9 +105,10 @@ static bool name_proposed(const struct attached_voting *voting, struct naming *n
     return false;
 }
 
-static bool name_committed(struct replica_volume *volume, struct naming *naming)
+static bool name_committed(const struct gossip_peer *peer, const struct replica_id *volume,
+                           struct naming *naming)
 {
-    if (replica_map_reference_any_name(replica_volume_map(volume), naming->content, naming->text) != 0)
+    if (!gossip_partial_find_name(peer, volume, naming->content, naming->text))
         return false;
     naming->path = (struct replica_path){naming->text, strlen(naming->text)};
     return true;
@@ -95,7 +122,7 @@ bool peer_bases_of(void *context, const struct replica_id *volume, const struct 
     struct replica_map_bases bases = {.content = *content, .ids = ret_bases->ids, .max = REPLICA_BASES_MAX};
     struct naming naming = {.content = content};
     if (attached == NULL ||
-        (!name_proposed(attached->voting, &naming) && !name_committed(attached->volume, &naming) &&
+        (!name_proposed(attached->voting, &naming) && !name_committed(peer, volume, &naming) &&
          replica_view_written_find(peer->views, volume, content, naming.text, &naming.path) == NULL))
         return false;
     search(peer, attached->volume, naming.path, &bases);

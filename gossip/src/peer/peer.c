@@ -335,6 +335,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->quorum.note_lapsed = note_lapsed;
     peer->quorum.early.swarm = peer->swarm;
     peer->quorum.early.evict = make_space;
+    peer->quorum.partials.fetch = peer_request_fetch;
     peer->quorum.make_space_context = peer;
     rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : make_retention(peer, options);

@@ -57,6 +57,8 @@ struct gossip_peer {
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update);
+/* Starts a GOSSIP_PEER_FETCH at once, in the running step. context: the peer. */
+int peer_request_fetch(void *context, const struct gossip_peer_request *request);
 
 /* The store failed: ends all edits. From then on only peer_failed_takes says what goes on. */
 void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update *update);

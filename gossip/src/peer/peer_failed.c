@@ -5,6 +5,7 @@
 #include "peer/peer.h"
 
 #include "replica/error.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdint.h>
@@ -32,6 +33,7 @@ void peer_failed_begin(struct gossip_peer *peer, int code, struct gossip_update 
         return;
     peer->running.failed = code != 0 ? code : REPLICA_E_IO;
     view_edits_fail(&peer->edits, peer->running.failed, reason(peer->running.failed), update);
+    quorum_partial_wait_fail(&peer->quorum, peer->running.failed, reason(peer->running.failed), update);
     shared_fail(&peer->shared, peer->running.failed, reason(peer->running.failed));
     retention_history_fail(&peer->retention, peer->running.failed, reason(peer->running.failed), update);
     quorum_readiness_fail(&peer->readiness, peer->running.failed, reason(peer->running.failed), update);

@@ -11,6 +11,7 @@
 #include "runtime/own_token.h"
 #include "volume/local/takeover.h"
 #include "volume/quorum/quorum_early.h"
+#include "volume/quorum/quorum_partial.h"
 
 /* This node may have the records of a version whose data the voters have deleted, so they are asked for their horizon
  * during the reload. If that request is refused, the caller has its answer. */
@@ -176,6 +177,20 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
     return gossip_swarm_step(peer->swarm, &e, update);
 }
 
+int peer_request_fetch(void *context, const struct gossip_peer_request *request)
+{
+    struct gossip_peer *peer = context;
+    return fetch(peer, &(struct gossip_peer_event){.time = peer->running.time, .request = request},
+                 peer->running.update);
+}
+
+static int await_slices(struct gossip_peer *peer, const struct gossip_peer_event *event,
+                        struct gossip_update *update)
+{
+    const int rv = quorum_partial_wait_add(&peer->quorum, event->request, event->time, update);
+    return rv == 0 ? fetch(peer, event, update) : rv > 0 ? 0 : rv;
+}
+
 static int cancel(struct gossip_peer *peer, const struct gossip_peer_event *event,
                   struct gossip_update *update)
 {
@@ -260,6 +275,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return quorum_early_send(&peer->quorum, &event->request->volume, event->request->stream,
                                  event->request->first, event->time.now_ms, update);
     case GOSSIP_PEER_FETCH:
+    case GOSSIP_PEER_NAMES:
+        return await_slices(peer, event, update);
     case GOSSIP_PEER_WAS_READ:
         return fetch(peer, event, update);
     case GOSSIP_PEER_MAKE_SPACE:
@@ -281,6 +298,7 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_CANCEL:
         return cancel(peer, event, update);
     case GOSSIP_PEER_FOLLOW:
+        quorum_partial_wake_soon(&peer->quorum, attached_volume_find(&peer->table, &event->request->volume));
         return subscription_follow(&peer->replication, &event->request->volume, event->request->token,
                                    update);
     case GOSSIP_PEER_TAKE_OVER:

@@ -4,6 +4,7 @@
 #include "replica/purge.h"
 #include "retention/purge.h"
 #include "retention/survey.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <stdlib.h>
 
@@ -102,6 +103,9 @@ static void continue_check(struct purge_returns *returns, struct return_check *c
         remove_check(returns, check);
         return;
     }
+    if (check->is_behind)
+        quorum_partial_wake(attached_volume_find(retention->table, &check->call.volume),
+                            retention->running->update);
     if (!gossip_rpc_is_running(&check->call) && now_ms >= check->next_ms) {
         check->next_ms = now_ms + (check->is_behind          ? BEHIND_MS
                                    : now_ms < check->wait_ms ? URGENT_MS

@@ -7,6 +7,7 @@
 #include "replica/mutant.h"
 #include "replica/purge.h"
 #include "retention/purge.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -106,6 +107,9 @@ static int receive_question(void *context, const struct gossip_message *message,
         return REPLICA_E_MALFORMED;
     if (!may_ask(responder->retention, message->from, &question.volume))
         return 0;
+    struct attached_volume *attached = attached_volume_find(responder->retention->table, &question.volume);
+    if (quorum_partial_is_dormant(attached)) /* It confirms purges only after it has applied them. */
+        quorum_partial_wake(attached, update);
     struct gossip_survey_answer answer = {.id = question.id,
                                           .report = own_report(responder, &question.volume)};
     if (!control_feature_is_supported(responder->retention->control, &message->from->store,

@@ -305,6 +305,14 @@
     X(KEEP_SILENT_STREAMS, "a voter drops the early data of a silent writer")                                \
     X(KEEP_STREAMS_WHEN_FULL, "early data yields its space to commits")                                      \
     X(KEEP_PURGED_STREAMS, "a purge drops early data")
+#define REPLICA_MUTANT_TABLE_PARTIAL(X)                                                                      \
+    X(SNAPSHOT_BEFORE_JOIN, "the snapshot of a partial layer covers the reload's quorum")                    \
+    X(READ_PAST_RANGE, "a read fails where the ranges of a partial layer end")                               \
+    X(SLICE_OF_NEWEST_STATE, "all slices of a layer belong to one snapshot")                                 \
+    X(SLICE_WITHOUT_HISTORY, "a replica gives no slice whose history it lacks")                              \
+    X(SETTLE_ON_LATER_STATE, "a view leaves its layer only for the same vector")                             \
+    X(TAKE_UNPURGED_SLICE, "a node that knows of a purge takes no slice from before it")                     \
+    X(DORMANT_THROUGH_PURGE, "a node that reads only tags follows the volume after a purge")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(USE_ANY_BASE, "the base of a difference belongs to the volume of the request")                         \
     X(KEEP_FAILED_BASE, "chunks travel whole after a difference has failed")                                 \
@@ -327,6 +335,7 @@
     REPLICA_MUTANT_TABLE_LOCK(X)                                                                             \
     REPLICA_MUTANT_TABLE_PURGE(X)                                                                            \
     REPLICA_MUTANT_TABLE_EARLY(X)                                                                            \
+    REPLICA_MUTANT_TABLE_PARTIAL(X)                                                                          \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

@@ -91,6 +91,9 @@ struct replica_view_options {
     char label[REPLICA_VIEW_LABEL_MAX +
                1];                       /* for people and to attach again: "" or a name unique per volume */
     struct replica_view_version version; /* With a TAG, `sub` lies in the tag's tree (replica/view_sub.h). */
+    struct replica_id
+        partial;  /* The layer that it reads in place of the map (replica/view_partial.h), or zero. */
+    bool is_lazy; /* While it is being opened: it may get such a layer. */
 };
 /* Whether a view shows a commit or a time (replica/cut.h). No reload moves it. */
 static inline bool replica_view_is_cut(const struct replica_view_options *options)

@@ -26,20 +26,23 @@ static void code_later_fields(struct replica_codec *c, struct replica_view *view
 {
     struct replica_view_version *version = &view->info.options.version;
     const bool is_version = version->kind != REPLICA_VIEW_LATEST;
+    const bool has_layer = !replica_id_is_zero(&view->info.options.partial);
     const bool is_tentative = view->tentative.low != 0;
     replica_codec_bool(c, &view->info.parted);
     replica_codec_uint(c, &view->parts_low, UINT64_MAX);
-    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version || is_tentative))
+    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version || is_tentative || has_layer))
         code_sub_path(c, view->requested_sub, &view->requested_sub_n);
-    if (replica_codec_has_more(c, is_version || is_tentative)) {
+    if (replica_codec_has_more(c, is_version || is_tentative || has_layer)) {
         replica_codec_uint(c, &version->kind, REPLICA_VIEW_TIME);
         replica_codec_text(c, version->text, sizeof version->text);
         replica_codec_stamp(c, &version->stamp);
     }
-    if (replica_codec_has_more(c, is_tentative)) {
+    if (replica_codec_has_more(c, is_tentative || has_layer)) {
         replica_codec_uint(c, &view->tentative.low, UINT64_MAX);
         replica_codec_uint(c, &view->tentative.high, UINT64_MAX);
     }
+    if (replica_codec_has_more(c, has_layer))
+        replica_codec_id(c, &view->info.options.partial);
 }
 
 static void code_view(struct replica_codec *c, struct replica_view *view)

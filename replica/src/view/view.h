@@ -21,6 +21,7 @@
 #include "replica/path_set.h"
 #include "replica/tag_kv.h"
 #include "replica/view.h"
+#include "replica/view_partial.h"
 #include "replica/view_shown.h"
 
 struct view_commit {
@@ -128,7 +129,8 @@ struct replica_view {
     uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
     bool is_writing;                  /* The records that are put now are writes (replica/view_shared.h). */
     bool closing;
-    struct replica_layer layer; /* Zero without REPLICA_VIEW_LAYERED. */
+    struct replica_layer layer;        /* Zero without REPLICA_VIEW_LAYERED. */
+    struct replica_partial_kv partial; /* view_map sets it up. */
 };
 
 /* A directory on its way. All of it is written into the stage, a generation that nobody sees, and becomes
@@ -475,6 +477,10 @@ int view_shared_find_object(struct replica_view *view, struct replica_path path,
 /* Whether a commit of the view that the snapshot does not cover has changed the target. */
 int view_shared_has_committed(struct replica_view *view, const struct replica_target_name *name,
                               bool *ret_has);
+
+/* view_partial.c: finds the tree that the view's tag names at a snapshot, in the map or in a layer, and makes the view read from
+ * there. Errors: as replica_tag_find. */
+int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct replica_id *ret_tree);
 
 /* view_group.c */
 void view_group_forget(const struct replica_view *view, struct replica_kv_batch *log);

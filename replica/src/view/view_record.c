@@ -65,6 +65,9 @@ struct replica_map view_volume_map(const struct replica_view *view)
 struct replica_map view_map(const struct replica_view *view)
 {
     struct replica_map map = view_volume_map(view);
+    if (replica_view_is_partial(&view->info.options))
+        return replica_partial_kv_map((struct replica_partial_kv *)&view->partial, view->views->log,
+                                      &view->info.options.partial, &map.volume);
     if (view->layer.kv.ops != NULL)
         map.kv = (struct replica_kv *)&view->layer.kv; /* Reads do not change it. */
     return map;

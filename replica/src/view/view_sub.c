@@ -38,14 +38,13 @@ struct replica_path replica_view_sub_shown(const struct replica_view_options *op
 int replica_view_sub_follow_tag(struct replica_view *view, uint64_t snapshot, bool *ret_moved)
 {
     const struct replica_view_options *options = &view->info.options;
-    const struct replica_map map = view_map(view);
     struct replica_tag_path root;
     struct replica_id tree;
     int rv;
     *ret_moved = false;
     if (options->version.kind != REPLICA_VIEW_TAG)
         return 0;
-    rv = replica_tag_find(&map, snapshot, options->version.text, &tree);
+    rv = view_partial_follow_tag(view, snapshot, &tree);
     if (rv != 0)
         return rv;
     root = replica_tag_tree_path(&tree); /* The roots of all trees have the same length. */

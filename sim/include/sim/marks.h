@@ -70,6 +70,9 @@ struct world;
     X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(PURGED, "a committed version was purged")                                                              \
     X(PURGE_CONFIRMED, "a survey confirmed a purge")                                                         \
+    X(SLICE_READ, "a view was read before it was on the map")                                                \
+    X(SLICE_OF_TAG, "a tag was read from a partial layer")                                                   \
+    X(SLICE_MISSING, "a read needed a slice that had not arrived")                                           \
     X(SHARED_VISIBLE, "a rank saw the files that others had closed")                                         \
     X(SHARED_LOST, "a rank lost the race for a name")                                                        \
     X(SHARED_STRANDED, "a file's directory was renamed before its close")                                    \

@@ -1,4 +1,5 @@
 /* Routing, and what is watched. */
+#include "gossip/partial.h"
 #include "oracle/promises.h"
 
 #include <assert.h>
@@ -84,7 +85,8 @@ const struct replica_volume *oracle_replica(const struct world *world, size_t no
 {
     const struct gossip_peer *peer = world->nodes[node].peer;
     assert(volume < world->oracle->volumes_n); /* SIZE_MAX is for a volume that nobody watches */
-    return peer == NULL ? NULL : gossip_peer_volume(peer, &world->oracle->volumes[volume].id);
+    const struct replica_id *id = &world->oracle->volumes[volume].id;
+    return peer == NULL || gossip_partial_is_dormant(peer, id) ? NULL : gossip_peer_volume(peer, id);
 }
 
 bool oracle_is_voter(const struct world *world, size_t node, size_t volume)

@@ -6,6 +6,7 @@
  *   commit.c     answers to commits: ordered after what had returned, never lost, never both refused and done
  *   group.c      group commits: all or nothing, with the changes of all members, and nothing left behind
  *   reload.c     answers to reloads: nothing that had returned is missing, nothing is shown and then gone
+ *   partial.c    views on partial layers: a read shows exactly the snapshot, or fails
  *   shared.c     answers on shared views: the same promises, and a failed change never happens
  *   contents.c   what a node says that it has of a content
  *   bucket*.c    volumes that have a bucket: bucket.h
@@ -159,7 +160,7 @@ const uint8_t *oracle_written_as(const struct world *world, const struct replica
 bool oracle_is_voter(const struct world *world, size_t node, size_t volume);
 /* As that node, which is up, knows it. What is under way in a deleted volume stays so: it may be undeleted. */
 bool oracle_is_deleted(const struct world *world, size_t node, const struct replica_id *volume);
-/* The node's replica; NULL if it is down or not attached. */
+/* The node's replica; NULL if it is down, is not attached, or has read only tags and keeps its replica empty. */
 const struct replica_volume *oracle_replica(const struct world *world, size_t node, size_t volume);
 
 /* ledger.c */

@@ -3,6 +3,8 @@
 #include "oracle/promises.h"
 
 #include "gossip/answer.h"
+#include "replica/view_partial.h"
+#include "sim/partial.h"
 
 #include <assert.h>
 
@@ -62,6 +64,9 @@ void reload_answered(struct world *world, struct world_call *call)
     if (info->options.snapshot == snapshot) /* else another reload is under way, and may yet be lost */
         *(struct replica_vector *)hash_table_put(&world->oracle->views, &info->options.id) =
             info->options.vector;
-    snapshot_shown(world, call->node, call->volume, info->options.snapshot, &info->options.vector);
+    if (replica_view_is_partial(&info->options))
+        world_partial_check(world, call->node, &call->view);
+    else
+        snapshot_shown(world, call->node, call->volume, info->options.snapshot, &info->options.vector);
     (void)replica_vector_join(&volume->floor, &info->options.vector);
 }

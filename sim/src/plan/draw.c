@@ -20,6 +20,7 @@
 #define RACES_PERCENT      30
 #define PURGES_PERCENT     25
 #define CONDITIONS_PERCENT 40
+#define NEWCOMERS_PERCENT  30
 
 enum stream {
     STREAM_SETTINGS = 300,
@@ -36,6 +37,7 @@ enum stream {
     STREAM_CONDITIONS,
     STREAM_RACES,
     STREAM_IMAGES = 327,
+    STREAM_NEWCOMERS = 330,
     STREAM_LOG = 335,
     STREAM_LOCKS = 340,
     STREAM_TAGS = 350
@@ -239,6 +241,10 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_TAGS);
     if (chance(&drawing, TAGS_PERCENT) || ret_plan->settings[SETTING_SHARED_TAGS] != 0)
         draw_tags(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_NEWCOMERS);
+    if (size->nodes == 0 && (size->fixed & (1u << SETTING_NODES | 1u << SETTING_NEWCOMERS)) == 0 &&
+        chance(&drawing, NEWCOMERS_PERCENT))
+        draw_newcomers(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

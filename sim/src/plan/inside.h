@@ -58,10 +58,10 @@ struct run {
     bool *active;             /* of each step that is a fault: it has begun and is not over */
     struct replica_id locked; /* the volume whose locks programs have taken; zero: none */
     struct view {
-        struct replica_id id;      /* zero: not open */
-        struct world_call *opened; /* the answer may still come; NULL: was not asked for */
-        struct world_call *joined; /* the last rank's call of a group commit; NULL: none */
-    } views[PLAN_NODES_MAX][PLAN_VOLUMES_MAX];
+        struct replica_id id;                      /* zero: not open */
+        struct world_call *opened;                 /* the answer may still come; NULL: was not asked for */
+        struct world_call *joined;                 /* the last rank's call of a group commit; NULL: none */
+    } views[PLAN_NODES_MAX][PLAN_VOLUMES_MAX + 1]; /* The last is of a tag in the first volume. */
 };
 
 /* Creates it and opens a view on each node; false if the undisturbed cluster cannot. */

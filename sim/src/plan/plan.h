@@ -20,6 +20,10 @@
 #define PLAN_MS_MAX       86400000 /* a day */
 #define PLAN_BYTES_MAX    (8 << 20)
 
+#define PLAN_NEWCOMERS_MAX 3
+#define PLAN_NEWCOMER_TAG  1 /* the name of the tag that they read */
+enum { PLAN_PEEK_HEAD, PLAN_PEEK_TAG, PLAN_PEEK_RELOADED_TAG };
+
 /* Few paths, so that writers meet: some are below others. */
 #define PLAN_PATHS_N 10
 extern const char *const PLAN_PATHS[PLAN_PATHS_N];
@@ -51,6 +55,8 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(FREES, "frees", 0, 1, 0, "full voters free history, and so does every reload step")                    \
     X(EARLY, "early", 0, 1, 0, "the data of large files leaves before their commits")                        \
     X(SCOPED, "scoped", 0, 1, 0, "caches have scoped credentials, so voters challenge their commits")        \
+    X(NEWCOMERS, "newcomers", 0, PLAN_NEWCOMERS_MAX, 0,                                                      \
+      "the last nodes begin without views, and read in small slices")                                        \
     X(LOCKS, "locks", 0, 100, 15, "per cent of the seeds whose plans have programs that take file locks")    \
     X(SHARED_TAGS, "shared-tags", 0, 1, 0, "volumes have shared tags")                                       \
     X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \
@@ -151,6 +157,9 @@ enum plan_field {
     X(RACE, "race", "ranks on the node and on these others race in shared views", FIELD_NODE, FIELD_NODES,   \
       FIELD_VOLUME, FIELD_RACE, FIELD_BYTES)                                                                 \
     X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \
+    X(PEEK, "peek",                                                                                          \
+      "a path is read without waiting for the map: 0 in the volume, 1 in a tag, 2 with a reload",            \
+      FIELD_NODE, FIELD_PATH, FIELD_HOW)                                                                     \
     X(UNTAG, "untag", "a tag is deleted", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)                              \
     X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \
     X(FLUSH, "flush", "the node waits until the bucket has all commits", FIELD_NODE, FIELD_VOLUME)           \

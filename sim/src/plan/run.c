@@ -155,6 +155,11 @@ void plan_run_configure(void *context, size_t node, struct gossip_peer_options *
     plan_bucket_configure(((const struct run *)context)->plan, &options->bucket);
     if (settings[SETTING_GROUP] != 0)
         options->self.group = "all";
+    if (settings[SETTING_NEWCOMERS] != 0) {
+        options->quorum.partial_inodes_min = 0;
+        options->quorum.slice_size_max =
+            plan_has_step(((const struct run *)context)->plan, STEP_BULK) ? 4096 : 1;
+    }
     if (settings[SETTING_LOG] != 0)
         options->replication.log_bytes = (uint64_t)settings[SETTING_LOG];
     if (settings[SETTING_BUNDLE] != 0)

@@ -5,6 +5,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "sim/condition.h"
+#include "sim/partial.h"
 #include "sim/purge.h"
 #include "sim/tag.h"
 
@@ -20,6 +21,7 @@
 #define BULK_AT_ONCE 200
 #define OPEN_ATTEMPTS                                                                                        \
     4 /* An image is given up after 6 s if its source begins a sweep just after the offer. */
+#define TAG_VIEW  PLAN_VOLUMES_MAX
 #define LAST_NAME "last" /* of the volume that is created at the end */
 
 static const char *const names[PLAN_VOLUMES_MAX] = {"v0", "v1", "v2", "v3"};
@@ -35,15 +37,17 @@ static const struct replica_id *find_view(struct run *run, size_t node, size_t v
     return replica_id_is_zero(&view->id) ? NULL : &view->id;
 }
 
-static void open_view(struct run *run, size_t node, size_t at)
+static void open_view(struct run *run, size_t node, size_t at, bool is_lazy)
 {
-    const struct gossip_volume *volume =
-        gossip_control_volume_by_name(gossip_peer_control(world_peer(run->world, node)), names[at]);
+    const struct gossip_volume *volume = gossip_control_volume_by_name(
+        gossip_peer_control(world_peer(run->world, node)), names[at == TAG_VIEW ? 0 : at]);
     struct view *view = &run->views[node][at];
     if (volume == NULL || find_view(run, node, at) != NULL ||
         (view->opened != NULL && world_call_code(view->opened) == WORLD_PENDING))
         return;
-    view->opened = world_view_open_start(run->world, node, &volume->id);
+    view->opened = is_lazy ? world_partial_open_start(run->world, node, &volume->id,
+                                                      at == TAG_VIEW ? names[PLAN_NEWCOMER_TAG] : NULL)
+                           : world_view_open_start(run->world, node, &volume->id);
 }
 
 static bool needs_features(const struct plan *plan)
@@ -89,7 +93,7 @@ bool work_add_volume(struct run *run, size_t at)
     if (run->bucket != NULL && run->plan->settings[SETTING_ATTACHED] != 0 &&
         world_cluster_set_bucket(run->world, 0, names[at], address) != 0)
         return false;
-    for (size_t node = 0; node < run->nodes; node++) {
+    for (size_t node = 0; node + (size_t)run->plan->settings[SETTING_NEWCOMERS] < run->nodes; node++) {
         int code = REPLICA_E_UNAVAILABLE;
         for (int i = 0; i < OPEN_ATTEMPTS && code == REPLICA_E_UNAVAILABLE; i++)
             code = world_view_open(run->world, node, &volume, &run->views[node][at].id);
@@ -244,6 +248,21 @@ static void read_file(struct run *run, const struct plan_step *step, size_t node
     replica_version_close(&version);
 }
 
+static void peek(struct run *run, const struct plan_step *step, size_t node)
+{
+    const size_t at = step->values[FIELD_HOW] == PLAN_PEEK_HEAD ? 0 : TAG_VIEW;
+    const struct replica_id *view = find_view(run, node, at);
+    if (view == NULL) {
+        open_view(run, node, at, true);
+        return;
+    }
+    world_partial_check(run->world, node, view);
+    read_file(run, step, node, view);
+    (void)world_partial_await_start(run->world, node, view, PLAN_PATHS[step->values[FIELD_PATH]]);
+    if (step->values[FIELD_HOW] == PLAN_PEEK_RELOADED_TAG)
+        (void)world_view_reload_start(run->world, node, view);
+}
+
 static struct world_call *join(struct run *run, const struct plan_step *step, size_t node,
                                const struct replica_id *view)
 {
@@ -360,7 +379,10 @@ void work_begin(struct run *run, size_t at)
         attach(run, node, volume);
         break;
     case STEP_OPEN:
-        open_view(run, node, volume);
+        open_view(run, node, volume, false);
+        break;
+    case STEP_PEEK:
+        peek(run, step, node);
         break;
     default:
         if (view != NULL)
@@ -411,6 +433,25 @@ static bool is_of_use(struct run *run, size_t node, const struct replica_id *oth
     return world_failure(run->world) == NULL;
 }
 
+/* A newcomer's view becomes whole, or needs a reload because its snapshot has expired. Its tag may be gone by then. */
+static void complete_view(struct run *run, size_t node, size_t at)
+{
+    const uint64_t until_ms = world_now(run->world) + USE_MS;
+    const struct replica_id *view;
+    int code = REPLICA_E_UNAVAILABLE;
+    while (may_try_again(code) && world_failure(run->world) == NULL && world_now(run->world) < until_ms) {
+        if ((view = find_view(run, node, at)) == NULL)
+            return;
+        code = world_call_wait(run->world, world_partial_await_start(run->world, node, view, NULL));
+        world_partial_check(run->world, node, view);
+        if (code != 0 &&
+            (code == REPLICA_E_STALE || world_view_reload(run->world, node, view) == REPLICA_E_DELETED))
+            code = world_view_reload(run->world, node, view);
+    }
+    if (code != 0 && code != REPLICA_E_DELETED && (code != REPLICA_E_NOTFOUND || at != TAG_VIEW))
+        world_fail(run->world, "node %zu never gets the rest of a snapshot (code %d)", node, code);
+}
+
 bool work_once_more(struct run *run)
 {
     struct replica_id volume;
@@ -425,6 +466,11 @@ bool work_once_more(struct run *run)
     if (code != 0) {
         world_fail(run->world, "no volume can be created any more");
         return false;
+    }
+    for (size_t node = run->nodes - (size_t)run->plan->settings[SETTING_NEWCOMERS]; node < run->nodes;
+         node++) {
+        complete_view(run, node, TAG_VIEW);
+        complete_view(run, node, 0);
     }
     for (size_t node = 0; node < run->nodes; node++)
         if (!is_of_use(run, node, &volume))

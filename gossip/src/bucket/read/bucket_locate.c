@@ -3,6 +3,7 @@
 #include "bucket/read/bucket_read.h"
 
 #include "replica/merkle.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <stdlib.h>
 
@@ -82,6 +83,21 @@ static void cache_scratch(struct bucket_locator *locator)
     locator->scratch = replaced;
 }
 
+/* A new cache reads the catalog in the layer that has named the content. */
+static int read_locations(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                          struct bucket_located *located)
+{
+    struct partial_layer *layer =
+        quorum_partial_data_lacks_catalog(bucket->quorum, &located->volume)
+            ? quorum_partial_data_layer(bucket->quorum, &located->volume, &located->content)
+            : NULL;
+    const struct replica_map map =
+        layer != NULL ? quorum_partial_data_catalog(bucket->quorum, layer) : *replica_volume_map(replica);
+    const int rv = replica_catalog_locations(&map, located->seq, &located->content, &bucket->update->reads,
+                                             add_location, located);
+    return rv == REPLICA_E_UNAVAILABLE ? REPLICA_E_NOTFOUND : rv;
+}
+
 int bucket_locate(struct gossip_bucket *bucket, struct bucket_locator *locator,
                   const struct replica_id *volume, const struct replica_content_id *content, uint32_t slot,
                   const struct bucket_avoided *avoided, struct replica_location *ret_location)
@@ -104,8 +120,7 @@ int bucket_locate(struct gossip_bucket *bucket, struct bucket_locator *locator,
     scratch->volume = *volume;
     scratch->content = *content;
     scratch->n = 0;
-    rv = replica_catalog_locations(replica_volume_map(replica), scratch->seq, content, &bucket->update->reads,
-                                   add_location, scratch);
+    rv = read_locations(bucket, replica, scratch);
     if (rv != 0)
         return rv;
     rv = choose(scratch, slot, avoided, ret_location);

@@ -3,7 +3,9 @@
 #include "replica/array.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "replica/view_shared.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -28,8 +30,21 @@ void view_edits_close(struct view_edits *edits)
 static bool is_paused(const struct view_edits *edits, const struct view_edit *edit)
 {
     const struct replica_view *view = replica_view_find(edits->quorum->views, &edit->view);
-    return view != NULL && replica_view_shared_is_tentative(view) && !edit->closing && edit->token != 0 &&
-           !REPLICA_MUTANT(SHARED_EDIT_WHILE_TENTATIVE);
+    return view != NULL && !edit->closing && edit->token != 0 &&
+           ((replica_view_shared_is_tentative(view) && !REPLICA_MUTANT(SHARED_EDIT_WHILE_TENTATIVE)) ||
+            !quorum_partial_is_whole(edits->quorum, view));
+}
+
+/* A paused edit waits for the rest of a partial layer for as long as that makes progress. */
+static uint64_t await_view(struct view_edits *edits, const struct view_edit *edit,
+                           struct gossip_update *update)
+{
+    struct gossip_quorum *quorum = edits->quorum;
+    struct partial_layer *layer =
+        quorum_partial_of_view(quorum, replica_view_find(quorum->views, &edit->view));
+    if (layer != NULL)
+        quorum_partial_hurry(quorum, layer, update);
+    return replica_max(edit->came_ms, layer == NULL ? 0 : layer->progress_ms) + quorum->options.deadline_ms;
 }
 
 /* Views take turns, so that a long edit of one holds up no other; of the view whose turn it is, the edit that
@@ -42,8 +57,8 @@ static struct view_edit *next_edit(struct view_edits *edits, struct gossip_time 
         edits->turn = (edits->turn + 1) % edits->n;
         while (!replica_id_equal(&edit->view, &edits->items[edits->turn].view))
             edit++;
-        const uint64_t deadline_ms = edit->came_ms + edits->quorum->options.deadline_ms;
-        if (!is_paused(edits, edit) || time.now_ms >= deadline_ms)
+        const uint64_t deadline_ms = is_paused(edits, edit) ? await_view(edits, edit, update) : 0;
+        if (time.now_ms >= deadline_ms)
             return edit;
         gossip_update_wake(update, deadline_ms);
     }

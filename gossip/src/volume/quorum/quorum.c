@@ -9,6 +9,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_early.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -21,6 +22,8 @@ void gossip_quorum_options_default(struct gossip_quorum_options *options)
     options->deadline_ms = 30000;
     options->away_ms = 2000;
     options->lease_ms = GOSSIP_LEASE_MS;
+    options->partial_inodes_min = 2000;
+    options->slice_size_max = REPLICA_SLICE_SIZE_MAX;
     options->learn_bytes_per_s = (uint64_t)64
                                  << 20; /* half of what 1 Gbit/s carries: readers want the rest */
 }
@@ -50,6 +53,7 @@ void gossip_quorum_close(struct gossip_quorum *quorum)
         quorum_writer_free(quorum->commits[i]);
     while (quorum->reloads_n > 0)
         quorum_reader_end_remove(quorum, quorum->reloads[0]);
+    quorum_partial_close(quorum);
     quorum_group_close(quorum);
     quorum_admission_close(quorum);
     quorum_early_close(quorum);
@@ -153,7 +157,8 @@ static bool says_what_voters_say(uint8_t type)
 {
     return type == QUORUM_PREPARED || type == QUORUM_OUTCOME || type == QUORUM_REPLICATE ||
            type == QUORUM_HELD || type == QUORUM_CUT_PART || type == QUORUM_RETURN || type == QUORUM_HEARD ||
-           type == QUORUM_GROUP_NEWS || type == QUORUM_CONFLICT;
+           type == QUORUM_GROUP_NEWS || type == QUORUM_CONFLICT || type == QUORUM_SNAPSHOT ||
+           type == QUORUM_SLICE;
 }
 
 static int route_message(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
@@ -189,6 +194,12 @@ static int route_message(struct gossip_quorum *quorum, const struct gossip_quoru
         return quorum_cut_serve(quorum, event, update);
     case QUORUM_CUT_PART:
         return quorum_cut_receive_part(quorum, event, update);
+    case QUORUM_SNAPSHOT_ASK:
+    case QUORUM_SLICE_ASK:
+        return quorum_partial_serve(quorum, &event->message, update);
+    case QUORUM_SNAPSHOT:
+    case QUORUM_SLICE:
+        return quorum_partial_ask_receive(quorum, &event->message, update);
     case QUORUM_VOUCH_ASK:
     case QUORUM_VOUCH:
         return quorum_challenge_receive(quorum, &event->message, update);
@@ -238,6 +249,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         rv = quorum_writer_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_group_event(quorum, event, update);
+    if (rv == 0)
+        rv = quorum_partial_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_reader_event(quorum, event, update);
     if (rv == 0 && event->kind == GOSSIP_QUORUM_EVENT_START)

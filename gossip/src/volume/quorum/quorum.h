@@ -5,6 +5,7 @@
  *   quorum_sequencer.c   the voter that decides conditional commits
  *   quorum_group.c    commits of several views at once; quorum_group.h has its parts
  *   quorum_reader.c   a reload; quorum_reader_end.c is how it ends
+ *   quorum_partial.c  views that open before the map has arrived; quorum_partial.h has its parts
  *   quorum_offer.c    contents on their way to the voters before commit is called
  *   quorum_admission.c   whether a writer with a scoped credential may reference a content
  *   quorum_change.c   what a change of voters does to a volume here
@@ -93,6 +94,8 @@ struct group;      /* quorum_group.h */
 struct group_view; /* quorum_group.h */
 
 struct cut_job; /* quorum_cut.h */
+struct gossip_peer_request;
+struct replica_resolved;
 
 enum reload_phase { RELOAD_ASKING, RELOAD_APPLYING, RELOAD_CUTTING }; /* quorum_reader.c draws them */
 
@@ -125,8 +128,9 @@ struct reload {
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */
     uint64_t retry_at_ms, retry_ms, progress_at_ms, progress_seq;
-    uint64_t reported_ms; /* The caller knows of all progress up to this time. */
-    struct cut_job *cut;  /* NULL: it is not for a commit or a time */
+    uint64_t reported_ms;           /* The caller knows of all progress up to this time. */
+    struct cut_job *cut;            /* NULL: it is not for a commit or a time */
+    struct partial_reload *partial; /* quorum_partial.h; NULL: it needs the map */
 };
 
 /* A content that a writer will probably commit soon: fetched ahead, and not collected until then. */
@@ -207,6 +211,12 @@ struct gossip_quorum {
     uint64_t offers_look_ms;
     struct replica_list admissions; /* quorum_admission.c */
     struct quorum_layers layers;
+    struct { /* quorum_partial.h */
+        struct replica_list layers, asks, waiters;
+        uint64_t review_at_ms;
+        /* Starts a fetch that has waited, with make_space_context. */
+        int (*fetch)(void *context, const struct gossip_peer_request *request);
+    } partials;
     struct { /* quorum_early.h */
         const struct gossip_swarm *swarm;
         /* As make_space of gossip_swarm_directory, with make_space_context. */
@@ -378,6 +388,15 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
 /* The second half of that, once the snapshot is set. The sub-path is resolved in map. */
 int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *reload,
                                 const struct replica_map *map, struct gossip_update *update);
+/* The last part of that. code: the result of resolving the root. */
+int quorum_reader_end_open_at(struct gossip_quorum *quorum, struct reload *reload, int code,
+                              const struct replica_resolved *root, struct gossip_update *update);
+void quorum_reader_end_describe_no_tag(const struct gossip_quorum *quorum,
+                                       const struct replica_view_options *options, char *ret_text,
+                                       size_t size);
+void quorum_reader_end_choose_target(const struct reload *reload, const struct replica_volume_state *state,
+                                     const struct replica_view_options *view,
+                                     struct gossip_snapshot *ret_target);
 int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload,
                              const struct attached_volume *attached, struct gossip_update *update);
 

@@ -1,6 +1,7 @@
 /* What must hold between any two steps. These are assertions about our own code: nothing that a peer, an app
  * or the disk says can make them fail. */
 #include "volume/quorum/quorum_group.h"
+#include "volume/quorum/quorum_partial.h"
 #include "volume/quorum/quorum_voter.h"
 
 #include <assert.h>
@@ -66,6 +67,7 @@ static void check_voting(const struct attached_voting *voting)
 
 void quorum_check_invariants(const struct gossip_quorum *quorum)
 {
+    quorum_partial_check_invariants(quorum);
     assert(quorum->commits_n <= COMMITS_MAX);
     assert(quorum->reloads_n <= RELOADS_MAX);
     assert(quorum->offers_n <= OFFERS_MAX);

@@ -3,13 +3,15 @@
 #include "volume/quorum/quorum_cut.h"
 
 #include "replica/error.h"
+#include "volume/quorum/quorum_partial.h"
 
 static bool is_used(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
     for (size_t i = 0; i < quorum->reloads_n; i++)
         if (quorum->reloads[i]->cut != NULL && replica_id_equal(&quorum->reloads[i]->options.id, view))
             return true;
-    return replica_view_find_to_close(quorum->views, view) != NULL;
+    return replica_view_find_to_close(quorum->views, view) != NULL ||
+           quorum_partial_find(quorum, view) != NULL;
 }
 
 int quorum_cut_erase_unused(struct gossip_quorum *quorum, struct gossip_update *update)

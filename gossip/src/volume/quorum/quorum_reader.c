@@ -7,7 +7,7 @@
  *              phase) the join of these vectors is what this reload must show. If some dot of it is not held
  *              by a majority yet, the voters are asked again with the join as target, and bring it to each
  *              other
- *   APPLYING   The deltas are pulled and applied here
+ *   APPLYING   The deltas are pulled and applied here. A new cache may open a view before that: quorum_partial.h
  *   CUTTING    follows if the view to open is of a commit or a time: quorum_cut.h
  *
  * Why the join must reach a majority: a later reload may ask another majority, and must not see less. If the
@@ -17,6 +17,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_partial.h"
 #include "volume/quorum/quorum_wire.h"
 #include "volume/replication/lean.h"
 
@@ -167,7 +168,7 @@ static void watch_applying(const struct gossip_quorum *quorum, struct reload *re
 static bool reads_tag_in_map(const struct gossip_quorum *quorum, const struct reload *reload)
 {
     const struct replica_view *view = reload->open ? NULL : replica_view_find(quorum->views, &reload->view);
-    return (view != NULL ? &replica_view_info(view)->options : &reload->options)->version.kind ==
+    return reload->partial == NULL && (view != NULL ? &replica_view_info(view)->options : &reload->options)->version.kind ==
            REPLICA_VIEW_TAG;
 }
 
@@ -181,6 +182,10 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
         return 0;
     state = replica_volume_state(attached->volume);
     watch_applying(quorum, reload, time, update);
+    const int rv =
+        awaits_audit(quorum, reload) ? 0 : quorum_partial_reload_continue(quorum, reload, attached, update);
+    if (rv != 0)
+        return rv > 0 ? 0 : rv;
     const bool reads_tag = reads_tag_in_map(quorum, reload);
     attached->wants_trees |= reads_tag;
     if ((!replica_vector_covers(&state->applied, &reload->join) && !REPLICA_MUTANT(RELOAD_BEFORE_APPLIED)) ||
@@ -214,7 +219,8 @@ static int start_applying(struct gossip_quorum *quorum, struct reload *reload,
     holder = holder_of(reload, &seats);
     if (rose)
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &reload->volume, NULL, NULL);
-    attached->quiet_until_ms = 0;
+    if (reload->partial == NULL)
+        attached->quiet_until_ms = 0;
     gossip_update_note(update, GOSSIP_NOTE_PULL, &reload->volume, &holder, NULL);
     reload->phase = RELOAD_APPLYING;
     reload->progress_at_ms = time.now_ms;
@@ -478,6 +484,8 @@ static int request(struct gossip_quorum *quorum, const struct gossip_quorum_even
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : 0;
     rv = quorum_change_open(quorum, entry, update, &attached);
+    if (rv == 0)
+        rv = quorum_partial_reload_prepare(quorum, reload, attached);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv, replica_error_text(rv), update);
         return rv == REPLICA_E_NOSPACE ? 0 : rv;

@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/resolve.h"
 #include "replica/view_sub.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@ void quorum_reader_end_remove(struct gossip_quorum *quorum, struct reload *reloa
     assert(at < quorum->reloads_n);
     quorum->reloads[at] = quorum->reloads[--quorum->reloads_n];
     quorum_cut_free(quorum, reload);
+    quorum_partial_reload_free(quorum, reload);
     replica_buffer_close(&reload->own);
     free(reload);
 }
@@ -136,21 +138,27 @@ static bool covers(void *context, const struct replica_id *commit, const struct 
     return true;
 }
 
+void quorum_reader_end_describe_no_tag(const struct gossip_quorum *quorum,
+                                       const struct replica_view_options *options, char *ret_text,
+                                       size_t size)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &options->volume);
+    const char *name = volume != NULL ? volume->name : "";
+    snprintf(ret_text, size, "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", name,
+             options->version.text, name);
+}
+
 /* Finds the root of a new view of a tag: its sub-path within the tag's tree. */
 static int resolve_tag(const struct gossip_quorum *quorum, const struct replica_view_options *options,
                        const struct replica_map *map, struct replica_resolved *ret_root)
 {
-    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &options->volume);
-    const char *name = volume != NULL ? volume->name : "";
     char text[REPLICA_PATH_MAX + 1];
     struct replica_tag_path root;
     struct replica_path sub;
     struct replica_id tree;
     int rv = replica_tag_find(map, options->snapshot, options->version.text, &tree);
     if (rv == REPLICA_E_NOTFOUND)
-        snprintf(ret_root->reason, sizeof ret_root->reason,
-                 "volume %s has no tag \"%s\"; `remora tag %s --list` lists its tags", name,
-                 options->version.text, name);
+        quorum_reader_end_describe_no_tag(quorum, options, ret_root->reason, sizeof ret_root->reason);
     if (rv != 0)
         return rv;
     root = replica_tag_tree_path(&tree);
@@ -196,16 +204,23 @@ int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *rel
                                 const struct replica_map *map, struct gossip_update *update)
 {
     struct replica_resolved root = {.path = reload->options.sub};
+    const int rv = resolve_version(quorum, &reload->options, map, &root);
+    return quorum_reader_end_open_at(quorum, reload, rv, &root, update);
+}
+
+int quorum_reader_end_open_at(struct gossip_quorum *quorum, struct reload *reload, int code,
+                              const struct replica_resolved *root, struct gossip_update *update)
+{
     struct replica_view_options options;
     struct replica_view *view;
-    int rv = resolve_version(quorum, &reload->options, map, &root);
+    int rv = code;
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,
-                               root.reason[0] != '\0' ? root.reason : replica_error_text(rv), update);
+                               root->reason[0] != '\0' ? root->reason : replica_error_text(rv), update);
         return rv == REPLICA_E_NOMEM ? rv : 0;
     }
     options = reload->options;
-    options.sub = root.path;
+    options.sub = root->path;
     rv = replica_view_open(quorum->views, &options, &update->log, &view);
     if (rv != 0) {
         quorum_reader_end_fail(quorum, reload, rv,
@@ -222,8 +237,9 @@ int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *rel
 }
 
 /* The caller's target counts only while it lies between the view's snapshot and the volume's newest state. */
-static void choose_target(const struct reload *reload, const struct replica_volume_state *state,
-                          const struct replica_view_options *view, struct gossip_snapshot *ret_target)
+void quorum_reader_end_choose_target(const struct reload *reload, const struct replica_volume_state *state,
+                                     const struct replica_view_options *view,
+                                     struct gossip_snapshot *ret_target)
 {
     if (replica_view_is_cut(view))
         *ret_target = (struct gossip_snapshot){.apply_seq = view->snapshot, .vector = view->vector};
@@ -273,7 +289,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
         return 0;
     }
     info = replica_view_info(view);
-    choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
+    quorum_reader_end_choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
     rv = follow_tag(quorum, reload, view, target.apply_seq, update);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : 0;

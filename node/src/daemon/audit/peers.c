@@ -1,5 +1,6 @@
 /* Records of what other nodes request. The core decides what a failure means for the request (gossip/access.h). */
 #include "daemon/audit/inside.h"
+#include "gossip/partial.h"
 
 static const char *const EVENTS[] = {[GOSSIP_ACCESS_METADATA] = "sync",  [GOSSIP_ACCESS_DATA] = "fetch",
                                      [GOSSIP_ACCESS_OBJECT] = "presign", [GOSSIP_ACCESS_COPY] = "copy",
@@ -51,9 +52,7 @@ static void add_proposal(struct replica_buffer *fields, const struct replica_del
 static int record_contents(struct node_audit *audit, struct audit_record *common,
                            const struct gossip_volume *volume, const struct gossip_access *access)
 {
-    const struct replica_volume *replica = gossip_peer_volume(node_get_peer(audit->node), &volume->id);
-    const bool finds_paths =
-        replica != NULL && !gossip_configuration_has_seat(&volume->configuration, access->peer);
+    const bool finds_paths = !gossip_configuration_has_seat(&volume->configuration, access->peer);
     struct audit_record batch = {
         .route = common->route, .is_repetitive = true, .fields.failed = common->fields.failed};
     char path[REPLICA_PATH_MAX + 1];
@@ -61,7 +60,7 @@ static int record_contents(struct node_audit *audit, struct audit_record *common
         audit_record_next(&batch, common);
         audit_line_hex(&batch.fields, "content", access->contents[i].root, REPLICA_HASH_SIZE);
         if (finds_paths &&
-            replica_map_reference_any_name(replica_volume_map(replica), &access->contents[i], path) == 0)
+            gossip_partial_find_name(node_get_peer(audit->node), &volume->id, &access->contents[i], path))
             audit_record_path(&batch, "path", (struct replica_path){0},
                               (struct replica_path){path, strlen(path)});
     }

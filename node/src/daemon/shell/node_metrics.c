@@ -10,6 +10,7 @@
 #include "gossip/bucket_status.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
+#include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
@@ -177,7 +178,7 @@ static struct volume_figures figures_of(const struct node *node, const struct go
     for (size_t i = 0; i < configuration->voters_n; i++)
         figures.voters_alive +=
             gossip_member_is_alive(gossip_peer_member(node->peer), &configuration->voters[i]);
-    if (replica != NULL) {
+    if (replica != NULL && !gossip_partial_is_dormant(node->peer, &volume->id)) {
         const struct replica_volume_state *state = replica_volume_state(replica);
         uint64_t stored = replica_vector_count(&state->stored),
                  committed = replica_vector_count(&state->committed),

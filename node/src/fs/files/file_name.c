@@ -1,5 +1,7 @@
 #include "fs/files/file_name.h"
 
+#include "gossip/partial.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -25,10 +27,8 @@ void node_file_name_of_path(const struct gossip_peer *peer, const struct replica
 bool node_file_name_of_content(const struct gossip_peer *peer, const struct replica_id *volume,
                                const struct replica_content_id *content, char ret_text[NODE_FILE_NAME_TEXT])
 {
-    const struct replica_volume *replica = gossip_peer_volume(peer, volume);
     char path[REPLICA_PATH_MAX + 1];
-    const bool is_found =
-        replica != NULL && replica_map_reference_any_name(replica_volume_map(replica), content, path) == 0;
+    const bool is_found = gossip_partial_find_name(peer, volume, content, path);
     node_file_name_of_path(peer, volume, (struct replica_path){path, is_found ? strlen(path) : 0}, ret_text);
     return is_found;
 }

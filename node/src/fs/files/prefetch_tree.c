@@ -13,6 +13,7 @@
 
 #include "daemon/shell/node.h"
 #include "fs/files/fetch_queue.h"
+#include "gossip/partial.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
@@ -48,8 +49,9 @@ struct tree {
     struct prefetch_trees *trees;
     enum tree_state state;
     struct place root;
-    struct replica_buffer first;    /* the path at which the pass begins */
-    struct replica_buffer position; /* of the walk */
+    struct replica_content_id missed; /* the latest; it selects the map */
+    struct replica_buffer first;      /* the path at which the pass begins */
+    struct replica_buffer position;   /* of the walk */
     bool has_wrapped;
     uint64_t files, bytes; /* of its small files, as far as they are measured */
     int64_t credit;
@@ -122,7 +124,7 @@ static int measure_file(void *context, struct replica_path path, const struct re
     return 0;
 }
 
-/* The pass of a volume that fits as a whole begins without measuring. */
+/* The pass of a volume that fits as a whole begins without measuring. A partial layer has no totals. */
 static int measure_page(struct tree *tree, const struct replica_map *map)
 {
     struct node *node = tree->trees->node;
@@ -130,7 +132,8 @@ static int measure_page(struct tree *tree, const struct replica_map *map)
     const struct replica_volume *volume = gossip_peer_volume(node_get_peer(node), &tree->root.volume);
     size_t reads = 0;
     int rv = 0;
-    if (replica_volume_state(volume)->totals.bytes > capacity)
+    if (volume == NULL || map->kv != replica_volume_map(volume)->kv ||
+        replica_volume_state(volume)->totals.bytes > capacity)
         rv = replica_map_files(map, path_in(&tree->root.path), &tree->position, PAGE_ENTRIES, &reads,
                                measure_file, tree);
     if (!fits(tree, capacity))
@@ -179,13 +182,14 @@ static int fetch_page(struct tree *tree, const struct replica_map *map)
 
 static void walk_page(struct tree *tree)
 {
-    const struct replica_map *map = prefetch_map(tree->trees->node, &tree->root.volume);
+    const struct replica_map map =
+        gossip_partial_map_of(node_get_peer(tree->trees->node), &tree->root.volume, &tree->missed);
     int rv = REPLICA_E_NOTFOUND;
-    if (map != NULL)
-        rv = tree->state == TREE_MEASURING ? measure_page(tree, map) : fetch_page(tree, map);
+    if (map.kv != NULL)
+        rv = tree->state == TREE_MEASURING ? measure_page(tree, &map) : fetch_page(tree, &map);
     if (rv == REPLICA_E_AGAIN)
         wake(tree->trees);
-    else if (rv != WALK_PAUSES)
+    else if (rv != WALK_PAUSES && rv != REPLICA_E_UNAVAILABLE) /* The slice is on its way. */
         rest(tree);
 }
 
@@ -338,6 +342,7 @@ void prefetch_tree_note_miss(struct prefetch_trees *trees, const struct prefetch
     if (tree == NULL && (tree = open_tree(trees, &miss->volume, root)) == NULL)
         return;
     tree->miss_number = trees->misses_n;
+    tree->missed = miss->content;
     tree->missed_ms = node_now_ms();
     if (tree->state == TREE_MEASURING && set_path(&tree->first, miss->path) != 0)
         rest(tree);

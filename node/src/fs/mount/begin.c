@@ -264,6 +264,7 @@ static void open_view(struct node_mount *mount)
     options->version = mount->options.version;
     options->uid = mount->options.user;
     options->flags = flags_of(&mount->options);
+    options->is_lazy = true;
     write_label(mount, options->label);
     request.timeout_ms = mount->options.timeout_ms;
     mount->request = node_request(mount->node, &request, on_view, mount);

@@ -13,6 +13,7 @@
 #include "fs/mount/shown.h"
 #include "fs/mount/versions.h"
 
+#include "fs/mount/partial.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -40,6 +41,7 @@ struct listing {
     size_t n;
     struct replica_buffer names;
     bool more;
+    bool is_unread; /* The page lacked a range of a partial layer, and is empty. */
 };
 
 void mount_directory_free_listing(struct listing *listing)
@@ -162,7 +164,11 @@ static int fill(struct node_mount *mount, struct listing *listing)
     rv = mount_versions_list(&reader, (struct replica_path){listing->after, listing->after_n}, PAGE_MAX,
                              &listing->more, add, &page);
     mount_picture_read_end(&reader);
-    save_position(mount, listing);
+    listing->is_unread = rv == REPLICA_E_UNAVAILABLE;
+    if (listing->is_unread)
+        listing->n = 0;
+    else
+        save_position(mount, listing);
     return rv;
 }
 
@@ -190,6 +196,8 @@ static int turn_to(struct node_mount *mount, struct listing *listing, uint64_t p
     int rv = 0;
     if (passed < listing->first || listing->picture == 0) {
         listing->first = listing->after_n = 0;
+        rv = fill(mount, listing);
+    } else if (listing->is_unread) {
         rv = fill(mount, listing);
     }
     while (rv == 0 && passed >= listing->first + listing->n && listing->more) {
@@ -299,16 +307,22 @@ static void reply(fuse_req_t req, size_t size, off_t offset, const struct fuse_f
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct listing *listing = NULL;
+    struct mount_partial_request again = {
+        .names_max = PAGE_MAX, .size = size, .offset = offset, .info = *info, .is_plus = plus};
     struct answer answer = {
         .req = req, .size = size, .plus = plus, .term = mount_cache_term(mount), .data = malloc(size)};
     int rv = answer.data == NULL ? REPLICA_E_NOMEM : find_listing(mount, info->fh, &listing);
     if (rv == 0) {
         pthread_mutex_lock(&listing->lock);
         rv = list(mount, listing, offset, &answer);
+        again.directory = listing->inode->number;
+        memcpy(again.name, listing->after, listing->after_n);
         pthread_mutex_unlock(&listing->lock);
     }
     if (rv == 0)
         fuse_reply_buf(req, answer.data, answer.used);
+    else if (rv == REPLICA_E_UNAVAILABLE)
+        mount_partial_defer(req, &again);
     else
         fuse_reply_err(req, mount_attributes_errno(rv));
     free(answer.data);

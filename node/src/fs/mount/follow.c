@@ -1,6 +1,8 @@
 #include "fs/mount/follow.h"
 #include "fs/mount/grow.h"
 
+#include "fs/mount/partial.h"
+#include "gossip/partial.h"
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
@@ -145,20 +147,18 @@ static bool check_tag(struct node_mount *mount, const struct replica_volume *vol
     const char *name = mount->options.version.text;
     char reason[REPLICA_TAG_NAME_MAX + 32];
     if (mount->options.version.kind != REPLICA_VIEW_TAG ||
-        replica_tag_find(replica_volume_map(volume), replica_volume_state(volume)->applied_seq, name,
-                         &mount->follow.tree) != REPLICA_E_NOTFOUND)
+        replica_slice_find_tree(replica_volume_map(volume), replica_volume_state(volume)->applied_seq, name,
+                                &mount->follow.tree) != REPLICA_E_NOTFOUND)
         return true;
     snprintf(reason, sizeof reason, "the tag %s was deleted", name);
     stall(mount, reason);
     return false;
 }
 
-static void begin_round(struct node_mount *mount, const struct replica_volume *volume)
+static void warm_and_reload(struct node_mount *mount, bool can_compare)
 {
-    const struct replica_volume_state *state = replica_volume_state(volume);
-    if (!check_tag(mount, volume))
-        return;
-    if (mount->options.follow != NODE_MOUNT_FOLLOW_WARM) {
+    const struct replica_volume_state *state = replica_volume_state(volume_of(mount));
+    if (mount->options.follow != NODE_MOUNT_FOLLOW_WARM || !can_compare) {
         reload(mount, NULL);
         return;
     }
@@ -167,6 +167,66 @@ static void begin_round(struct node_mount *mount, const struct replica_volume *v
         (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};
     if (mount_follow_warm_begin(mount, state->applied_seq, on_warmed) != 0)
         stall(mount, replica_error_text(REPLICA_E_NOMEM));
+}
+
+/* Returns false if the round is over. The mount was kept for a request. */
+static bool resume_round(struct node_mount *mount, int code, const uint8_t *result, size_t n)
+{
+    const bool is_live = !mount->mounts->is_stopped && mount->state == MOUNT_LIVE && volume_of(mount) != NULL;
+    char reason[sizeof mount->follow.problem];
+    mount->follow.phase = FOLLOW_IDLE;
+    if (is_live && code != 0) {
+        node_request_reason(code, result, n, reason, sizeof reason);
+        stall(mount, reason);
+    }
+    mounts_let_go(mount);
+    return is_live && code == 0;
+}
+
+static void await_layer(struct node_mount *mount, struct gossip_peer_request request, node_answer_fn answer)
+{
+    request.view = mount->origin.view;
+    mount->follow.phase = FOLLOW_RELOADING;
+    mounts_keep(mount);
+    node_request(mount->node, &request, answer, mount);
+}
+
+static void on_next_layer(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    if (final && resume_round(mount, code, result, n) && !is_held(mount))
+        warm_and_reload(mount, gossip_partial_has_names(
+                                   node_get_peer(mount->node),
+                                   replica_view_find(mounts_views(mount->mounts), &mount->origin.view)));
+}
+
+static void await_next_layer(struct node_mount *mount)
+{
+    await_layer(
+        mount,
+        (struct gossip_peer_request){.kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_LOCAL, .stays = true},
+        on_next_layer);
+}
+
+/* A layer that has expired must not keep the mount from moving on. */
+static void on_shown_layer(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    if (final && resume_round(context, code == REPLICA_E_STALE ? 0 : code, result, n))
+        await_next_layer(context);
+}
+
+/* Warming compares two trees, so partial layers are completed first: the one that is shown, and that of a tag's new tree. */
+static void begin_round(struct node_mount *mount, const struct replica_volume *volume)
+{
+    if (!check_tag(mount, volume))
+        return;
+    if (mount_partial_view(mount) == NULL)
+        warm_and_reload(mount, true);
+    else if (mount->options.follow == NODE_MOUNT_FOLLOW_WARM)
+        await_layer(mount, (struct gossip_peer_request){.kind = GOSSIP_PEER_NAMES, .needs_whole = true},
+                    on_shown_layer);
+    else
+        await_next_layer(mount);
 }
 
 /* The subscription */
@@ -197,7 +257,7 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
         follow->request = node_request(mount->node, &request, on_news, mount);
     follow->is_held = is_held(mount);
     /* After a restart, the map is behind the view until the log has been applied again. */
-    if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held ||
+    if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held || mount_partial_is_ahead(mount) ||
         replica_volume_state(volume)->applied_seq < mount->snapshot)
         return;
     if (!is_behind(mount, volume) && (now_ms < follow->grow_ms || !mount_grow_is_due(mount)))

@@ -216,7 +216,7 @@ bool mount_inodes_bind_has_bytes(const struct mount_inode *inode, uint64_t bytes
 void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t bytes);
 
 /* The pictures show this snapshot from now on. */
-void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq);
+void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree);
 /* Lock held. The inode has a time that its entry lacks, so it outlives the kernel's memory of it. */
 void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode);
 /* Lock held. A reload may have changed the names of the inode. If it has hard links, no version shows that. */

@@ -22,12 +22,13 @@ void inodes_ctime_add_reload(struct mount_inodes *inodes, const struct mount_rel
     inodes_saved_reload(inodes, reload);
 }
 
-void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq)
+void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree)
 {
     pthread_mutex_lock(&inodes->lock);
-    inodes_ctime_add_reload(
-        inodes, &(struct mount_reloaded){.apply_seq = apply_seq,
-                                         .at_ns = inodes->reloads_n == 0 ? 0 : mount_inodes_now_ns()});
+    inodes_ctime_add_reload(inodes, &(struct mount_reloaded){.apply_seq = apply_seq,
+                                                             .at_ns = inodes->reloads_n == 0 || is_same_tree
+                                                                          ? 0
+                                                                          : mount_inodes_now_ns()});
     pthread_mutex_unlock(&inodes->lock);
 }
 
@@ -84,7 +85,7 @@ int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount
     /* Directories and files with hard links also change without getting a new version. */
     if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
         return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);
-    if (found->apply_seq == 0)
+    if (found->apply_seq == 0 && edited_ns != 0)
         return edited_ns;
     for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= found->apply_seq; i--)
         reloaded_ns = inodes->reloads[i - 1].at_ns;

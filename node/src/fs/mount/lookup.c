@@ -5,6 +5,7 @@
 #include "fs/mount/shown.h"
 #include "fs/mount/versions.h"
 
+#include "fs/mount/partial.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -114,6 +115,13 @@ bool mount_lookup_is_outdated(struct node_mount *mount, struct mount_inode *pare
     return rv != 0;
 }
 
+static void defer_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    struct mount_partial_request request = {.directory = parent};
+    memcpy(request.name, name, strnlen(name, REPLICA_NAME_MAX));
+    mount_partial_defer(req, &request);
+}
+
 void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char *name)
 {
     struct node_mount *mount = fuse_req_userdata(req);
@@ -132,7 +140,9 @@ void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char
         if (mount->options.shared)
             mount_shared_recent_note_lookup(req, inode);
     }
-    if (error != 0)
+    if (error == ETIMEDOUT)
+        defer_lookup(req, parent_number, name);
+    else if (error != 0)
         fuse_reply_err(req, error);
     else if (fuse_reply_entry(req, &entry) != 0) /* interrupted: it will not be forgotten */
         mount_inodes_forget(&mount->inodes, entry.ino, 1);

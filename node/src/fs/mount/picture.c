@@ -6,6 +6,7 @@
 #include "fs/mount/shown.h"
 #include "fs/mount/versions.h"
 
+#include "fs/mount/partial.h"
 #include "replica/error.h"
 #include "replica/view_shared.h"
 
@@ -43,7 +44,7 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
     if (picture != NULL) {
         mount_inodes_published(&mount->inodes, picture->number);
         if (mount->inodes.reloads_n == 0 || snapshot != mount->snapshot)
-            mount_inodes_ctime_snapshot(&mount->inodes, snapshot);
+            mount_inodes_ctime_snapshot(&mount->inodes, snapshot, mount_partial_has_settled(mount));
         if (snapshot != mount->snapshot)
             mount_grow_show(mount, snapshot);
         mount_intent_resolve(mount, true);

@@ -18,6 +18,7 @@
 #include "fs/mount/shown.h"
 #include "fs/mount/versions.h"
 
+#include "fs/mount/partial.h"
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/volume.h"
@@ -119,9 +120,12 @@ static bool has_tag_moved(const struct mount_reload *reload, const struct replic
 {
     const struct replica_map *map = replica_volume_map(volume);
     const char *name = reload->mount->options.version.text;
+    const struct replica_view *view =
+        replica_view_find(mounts_views(reload->mount->mounts), &reload->mount->origin.view);
     struct replica_id before, after;
-    return replica_tag_find(map, reload->mount->snapshot, name, &before) != 0 ||
-           replica_tag_find(map, reload->target.apply_seq, name, &after) != 0 ||
+    struct replica_path below;
+    return view == NULL || !replica_tag_of_tree(replica_view_info(view)->options.sub, &before, &below) ||
+           replica_slice_find_tree(map, reload->target.apply_seq, name, &after) != 0 ||
            !replica_id_equal(&before, &after);
 }
 
@@ -308,9 +312,12 @@ static void choose_target(struct mount_reload *reload, const struct replica_volu
 static void prepare(struct mount_reload *reload)
 {
     struct node_mount *mount = reload->mount;
-    const struct replica_volume *volume = is_cut(mount) ? NULL : volume_of(mount);
+    const struct replica_volume *volume =
+        is_cut(mount) || mount_partial_is_ahead(mount) ? NULL : volume_of(mount);
     assert(reload->state == RELOAD_QUEUED);
     reload->state = RELOAD_PREPARING;
+    reload->is_everything =
+        mount_partial_view(mount) != NULL; /* The log does not say what differs from a layer. */
     mount_cache_begin_change(mount);
     mount_cache_take_linked(mount, &reload->numbers);
     mount_anchor_update(mount, &reload->numbers);

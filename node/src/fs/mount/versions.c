@@ -230,6 +230,24 @@ struct replica_path mount_versions_strip(const struct node_mount *mount, struct 
     return path;
 }
 
+struct replica_id mount_versions_find_view(const struct node_mount *mount, struct replica_path *path)
+{
+    struct replica_views *views = mounts_views(mount->mounts);
+    struct replica_path rest;
+    struct replica_id wanted;
+    if (mount->options.version.kind != REPLICA_VIEW_TAG || !parse_path(*path, &wanted, &rest))
+        return mount->origin.view;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view *view = replica_view_table_at(views, i);
+        const struct replica_id tree = tree_of(view);
+        if (is_shown_by(mount, view) && replica_id_equal(&tree, &wanted)) {
+            *path = rest;
+            return replica_view_info(view)->options.id;
+        }
+    }
+    return mount->origin.view;
+}
+
 /* Use. The lock of inodes is held. */
 
 static struct kept_tree *find_kept(struct node_mount *mount, const struct replica_id *tree)

@@ -30,6 +30,8 @@ int mount_versions_list(const struct mount_reader *reader, struct replica_path a
                         bool *ret_more, mount_versions_visit_fn *visit, void *context);
 /* Any thread. Returns a path of the mount without its leading @TREE, if it has one. */
 struct replica_path mount_versions_strip(const struct node_mount *mount, struct replica_path path);
+/* Loop only. Returns the view that shows a path of the mount, and makes the path relative to that view. */
+struct replica_id mount_versions_find_view(const struct node_mount *mount, struct replica_path *path);
 /* Any thread; the lock of inodes is held. The inode is open, so its tree is in use. */
 void mount_versions_note_use(struct node_mount *mount, const struct mount_inode *inode);
 

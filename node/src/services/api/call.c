@@ -15,6 +15,7 @@
 #include "daemon/revocation/exclusion.h"
 #include "gossip/purge.h"
 #include "platform/process/log.h"
+#include "services/api/partial.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -52,6 +53,7 @@ void api_call_destroy(struct api_call *call)
     node_mounts_wait_cancel(&call->mount_waiter);
     replica_space_queue_cancel(&call->space_waiter);
     replica_buffer_close(&call->held_reply);
+    replica_buffer_close(&call->awaited_path);
     replica_buffer_close(&call->result.bytes);
     replica_buffer_close(&call->page.bytes);
     replica_buffer_close(&call->message);
@@ -466,11 +468,12 @@ static bool must_await_purges(struct api_call *call)
            gossip_purge_defers_reads(api_peer(call), &call->volume_id);
 }
 
-static void await_purges(struct api_call *call)
+static void await_metadata(struct api_call *call)
 {
     API_TASK (call) {
         while (must_await_purges(call))
             API_AWAIT(call, api_task_sleep(call, PURGES_POLL_MS));
+        API_AWAIT(call, api_task_call(call, api_partial_await));
         if (api_params_get_subject(call) == 0)
             API_AWAIT(call, api_task_call(call, call->method->run));
     }
@@ -480,7 +483,8 @@ static void await_purges(struct api_call *call)
 void api_call_run(struct api_call *call)
 {
     if (api_audit_call_admit(call) == 0 && api_params_get_subject(call) == 0)
-        api_task_call(call, must_await_purges(call) ? await_purges : call->method->run);
+        api_task_call(call, must_await_purges(call) || api_partial_is_lacking(call) ? await_metadata
+                                                                                    : call->method->run);
 }
 
 static int check_space(const struct api_call *call, char ret_text[MESSAGE_TEXT_MAX])

@@ -122,6 +122,7 @@ struct api_call {
     struct replica_id changed_view; /* that the call has edited or reloaded; zero: none */
     struct node_mounts_waiter mount_waiter; /* While it waits, … */
     struct replica_buffer held_reply;       /* … this is not sent. */
+    struct replica_buffer awaited_path;     /* partial.c */
     bool later, job_running;
     uint64_t later_ms;
     void (*continuation)(struct api_call *call); /* of later */

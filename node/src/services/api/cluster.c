@@ -10,6 +10,7 @@
 #include "services/api/volume_bucket.h"
 
 #include "gossip/group.h"
+#include "gossip/partial.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -126,7 +127,9 @@ static void pack_volume_status(struct api_pack *out, const struct gossip_peer *p
                                const struct gossip_volume *volume)
 {
     const struct replica_volume *replica = gossip_peer_volume(peer, &volume->id);
-    const struct replica_volume_state *state = replica == NULL ? NULL : replica_volume_state(replica);
+    const struct replica_volume_state *state = replica == NULL || gossip_partial_is_dormant(peer, &volume->id)
+                                                   ? NULL
+                                                   : replica_volume_state(replica);
     const struct gossip_proposals proposals = gossip_peer_proposals(peer, &volume->id);
     uint64_t stored = state == NULL ? 0 : replica_vector_count(&state->stored),
              committed = state == NULL ? 0 : replica_vector_count(&state->committed),

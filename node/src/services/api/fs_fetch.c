@@ -12,6 +12,7 @@
 #include "fs/files/fetch_queue.h"
 #include "replica/contents_files.h"
 #include "replica/path_set.h"
+#include "services/api/partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@ struct fetching {
     struct api_walk walk;
     struct replica_path_set trees; /* with `follow`: path, then the targets of links */
     size_t tree;                   /* the position in `trees` that is being walked */
-    bool recursive, follow, is_in_tree, walked;
+    bool recursive, follow, is_in_tree, walked, awaits_names;
     /* All that contents may take on this node, and what has been asked for. If a tree needs more, its last
      * files would push out the first ones before anybody has read them: so it is refused. */
     uint64_t limit_bytes, asked_bytes;
@@ -88,7 +89,8 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
     if (code == 0) {
         note_filled(fetching, &result->content);
         report(fetching);
-        api_task_wake(call);
+        if (!fetching->awaits_names)
+            api_task_wake(call);
     } else if (!fetching->recursive && api_call_space_is_coming(call, &fetching->space, code)) {
         api_call_later(call, REPLICA_SPACE_AGAIN_MS, ask_again);
         fetching->refused = result->content;
@@ -186,20 +188,36 @@ static int walk_some(struct fetching *fetching, struct replica_view *view)
     return next_tree(fetching, view);
 }
 
+/* Returns true if it has become an operation that waits for the names of the walk's next page. */
+static bool await_page(struct api_call *call, struct fetching *fetching)
+{
+    const struct api_walk *walk = &fetching->walk;
+    const struct replica_view_read page = {.path = walk->at.path,
+                                           .after = {walk->after, walk->after_n},
+                                           .names_max = EDIT_ENTRIES_MAX,
+                                           .follows_children = fetching->follow};
+    fetching->awaits_names = fetching->is_in_tree && api_partial_await_read(call, &page);
+    return fetching->awaits_names;
+}
+
 /* Operation: walks a few pages if the queue has room, and waits for the next turn or content. */
 static void walk_turn(struct api_call *call)
 {
     struct fetching *fetching = call->state;
     struct replica_view *view = api_call_view(call);
     int rv = REPLICA_E_AGAIN;
+    fetching->awaits_names = false;
     if (view == NULL) {
         api_call_fail(call, REPLICA_E_NOTFOUND, "fs.fetch: the view was closed meanwhile");
         return;
     }
     for (int i = 0; i < PAGES_A_TURN && !fetching->walked && rv == REPLICA_E_AGAIN &&
                     node_fetch_queue_has_room(fetching->queue);
-         i++)
+         i++) {
+        if (await_page(call, fetching))
+            return;
         rv = walk_some(fetching, view);
+    }
     if (rv == 0)
         fetching->walked = true;
     if (rv == REPLICA_E_LIMIT) {

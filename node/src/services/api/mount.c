@@ -304,10 +304,11 @@ static bool has_tag_moved(const struct replica_view_options *options, const stru
     struct replica_path below;
     int rv;
     if (replica == NULL || replica_volume_state(replica)->applied_seq <= options->snapshot ||
+        !replica_vector_covers(&replica_volume_state(replica)->applied, &options->vector) ||
         !replica_tag_of_tree(options->sub, &shown, &below))
         return false;
-    rv = replica_tag_find(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
-                          options->version.text, &named);
+    rv = replica_slice_find_tree(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                 options->version.text, &named);
     return rv == REPLICA_E_NOTFOUND || (rv == 0 && !replica_id_equal(&shown, &named));
 }
 

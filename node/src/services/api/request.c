@@ -103,8 +103,8 @@ void api_request(struct api_call *call, const struct gossip_peer_request *reques
         call->changed_view = request->view;
     item->is_flush = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_FLUSH;
     item->cancelable = request->kind == GOSSIP_PEER_COMMIT || request->kind == GOSSIP_PEER_RELOAD ||
-                       request->kind == GOSSIP_PEER_FETCH || item->is_flush ||
-                       (request->kind == GOSSIP_PEER_RELEASE && request->offered_n == 0) ||
+                       request->kind == GOSSIP_PEER_FETCH || request->kind == GOSSIP_PEER_NAMES ||
+                       item->is_flush || (request->kind == GOSSIP_PEER_RELEASE && request->offered_n == 0) ||
                        (request->kind == GOSSIP_PEER_PIN && request->held);
     item->is_recovery = request->kind == GOSSIP_PEER_BUCKET && request->bucket->kind == GOSSIP_BUCKET_RECOVER;
     if (request->kind == GOSSIP_PEER_COMMIT)

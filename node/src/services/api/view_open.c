@@ -1,4 +1,5 @@
 /* view.open */
+#include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "replica/view_sub.h"
 #include "services/api/api_internal.h"
@@ -143,6 +144,7 @@ static void request_view(struct api_call *call)
     request.mode = opening->local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
     /* An existing view has its snapshot, and a writer may work without the voters. */
     if (opening->local && view == NULL && request.view_options.flags & REPLICA_VIEW_READ_ONLY &&
+        !gossip_partial_exists(api_peer(call), &volume->id, opening->at.text) &&
         api_members_choose_local_mode(call, volume, &request.mode) != 0)
         return;
     if (view == NULL && has_too_many(call)) {
@@ -159,6 +161,7 @@ static void request_view(struct api_call *call)
     request.view_options.volume = volume->id;
     request.view_options.sub = opening->sub.path;
     request.view_options.uid = call->uid;
+    request.view_options.is_lazy = true;
     memcpy(request.view_options.label, opening->label, sizeof opening->label);
     api_request_await(call, &request);
 }

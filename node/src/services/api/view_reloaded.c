@@ -57,6 +57,7 @@ static bool open_tag_span(const struct api_call *call, const struct replica_view
            span->before.apply_seq >= replica_volume_state(volume)->swept_seq &&
            api_span_find_tag(volume, view->version.text, span->before.apply_seq, &span->before) == 0 &&
            api_span_find_tag(volume, view->version.text, span->after.apply_seq, &span->after) == 0 &&
+           !replica_id_is_zero(&span->before.tree) && /* Otherwise it was only in a partial layer. */
            api_span_open(call, &view->volume, span) == 0;
 }
 

@@ -21,6 +21,8 @@ struct cut_item {
 };
 /* Errors: MALFORMED, NOMEM. */
 int cut_part_read(struct replica_pack_reader *reader, struct cut_item *ret_item);
+int cut_part_parse(const uint8_t *target, size_t target_n, const uint8_t *record, size_t record_n,
+                   struct cut_item *ret_item);
 
 /* cut_scan.c: a scan over the targets of a map in the order of their keys, without the trees of tags. */
 struct cut_scan {

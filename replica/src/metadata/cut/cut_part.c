@@ -74,10 +74,17 @@ int cut_part_read(struct replica_pack_reader *reader, struct cut_item *ret_item)
 {
     const uint8_t *target, *record;
     size_t target_n, record_n;
-    int rv;
     replica_pack_read_bin(reader, REPLICA_CUT_POSITION_MAX, &target, &target_n);
     replica_pack_read_bin(reader, REPLICA_KV_VALUE_MAX, &record, &record_n);
-    if (reader->failed || map_key_parse_target(target, target_n, ret_item->text, &ret_item->name) != 0)
+    return reader->failed ? REPLICA_E_MALFORMED
+                          : cut_part_parse(target, target_n, record, record_n, ret_item);
+}
+
+int cut_part_parse(const uint8_t *target, size_t target_n, const uint8_t *record, size_t record_n,
+                   struct cut_item *ret_item)
+{
+    int rv;
+    if (map_key_parse_target(target, target_n, ret_item->text, &ret_item->name) != 0)
         return REPLICA_E_MALFORMED;
     rv = map_version_decode(record, record_n, &ret_item->version);
     if (rv != 0 || !is_sound(ret_item))

@@ -53,11 +53,22 @@ int map_show_each_link(const struct replica_map *map, const struct replica_id *o
     return replica_scan_end(&scan);
 }
 
-static int count_link(void *context, const struct replica_target_name *name)
+static int count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                       uint32_t *links)
 {
-    uint32_t *links = context;
-    (void)name;
-    return ++*links >= MAP_LINKS_MAX;
+    struct map_newest newest = {.found = {.size = 0}};
+    struct map_key prefix;
+    map_key_start(&prefix, 'n', &map->volume);
+    map_key_append(&prefix, object->bytes, sizeof object->bytes);
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
+    while (*links < MAP_LINKS_MAX && map_newest_next(&newest, &scan, seq)) {
+        if (scan.value_n == 8) { /* A partial layer has the number, and perhaps not all names. */
+            *links = (uint32_t)replica_u64_decode(scan.value);
+            break;
+        }
+        *links += scan.value_n == 1 && scan.value[0] == 1;
+    }
+    return replica_scan_end(&scan);
 }
 
 static int found_link(void *context, const struct replica_target_name *name)
@@ -83,8 +94,8 @@ static int show_link(const struct replica_map *map, struct replica_kv_cursor *cu
     struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = version->entry.object};
     struct replica_stamp stamp = version->stamp;
     uint32_t links = 0;
-    int rv = map_show_each_link(map, &name.object, seq, count_link, &links);
-    if (rv >= 0)
+    int rv = count_links(map, &name.object, seq, &links);
+    if (rv == 0)
         rv = map_get_at(map, cursor, &name, seq, version);
     if (rv == 0 && version->entry.kind == 0)
         rv = REPLICA_E_NOTFOUND;

@@ -1,6 +1,7 @@
-/* Cuts and layers. The model of a cut is a store that has applied only the commits within it, in the order of their stamps. */
+/* Cuts, slices and layers. The model of a cut is a store that has applied only the commits within it, in the order of their stamps. */
 #include "replica/history.h"
 #include "replica/layer.h"
+#include "replica/partial.h"
 #include "replica/view.h"
 #include "store_fixture.h"
 #include "trials.h"
@@ -20,14 +21,16 @@ struct commit {
     struct replica_buffer ops;
 };
 
-static void apply(struct store *store, const struct commit *commit)
+#define ACTORS_N 3
+
+static void apply_as(struct store *store, const struct commit *commit, struct replica_dot dot)
 {
     static struct replica_delta delta;
     struct replica_buffer record;
     delta = (struct replica_delta){.volume = support_id(9, 9),
                                    .commit = commit->stamp.commit,
                                    .stamp_hlc = commit->stamp.hlc,
-                                   .dot = {support_actor(1, 1), ++store->seq},
+                                   .dot = dot,
                                    .user = {true, 1000, "ada"},
                                    .message = "why",
                                    .message_size = 3,
@@ -38,7 +41,13 @@ static void apply(struct store *store, const struct commit *commit)
     assert_int_equal(replica_volume_store(store->volume, record.data, record.size, &store->log), 0);
     store_commit_all(store);
     store_apply_all(store);
+    store->seq++;
     replica_buffer_close(&record);
+}
+
+static void apply(struct store *store, const struct commit *commit)
+{
+    apply_as(store, commit, (struct replica_dot){support_actor(1, 1), store->seq + 1});
 }
 
 static void draw_ops(struct support_random *random, struct commit *commit)
@@ -234,13 +243,15 @@ static void describe_directory(struct replica_view *view, struct replica_path di
                          0);
 }
 
-/* All that a view shows, after a restart. */
+/* All that a view shows, after a restart. A store without commits shows its partial layer. */
 static void describe(struct store *store, uint64_t snapshot, uint32_t flags, struct replica_buffer *out)
 {
     const struct replica_view_options options = {.id = support_id(3, 3),
                                                  .volume = support_id(9, 9),
                                                  .sub = {"", 0},
                                                  .snapshot = snapshot,
+                                                 .partial = store->seq == 0 ? support_id(4, 4)
+                                                                            : (struct replica_id){{0}},
                                                  .flags = flags};
     struct replica_version version;
     struct replica_views *views;
@@ -491,11 +502,97 @@ static void a_log_that_was_cut_without_summaries_begins_the_history(void **state
     store_close(&store);
 }
 
+/* Slices */
+
+/* The actors take turns in writing the commits. This applies those of random actors until the store has so many. */
+static void apply_interleaved(struct support_random *random, struct store *store,
+                              const struct commit *commits, size_t n)
+{
+    while (store->seq < n) {
+        const size_t turn = store->seq == 0 ? 0 : support_random_below(random, ACTORS_N);
+        const struct replica_actor actor = support_actor(1 + (uint8_t)turn, 1);
+        const uint64_t seq = replica_vector_get(&replica_volume_state(store->volume)->applied, &actor);
+        if (seq * ACTORS_N + turn < COMMITS_N)
+            apply_as(store, &commits[seq * ACTORS_N + turn], (struct replica_dot){actor, seq + 1});
+    }
+}
+
+/* The slice passes through its encoding. A copy that lacks its last byte is refused. */
+static void copy_slice(struct store *source, struct store *reader, const struct replica_partial *layer,
+                       const struct replica_slice_key *from, size_t size)
+{
+    struct replica_slice slice = {.from = *from}, decoded = {0};
+    struct replica_buffer records = {0}, message = {0};
+    struct replica_kv *log = &reader->log_transaction.kv;
+    assert_int_equal(
+        replica_slice_give(source->volume, &layer->snapshot, size, &slice, &records, &(size_t){0}), 0);
+    REPLICA_ENCODE(&message, replica_slice_code, &slice);
+    assert_int_equal(REPLICA_DECODE(message.data, message.size, replica_slice_code, &decoded), 0);
+    if (slice.records_size-- > 0)
+        assert_int_equal(replica_partial_add(log, layer, &slice, &reader->log), REPLICA_E_MALFORMED);
+    assert_int_equal(replica_partial_add(log, layer, &decoded, &reader->log), 0);
+    store_flush(reader);
+    replica_buffer_close(&records);
+    replica_buffer_close(&message);
+}
+
+/* Returns whether the lookup has missed a slice. Otherwise it agrees with the model. */
+static bool misses_slice(struct store *reader, const struct replica_partial *layer, struct store *model,
+                         const char *path, struct replica_slice_key *ret_key)
+{
+    struct replica_partial_kv kv = {.missed = ret_key};
+    const struct replica_map map = replica_partial_kv_map(&kv, reader->log_kv, &layer->id, &layer->volume);
+    struct replica_version shown = {0}, expected = {0};
+    ret_key->size = 0;
+    const int rv = replica_map_lookup(&map, support_path(path), 0, &shown);
+    assert_int_equal(rv, ret_key->size > 0 ? REPLICA_E_UNAVAILABLE
+                                           : replica_map_lookup(replica_volume_map(model->volume),
+                                                                support_path(path), model->seq, &expected));
+    assert_true(rv != 0 || replica_stamp_compare(&shown.stamp, &expected.stamp) == 0);
+    replica_version_close(&shown);
+    replica_version_close(&expected);
+    return ret_key->size > 0;
+}
+
+/* The source has applied further commits, and has perhaps never had the snapshot. */
+static void slices_are_the_same_in_every_order_of_application(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= trials(500); seed++) {
+        struct support_random random = {seed * 0x9e3779b97f4a7c15};
+        struct replica_partial layer = {.id = support_id(4, 4), .volume = support_id(9, 9)};
+        struct commit commits[COMMITS_N];
+        struct store source, reader, model;
+        struct replica_slice_key key;
+        draw_commits(&random, commits);
+        store_open(&source);
+        store_open(&reader);
+        store_open(&model);
+        apply_interleaved(&random, &model, commits, 1 + support_random_below(&random, COMMITS_N));
+        apply_interleaved(&random, &source, commits, COMMITS_N);
+        assert_int_equal(replica_slice_describe(model.volume, "", &layer.snapshot), 0);
+        layer.snapshot.origin = support_id(2, 2);
+        for (size_t i = 0; i < PATHS_N; i++)
+            if (misses_slice(&reader, &layer, &model, PATHS[support_random_below(&random, PATHS_N)], &key))
+                copy_slice(i % 3 == 0 ? &model : &source, &reader, &layer, &key,
+                           support_random_below(&random, 200));
+        while (replica_partial_find_gap(reader.log_kv, &layer.id, &key) == 0)
+            copy_slice(&source, &reader, &layer, &key, support_random_below(&random, 400));
+        expect_view(&reader, 0, 0, &model);
+        erase_layer(&reader);
+        store_close(&source);
+        store_close(&reader);
+        store_close(&model);
+        free_commits(commits);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_is_the_same_in_every_order_of_application),
         cmocka_unit_test(a_large_cut_takes_many_steps),
+        cmocka_unit_test(slices_are_the_same_in_every_order_of_application),
         cmocka_unit_test(ids_and_times_are_resolved),
         cmocka_unit_test(a_sweep_ends_a_cut_that_it_reaches),
         cmocka_unit_test(a_log_that_was_cut_without_summaries_begins_the_history),

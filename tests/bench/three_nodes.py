@@ -213,7 +213,7 @@ def newcomer(bench):
                 node = cluster.add(f"new{i}").start()
                 node.wait_cluster()
                 with work.ours(*cluster.nodes), node.api(timeout=600) as api:
-                    api.view("v")
+                    api.call("volume.info", name="v", reload=True)
         bench.memory("memory of who joined last", node, 300)
 
 

@@ -40,7 +40,7 @@ enum gossip_member_state {
 /* Leases and conditional commits. A sender checks each receiver. A volume records it when its sequencer is replaced. */
 #define GOSSIP_FEATURE_LIFETIMES   (1u << 3)
 #define GOSSIP_FEATURE_BATCHES     (1u << 4) /* Transfers share messages and turns. No volume records it. */
-#define GOSSIP_FEATURE_SLICES (1u << 5) /* A voter gives slices: replica/slice.h. No volume records it. */
+#define GOSSIP_FEATURE_SLICES      (1u << 5) /* A voter gives slices: replica/slice.h. No volume records it. */
 #define GOSSIP_FEATURE_APPENDS     (1u << 6) /* locations with a prefix: replica/extent.h */
 #define GOSSIP_FEATURE_BUNDLES     (1u << 7) /* lean replicas, and images through the swarm */
 #define GOSSIP_FEATURE_SHARED_TAGS (1u << 8) /* replica/tag_store.h; only an operator enables it */
@@ -48,8 +48,8 @@ enum gossip_member_state {
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
 /* All features that this version supports. */
 #define GOSSIP_FEATURES                                                                                      \
-    (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES | GOSSIP_FEATURE_BATCHES | GOSSIP_FEATURE_SLICES | GOSSIP_FEATURE_APPENDS |   \
-     GOSSIP_FEATURE_BUNDLES | GOSSIP_FEATURE_SHARED_TAGS)
+    (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES | GOSSIP_FEATURE_BATCHES | GOSSIP_FEATURE_SLICES |    \
+     GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_BUNDLES | GOSSIP_FEATURE_SHARED_TAGS)
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */

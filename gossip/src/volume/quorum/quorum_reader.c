@@ -168,8 +168,9 @@ static void watch_applying(const struct gossip_quorum *quorum, struct reload *re
 static bool reads_tag_in_map(const struct gossip_quorum *quorum, const struct reload *reload)
 {
     const struct replica_view *view = reload->open ? NULL : replica_view_find(quorum->views, &reload->view);
-    return reload->partial == NULL && (view != NULL ? &replica_view_info(view)->options : &reload->options)->version.kind ==
-           REPLICA_VIEW_TAG;
+    return reload->partial == NULL &&
+           (view != NULL ? &replica_view_info(view)->options : &reload->options)->version.kind ==
+               REPLICA_VIEW_TAG;
 }
 
 /* Ends the reload if what it must show is applied here. */

@@ -2,6 +2,7 @@
 #include "services/api/methods.h"
 
 #include "gossip/followers.h"
+#include "replica/slice.h"
 #include "replica/tag.h"
 
 #include <sodium.h>
@@ -33,8 +34,8 @@ static int start_poll(struct api_call *call, struct polling *polling)
     if (rv != 0)
         return rv;
     const struct replica_volume *volume = api_call_replica(call);
-    rv = replica_tag_find(replica_volume_map(volume), replica_volume_state(volume)->applied_seq, polling->tag,
-                          &tree);
+    rv = replica_slice_find_tree(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,
+                                 polling->tag, &tree);
     if (rv == REPLICA_E_NOTFOUND)
         return api_call_fail(call, rv, "the volume has no tag %s", polling->tag);
     randombytes_buf(&id, sizeof id);

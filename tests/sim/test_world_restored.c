@@ -396,6 +396,43 @@ static void a_new_seat_does_not_spread_its_history(void **state)
     }
 }
 
+/* Only the cache's own digests pass, and it does not learn of its seat. */
+static int hide_seat(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    return to == CACHE && (module == GOSSIP_MODULE_CONTROL || hide_volumes(context, from, to, module, type));
+}
+
+static int hide_seat_and_volumes(void *context, size_t from, size_t to, enum gossip_module module,
+                                 uint8_t type)
+{
+    return hide_seat(context, from, to, module, type) || hide_volumes(context, from, to, module, type);
+}
+
+/* The cache begins its audit only when it learns of its seat, so it sends digests until then. */
+static void a_digest_of_a_learner_commits_nothing(void **state)
+{
+    static const size_t NEXT[] = {0, 1, CACHE};
+    struct test_three three;
+    (void)state;
+    begin_with_candidate(&three, 650);
+    restore(three.world, VOTERS);
+    world_network_set_filter(three.world, hide_seat_and_volumes, NULL);
+    world_run_for(three.world, 15000);
+    test_change_ask(&three, 0, NEXT, VOTERS);
+    world_network_set_filter(three.world, hide_seat, NULL);
+    world_run_for(three.world, 5000);
+    for (size_t voter = 0; voter < VOTERS; voter++) {
+        const struct replica_volume_state *has =
+            replica_volume_state(world_volume(three.world, voter, &three.volume));
+        assert_true(replica_vector_covers(&has->held, &has->committed));
+    }
+    world_network_set_filter(three.world, NULL, NULL);
+    world_run_for(three.world, 60000);
+    test_see(&three, CACHE, "changed", "in the snapshot");
+    assert_true(cache_votes(&three));
+    expect_followed(&three);
+}
+
 /* Lies */
 
 #define LIAR    1
@@ -487,6 +524,7 @@ static void a_repeated_lie_raises_no_new_doubt(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_digest_of_a_learner_commits_nothing),
         cmocka_unit_test(a_reload_follows_the_voters),
         cmocka_unit_test(an_idle_cache_follows_the_voters),
         cmocka_unit_test(the_volume_was_empty_in_the_snapshot),

@@ -122,6 +122,11 @@ static int take_digest_volume(struct gossip_replication *replication,
         *behind = true;
     if (!them && !REPLICA_MUTANT(BELIEVE_CACHES))
         return 0; /* what only a cache says is news to nobody: voters will tell */
+    /* A learner may not know of its seat yet, so its history may be unchecked (audit.h). */
+    if (them &&
+        !gossip_configuration_counts(
+            &gossip_control_volume(replication->control, &theirs->volume)->configuration, &from->store))
+        return 0;
     audit_hear_fingerprint(replication, attached, &from->store,
                            theirs->has_fingerprint ? &theirs->fingerprint : NULL, event->time.now_ms, update);
     audit_hear_stored(replication, attached, &from->store, &theirs->stored, update);

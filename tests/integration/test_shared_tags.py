@@ -209,6 +209,7 @@ REPEATED = [
     "test_bucket_purge.Purge.test_a_volume_and_its_clone_lose_the_file_and_keep_their_history",
     "test_bucket_recover.Recovery.test_everything_comes_back_twice",
     "test_bucket_recover.Recovery.test_a_script_extracts_the_files",
+    "test_commit_versions.Caches.test_a_node_without_history_serves_an_old_commit",
     "test_conditional.Conditional.test_one_rival_creates_a_tag_and_one_moves_it",
     "test_deploy.Deploys.test_a_resolved_path_keeps_its_version_through_deploys_freed_history_and_a_crash",
     "test_deploy.Deploys.test_loads_during_deploys_never_mix_versions",

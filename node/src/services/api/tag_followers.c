@@ -94,7 +94,6 @@ void api_tag_followers(struct api_call *call)
     API_TASK (call) {
         if (API_PARAMS(call, API_NAME("tag", polling->tag, sizeof polling->tag, API_REQUIRED)) != 0)
             return;
-        call->version.kind = REPLICA_VIEW_TAG; /* The refresh then gets the tags' trees. */
         API_AWAIT(call, api_volume_refresh_newest(call));
         if (start_poll(call, polling) != 0)
             return;

@@ -125,6 +125,16 @@ class NewNode(unittest.TestCase):
             api.commit(view)
         self.assertEqual(self.voter.cli("cat", volume, "/model/config").stdout, b"First")
 
+    def test_a_reload_lists_what_differs_in_a_moved_tag(self) -> None:
+        volume = self.create("--shared-tags")
+        with self.add_cache().api() as api:
+            view = api.view(f"{volume}@t", sub="model", read_only=True)
+            api.call("fs.list", view=view, path="")
+            self.voter.cli("put", volume, "-", "/model/new", input=b"second")
+            self.voter.cli("tag", volume, "t", "--force")
+            reloaded = api.reload(view)
+            self.assertEqual((reloaded["changed"], reloaded["more"]), (["new"], False))
+
     def test_sub_paths(self) -> None:
         with self.add_cache().api() as api:
             for version in ("same@t", "same"):

@@ -119,6 +119,8 @@ void api_view_open(struct api_call *call);
 void api_view_close(struct api_call *call);
 void api_view_list(struct api_call *call);
 void api_view_reload(struct api_call *call);
+/* Keeps the tree that a reload replaces, if the map does not have it. False: the call is answered. */
+bool api_view_reloaded_prepare(struct api_call *call);
 /* A task that replies with the outcome of the reload of the call's view. */
 void api_view_reloaded(struct api_call *call);
 void api_watch(struct api_call *call);

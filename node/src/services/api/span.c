@@ -14,6 +14,7 @@ int api_span_open(const struct api_call *call, const struct replica_id *volume, 
 void api_span_close(struct api_span *span)
 {
     replica_view_picture_destroy(&span->picture);
+    replica_view_picture_destroy(&span->picture_before);
 }
 
 int api_span_find_tag(const struct replica_volume *volume, const char *tag, uint64_t apply_seq,
@@ -55,11 +56,17 @@ int api_span_compare(const struct api_call *call, struct api_span *span, replica
                      bool (*is_full)(void *context), void *context)
 {
     struct replica_tree_compare *compare = NULL;
-    struct replica_view *reader = NULL;
+    struct replica_view *reader = NULL, *before = NULL;
     struct replica_path position = {"", 0};
     int rv = replica_view_reader_new(span->picture, &reader);
+    if (rv == 0 && span->picture_before != NULL)
+        rv = replica_view_reader_new(span->picture_before, &before);
     if (rv == 0)
-        rv = begin_compare(span, reader, &compare);
+        rv = before == NULL
+                 ? begin_compare(span, reader, &compare)
+                 : replica_tree_compare_new(&(struct replica_tree){.view = before, .path = {"", 0}},
+                                            &(struct replica_tree){.view = reader, .path = {"", 0}},
+                                            span->position.path, &compare);
     while (compare != NULL) {
         rv = api_call_is_gone(call) ? REPLICA_E_CANCELLED
                                     : replica_tree_compare_step(compare, NAMES_PER_STEP, visit, context);
@@ -69,5 +76,6 @@ int api_span_compare(const struct api_call *call, struct api_span *span, replica
     api_fs_path_set(&span->position, position.text, position.size);
     replica_tree_compare_destroy(&compare);
     replica_view_reader_destroy(&reader);
+    replica_view_reader_destroy(&before);
     return rv;
 }

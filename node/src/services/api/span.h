@@ -19,6 +19,8 @@ struct api_span {
     struct api_path path;     /* Only this path and what lies below it is compared. */
     struct api_path position; /* The comparison starts after this path, and sets it when it stops early. */
     struct replica_view_picture *picture;
+    /* If this is set, both are pictures of views, and what they show is compared in place of the ends. */
+    struct replica_view_picture *picture_before;
 };
 
 /* Takes a picture of the volume, which stays valid whatever is swept afterwards. Errors: NOMEM. */

@@ -197,7 +197,7 @@ void api_view_reload(struct api_call *call)
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_RELOAD, .view = call->view_id, .volume = call->volume_id};
     API_TASK (call) {
-        if (read_mode(call, &request) != 0)
+        if (read_mode(call, &request) != 0 || !api_view_reloaded_prepare(call))
             return;
         if (request.mode == GOSSIP_RELOAD_AT_LEAST &&
             !replica_id_equal(&request.at_least.volume, &request.volume)) {

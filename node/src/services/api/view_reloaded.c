@@ -1,5 +1,7 @@
 /* The reply of view.reload. The peer lists the changed paths from the log; if a tag has moved, they come from a comparison of
  * its two trees. */
+#include "replica/view_partial.h"
+#include "replica/view_reader.h"
 #include "replica/view_sub.h"
 #include "replica/volume.h"
 #include "services/api/fs.h"
@@ -53,12 +55,24 @@ static bool open_tag_span(const struct api_call *call, const struct replica_view
     const struct replica_volume *volume = gossip_peer_volume(api_peer(call), &view->volume);
     span->is_tag = true;
     api_fs_path_set(&span->position, "", 0);
+    if (span->picture_before != NULL)
+        return replica_view_picture_new(api_view(call, &view->id), &span->picture) == 0;
     return view->version.kind == REPLICA_VIEW_TAG && volume != NULL &&
            span->before.apply_seq >= replica_volume_state(volume)->swept_seq &&
            api_span_find_tag(volume, view->version.text, span->before.apply_seq, &span->before) == 0 &&
            api_span_find_tag(volume, view->version.text, span->after.apply_seq, &span->after) == 0 &&
            !replica_id_is_zero(&span->before.tree) && /* Otherwise it was only in a partial layer. */
            api_span_open(call, &view->volume, span) == 0;
+}
+
+bool api_view_reloaded_prepare(struct api_call *call)
+{
+    struct reloaded *reloaded = api_call_state(call, sizeof *reloaded, free_reloaded);
+    const struct replica_view *view = reloaded == NULL ? NULL : api_call_view(call);
+    const struct replica_view_options *options = view == NULL ? NULL : &replica_view_info(view)->options;
+    if (options != NULL && options->version.kind == REPLICA_VIEW_TAG && replica_view_is_partial(options))
+        (void)replica_view_picture_new(view, &reloaded->span.picture_before);
+    return reloaded != NULL;
 }
 
 void api_view_reloaded(struct api_call *call)

@@ -21,6 +21,7 @@ class Case(NamedTuple):
     last: float | None = None  # The goals: the last reader in T*, and the seed's upload and the data into a zone in F.
     seed: float | None = None
     zone: float | None = None
+    fetched: float | None = None  # When the last reader has all data, in T*.
 
 
 FAST = "--size 16G --rate 25000 "
@@ -30,14 +31,15 @@ CASES = [
     Case("31", FAST, 1.15),
     Case("31, 100 Gbit/s", "--size 16G --rate 100000", 1.25),
     Case("31, sequential reads", FAST + "--sequential", 1.35),
-    Case("31, sequential reads through a mount", FAST + "--sequential --mounted", 1.35),
     Case("31, as 30 files", FAST + "--files 30", 1.20),
+    Case("31, as 30 files, 100 Gbit/s", "--size 16G --rate 100000 --files 30", 1.30),
+    Case("64, 30 files of 136 MiB, 100 Gbit/s", "--size 4080 --rate 100000 --files 30 --nodes 64", 2.0),
     Case("31, of which 20 % crash", FAST + "--crash 20", 1.30),
     Case("1,000", FAST + "--nodes 1000", 1.30, seed=1.5),
     Case("31 in two zones, 50 ms and 10 Gbit/s between them", FAST + "--zones 2 --zone-rate 10000 --zone-latency 50", 1.25, zone=1.1),
-    Case("31, 30 files, read one after the other", FAST + "--files 30 --sequential"),
-    Case("31, 30 mapped files, tensors in random order", FAST + "--files 30 --mapped"),
-    Case("31, 30 files, read one after the other during `warm`", FAST + "--files 30 --sequential --mounted --warm"),
+    Case("31, 30 files, read one after the other", FAST + "--files 30 --sequential", fetched=1.25),
+    Case("31, 30 mapped files, tensors in random order", FAST + "--files 30 --mapped", fetched=1.25),
+    Case("31, 30 files, read one after the other during `warm`", FAST + "--files 30 --sequential --warm"),
     Case("31, 30 mapped files, tensors in random order during `warm`", FAST + "--files 30 --mapped --warm"),
     Case("31", ""),
     Case("31, of which 20 % crash", "--crash 20"),
@@ -74,7 +76,7 @@ def simulate(case: Case, seed: int) -> dict[str, float]:
 
 
 def meets_goals(case: Case, figures: dict[str, float]) -> bool:
-    goals = {"last": case.last, "seed": case.seed, "zone": case.zone, "duplicates": DUPLICATES_MAX if case.last else None}
+    goals = {"last": case.last, "seed": case.seed, "zone": case.zone, "fetched": case.fetched, "duplicates": DUPLICATES_MAX if case.last else None}
     return all(goal is None or figures[name] <= goal for name, goal in goals.items())
 
 
@@ -84,8 +86,7 @@ def format_row(case: Case, figures: dict[str, float]) -> str:
         last += f"; has all data at {figures['fetched']:.2f}"
     if "zone" in figures:
         last += f"; {figures['zone']:.2f} F into each zone"
-    goal = [f"{case.last:.2f}" if case.last else ""] if "16G" in case.options else []
-    return "| " + " | ".join([case.text, *goal, last, f"{figures['median']:.2f}", f"{figures['seed']:.2f}", f"{figures['messages']:.2f}"]) + " |"
+    return "| " + " | ".join([case.text, last, f"{figures['median']:.2f}", f"{figures['seed']:.2f}", f"{figures['messages']:.2f}"]) + " |"
 
 
 def main() -> int:

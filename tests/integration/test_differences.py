@@ -1,5 +1,6 @@
 """Changed weights travel as differences between real nodes, and every server gets the right bytes."""
 import contextlib
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -128,6 +129,16 @@ class Differences(unittest.TestCase):
         self.assertGreater(self.publish(), 23 * MIB)
         remora.wait_for("the bucket has all steps", lambda: sum(self.cluster.objects("policy/data/").values()) >= 4 * 24 * MIB)
         self.assertLess(self.load(server), MIB)
+
+    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+    def test_both_releases_fetch_many_shards_together(self) -> None:
+        self.begin("--upload-limit", "40M")
+        servers = [self.add(f"server{i}", program=PREVIOUS if i % 2 else None) for i in range(4)]
+        shards = {f"/model/shard-{i}": self.random.randbytes(12 * MIB) for i in range(5)}
+        for path, data in shards.items():
+            self.trainer.cli("put", "policy", "-", path, input=data)
+        with concurrent.futures.ThreadPoolExecutor(len(servers)) as pool:
+            self.assertTrue(all(pool.map(lambda server: all(server.cli("cat", "policy", path).stdout == data for path, data in shards.items()), servers)))
 
     @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
     def test_the_previous_release_receives_and_sends_whole_chunks(self) -> None:

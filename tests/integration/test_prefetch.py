@@ -13,6 +13,8 @@ IMAGES = [f"train/class{i // PER_CLASS}/{i}.jpg" for i in range(CLASSES * PER_CL
 SHARD = 5 * MIB
 SHARDS = [f"model/shard{i}" for i in range(7)]
 NOTES = ["model/README", "model/config.json", "model/index.json", "model/tokenizer.json", "model/vocabulary"]
+WEIGHT = 8 * MIB
+WEIGHTS = [*(f"weights/model-{i}.safetensors" for i in range(8, 12)), "weights/pytorch_model.bin"]
 TABLE_MIB = 96
 
 
@@ -29,7 +31,7 @@ class Prefetching(unittest.TestCase):
         cls.addClassCleanup(cls.cluster.close)
         voter = cls.cluster.start()[1]
         source = os.path.join(cls.cluster.directory, "source")
-        for paths, size in (IMAGES, IMAGE), (NOTES, IMAGE), (SHARDS, SHARD), (["table"], TABLE_MIB * MIB):
+        for paths, size in (IMAGES, IMAGE), (NOTES, IMAGE), (SHARDS, SHARD), (WEIGHTS, WEIGHT), (["table"], TABLE_MIB * MIB):
             for path in paths:
                 os.makedirs(os.path.dirname(os.path.join(source, path)), exist_ok=True)
                 with open(os.path.join(source, path), "wb") as file:
@@ -139,6 +141,22 @@ class Prefetching(unittest.TestCase):
         self.assertLess(self.fetched(), 3.1 * SHARD)
         self.open_whole(SHARDS[3])
         wait_for("three more arrive", lambda: all(map(self.is_cached, SHARDS)))
+
+    def test_reads_of_prefetched_shards_move_the_prefetching_on(self):
+        self.start_cache()
+        for path in SHARDS[:2]:
+            self.open_whole(path)
+        wait_for("the third shard arrives", lambda: self.is_cached(SHARDS[2]))
+        self.read(SHARDS[2:3])
+        wait_for("two more arrive", lambda: all(map(self.is_cached, SHARDS[:5])))
+        self.assertLess(self.fetched(), 5.1 * SHARD)
+
+    def test_scattered_tensors_bring_the_shards_with_similar_names(self):
+        self.start_cache()
+        for shard in 2, 0, 3:
+            self.read_range(WEIGHTS[shard], 2 * MIB, 3 * MIB)
+        wait_for("the model arrives", lambda: all(map(self.is_cached, WEIGHTS[:4])))
+        self.assertLess(self.fetched(), 4.1 * WEIGHT)
 
     def test_every_other_shard_brings_no_further_ones(self):
         self.start_cache()

@@ -390,6 +390,60 @@ static void a_long_link_between_zones_is_filled(void **state)
     assert_true(summary.zone < 1.1);
 }
 
+static void begin_model(struct fanout_options *options, int order)
+{
+    fanout_options_default(options);
+    options->nodes = 8;
+    options->files = 8;
+    options->size = 512 * MIB;
+    options->tensor = 2;
+    options->read_rate = 500 * MIB;
+    options->sequential = order == 0;
+    options->mapped = options->headers = order > 0;
+    options->same_order = order == 1;
+}
+
+static void a_model_leaves_its_bucket_once_in_every_read_order(void **state)
+{
+    (void)state;
+    for (int order = 0; order < 3; order++) {
+        struct fanout_options options;
+        struct fanout_summary summary;
+        begin_model(&options, order);
+        options.bucket = true;
+        summary = run_and_forget(&options);
+        assert_true(summary.last < 1.2);
+        assert_true(summary.seed < 1.05);
+    }
+}
+
+static void a_model_arrives_among_crashes_and_nodes_without_batches(void **state)
+{
+    (void)state;
+    for (int order = 0; order < 3; order++) {
+        struct fanout_options options;
+        begin_model(&options, order);
+        options.unbatched = options.crash = 30;
+        options.bucket = order == 1;
+        assert_true(run_and_forget(&options).last < 1.6);
+    }
+}
+
+static void small_shards_cost_about_as_much_as_one_file(void **state)
+{
+    struct fanout_options options;
+    struct fanout_summary one, shards;
+    (void)state;
+    begin(&options);
+    options.size = 2048 * MIB;
+    options.rate = 100 * GBIT;
+    one = run_and_forget(&options);
+    options.files = 16;
+    shards = run_and_forget(&options);
+    assert_true(shards.last < 1.2 * one.last);
+    assert_true(shards.messages_per_mib < 1.2 * one.messages_per_mib);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +468,9 @@ int main(void)
         cmocka_unit_test(readers_fill_links_of_25_gbit_with_few_messages),
         cmocka_unit_test(warmed_shards_spread_whatever_order_they_are_read_in),
         cmocka_unit_test(a_long_link_between_zones_is_filled),
+        cmocka_unit_test(a_model_leaves_its_bucket_once_in_every_read_order),
+        cmocka_unit_test(a_model_arrives_among_crashes_and_nodes_without_batches),
+        cmocka_unit_test(small_shards_cost_about_as_much_as_one_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

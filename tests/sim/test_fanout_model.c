@@ -286,25 +286,6 @@ static void a_crash_ends_a_run_and_reports_what_was_written(void **state)
     assert_int_equal(bench->fan.nodes[1].in_flight, 0);
 }
 
-/* The reader misses its second chunk. A read of the first one alone prefetches nothing. */
-static void a_mount_prefetches_for_a_sequential_reader(void **state)
-{
-    struct bench *bench = *state;
-    for (size_t mounted = 0; mounted <= 1; mounted++) {
-        bench->options.mounted = mounted;
-        begin_bench(bench);
-        reader_init(&bench->fan, 1);
-        bench->fan.nodes[1].reader.cursor = 1;
-        reader_go_on(&bench->fan, 1);
-        play(bench);
-        assert_int_equal(bench->events_n, 1 + mounted);
-        assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->piece.index, 1);
-        assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 0)->following, 0);
-    }
-    assert_int_equal(event(bench, HAPPENING_WANT_RANGE, 1)->piece.index, 2);
-    assert_true(event(bench, HAPPENING_WANT_RANGE, 1)->following > 0);
-}
-
 /* The first 40 chunks are present, and take 3 ms to read. */
 static void a_fast_reader_is_reported_in_batches(void **state)
 {
@@ -368,7 +349,7 @@ static void files_arrive_whole_in_every_read_order(void **state)
     options->files = 7;
     for (int order = 0; order < 4; order++) {
         options->sequential = order == 1 || order == 2;
-        options->mounted = order == 2;
+        options->headers = order == 2;
         options->mapped = order == 3;
         assert_true(run_swarm(options).last >= 1);
     }
@@ -422,7 +403,6 @@ int main(void)
         BENCH_TEST(a_slow_run_is_reported_in_parts),
         BENCH_TEST(a_chunk_that_fails_is_an_event_of_its_own),
         BENCH_TEST(a_crash_ends_a_run_and_reports_what_was_written),
-        BENCH_TEST(a_mount_prefetches_for_a_sequential_reader),
         BENCH_TEST(a_fast_reader_is_reported_in_batches),
         BENCH_TEST(each_reader_has_its_own_order_of_tensors),
         BENCH_TEST(files_arrive_whole_in_every_read_order),

@@ -11,11 +11,12 @@
 
 #define SMALL 100000
 #define LARGE (REPLICA_CHUNK_SIZE + SMALL)
+#define LONG  (20 * REPLICA_CHUNK_SIZE)
 
 enum { VOTER, TRAINER, SERVER, NODES };
 
 static struct test_three t;
-static uint8_t weights[LARGE];
+static uint8_t weights[LONG];
 
 static int begin(void **state)
 {
@@ -25,7 +26,7 @@ static int begin(void **state)
     options.nodes = NODES;
     options.founders = 1;
     test_three_begin(&t, &options);
-    test_fill(weights, sizeof weights, 1);
+    test_fill(weights, LARGE, 1);
     return 0;
 }
 
@@ -81,7 +82,7 @@ static void bases_are_found_by_name(void **state)
                                            {"c/9/model-9", "c/10/model-10"}};
     (void)state;
     for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++) {
-        test_fill(weights, sizeof weights, 2 + i);
+        test_fill(weights, LARGE, 2 + i);
         publish(PATHS[i][0], LARGE);
         assert_true(load(PATHS[i][0], LARGE) >= LARGE);
         const uint64_t before = status_of(VOTER).received_bytes;
@@ -184,6 +185,18 @@ static void an_unusable_base_is_not_named_again(void **state)
     assert_int_equal(status_of(SERVER).failed_differences, 1);
 }
 
+static void only_the_chunks_whose_differences_failed_travel_whole(void **state)
+{
+    (void)state;
+    test_fill(weights, LONG, 1);
+    publish("model", LONG);
+    load("model", LONG);
+    publish("model", LONG);
+    assert_true(world_disk_damage(t.world, SERVER, WORLD_DAMAGE_FLIP, 1));
+    assert_in_range(load("model", LONG), REPLICA_CHUNK_SIZE, 2 * REPLICA_CHUNK_SIZE);
+    assert_int_equal(status_of(SERVER).failed_differences, 1);
+}
+
 /* Returns the bytes that the voter saves when the server names that base. */
 static uint64_t ask(struct replica_content_id content, struct replica_content_id base)
 {
@@ -243,6 +256,7 @@ int main(void)
         TEST(the_base_is_evicted_after_the_request),
         TEST(a_damaged_base_costs_one_attempt),
         TEST(an_unusable_base_is_not_named_again),
+        TEST(only_the_chunks_whose_differences_failed_travel_whole),
         TEST(a_base_of_another_volume_is_ignored),
         TEST(only_named_bases_are_permitted),
     };

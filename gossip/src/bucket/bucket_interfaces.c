@@ -20,6 +20,12 @@ static bool is_readable(struct gossip_bucket *bucket, const struct replica_id *v
     return bucket->running->failed == 0 && bucket_find(bucket, volume) != NULL;
 }
 
+static const struct gossip_volume *find_entry(const struct gossip_bucket *bucket,
+                                              const struct replica_id *volume)
+{
+    return gossip_control_volume(bucket->control, volume);
+}
+
 static uint32_t requests_max(const struct gossip_bucket *bucket)
 {
     return bucket->options.requests;
@@ -58,6 +64,7 @@ static int reload_catalog(struct gossip_bucket *bucket, const struct replica_id 
 const struct swarm_bucket_ops bucket_interfaces_swarm = {
     .running = running_step,
     .is_readable = is_readable,
+    .entry = find_entry,
     .requests_max = requests_max,
     .find_object = find_object,
     .refers = map_refers,

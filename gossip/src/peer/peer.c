@@ -16,6 +16,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "retention/holdings.h"
+#include "retention/purge.h"
 #include "transfer/swarm.h"
 #include "volume/quorum/quorum_early.h"
 #include "volume/replication/bundle.h"
@@ -119,6 +120,21 @@ static bool caches(void *context, const struct replica_id *volume)
     const struct gossip_peer *peer = context;
     return may_read(context, volume, &peer->principal) &&
            !gossip_control_has_seat(peer->control, volume, &peer->self);
+}
+
+static bool may_prefetch(void *context, const struct replica_id *volume,
+                         const struct replica_content_id *content)
+{
+    const struct gossip_peer *peer = context;
+    return retention_purge_contents_admits(&peer->retention, volume, content);
+}
+
+static bool takes_batches(void *context, const struct replica_id *store)
+{
+    const struct gossip_peer *peer = context;
+    struct gossip_member_record record;
+    return gossip_member_find(peer->member, store, &record) &&
+           (record.features & GOSSIP_FEATURE_BATCHES) != 0;
 }
 
 /* The voters are served in any case, because a purge waits for the commits that they prepare. */
@@ -289,6 +305,9 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .zone = zone_of,
                                                .defers = defers,
                                                .bases = peer_bases_of,
+                                               .siblings = peer_siblings_of,
+                                               .may_prefetch = may_prefetch,
+                                               .takes_batches = takes_batches,
                                                .caches = caches};
     struct gossip_control_options control = options->control;
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,

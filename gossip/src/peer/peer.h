@@ -70,6 +70,11 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
 bool peer_bases_of(void *context, const struct replica_id *volume, const struct replica_content_id *content,
                    struct replica_bases *ret_bases);
 
+/* siblings.c: its `siblings`. The list includes the content, unless it is empty. */
+size_t peer_siblings_of(void *context, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
+                        size_t max);
+
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);
 void peer_addresses_keep(struct gossip_peer *peer, struct gossip_update *update);

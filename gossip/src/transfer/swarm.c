@@ -1,6 +1,7 @@
 /* The module swarm: making, stepping, and what it shows of itself. */
 #include "transfer/swarm.h"
 #include "transfer/swarm_import.h"
+#include "transfer/swarm_series.h"
 
 #include "replica/error.h"
 
@@ -46,6 +47,8 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
         return;
     REPLICA_TABLE_EACH (struct swarm_fetch, fetch, &(*swarm)->fetches, node)
         swarm_fetch_destroy(*swarm, fetch);
+    swarm_series_close(*swarm);
+    swarm_news_close(*swarm);
     swarm_import_close(*swarm);
     swarm_relay_close(*swarm);
     swarm_serve_close(*swarm);
@@ -76,6 +79,8 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
     case GOSSIP_SWARM_EVENT_WANT_RANGE:
     case GOSSIP_SWARM_EVENT_WAS_READ:
         swarm_fetch_on_want(swarm, event, update);
+        if (event->is_read)
+            swarm_series_note_miss(swarm, event);
         return 0;
     case GOSSIP_SWARM_EVENT_UNWANT:
         swarm_fetch_on_unwant(swarm, event, update);
@@ -132,6 +137,7 @@ void swarm_begin_step(struct gossip_swarm *swarm, struct gossip_time time, struc
 int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind)
 {
     struct gossip_update *update = swarm->update;
+    swarm_series_pump(swarm);
     swarm_arrival_scan_some(swarm, update);
     swarm_deadline_tick(swarm, update);
     swarm_holder_search_due(swarm, update);
@@ -142,11 +148,17 @@ int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind
         update->again = true; /* more may be wanted before that: they share messages */
     else
         swarm_source_pump(swarm, update);
+    swarm_pool_wish(swarm);
     swarm_news_tell_due(swarm, update);
     swarm_fetch_progress_due(swarm, update);
     swarm_relay_take_answers(swarm, swarm->answers_n, update);
     swarm_serve_upload_some(swarm, update);
     swarm_turn_give(swarm, update);
+    swarm_batch_flush_all(swarm);
+    if (swarm->wanted_chunks == 0) {
+        swarm->is_job_shared = false;
+        swarm->taking[0].job_places = swarm->giving[0].job_places = 0;
+    }
     wake(swarm, update);
     return swarm->no_memory ? REPLICA_E_NOMEM : swarm->bucket_error;
 }

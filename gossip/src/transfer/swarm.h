@@ -8,7 +8,10 @@
  * A holder that may be asked stands in its peer's queue of ready holders; a peer with a free place takes them in
  * turn, one piece each, so that many contents share a source fairly and one event costs O(1). Contents of one
  * chunk (most of them) have no bitmaps, and one holder at a time. Time is kept in queues of equal delay,
- * never in timers of single contents. */
+ * never in timers of single contents.
+ *
+ * The large contents that a node fetches at once are its *job*. If they are several, the job is *shared*: they have
+ * their messages (swarm_batch.c), their turns (swarm_pool.c) and their rounds of news in common. */
 #ifndef GOSSIP_SRC_SWARM_H
 #define GOSSIP_SRC_SWARM_H
 
@@ -83,8 +86,12 @@ enum swarm_message {
     SWARM_CANCEL = 6,
     SWARM_WISH = 7, /* this and the next one only between nodes that both know them: SWARM_FEATURE_TURNS */
     SWARM_TURN = 8,
-    SWARM_WAIT = 9 /* only in answer to a read-through request */
+    SWARM_WAIT = 9,  /* only in answer to a read-through request */
+    SWARM_BATCH = 10 /* only to nodes with GOSSIP_FEATURE_BATCHES */
 };
+
+/* In WISH and TURN between such nodes, the empty content stands for all that both fetch (swarm_pool.c). */
+#define SWARM_ANY_CONTENT ((struct replica_content_id){.length = 0})
 
 /* Feature bits in CONNECT and MAP. */
 #define SWARM_FEATURE_TURNS     4u /* 1 stood for turns of single chunks; those nodes are served without turns */
@@ -119,6 +126,30 @@ static inline void swarm_move(struct replica_link *link, struct replica_list **l
         replica_list_append(to, link);
     *list = to;
 }
+
+/* Messages for one peer that have not left yet (swarm_batch.c). */
+struct swarm_batch {
+    struct replica_link link; /* in swarm->batches, unless n is 0 */
+    struct replica_buffer parts;
+    uint32_t n;
+};
+
+/* Contents that were completed here, and that one neighbour has yet to hear of (swarm_news.c). */
+#define SWARM_UNTOLD_MAX 2
+struct swarm_untold {
+    struct replica_link link; /* in swarm->untold, unless n is 0 */
+    struct replica_content_id completed[SWARM_UNTOLD_MAX];
+    uint32_t n;
+    uint64_t due_ms;
+};
+
+/* What one neighbour could give of all contents (swarm_pool.c). */
+struct swarm_pool {
+    struct replica_link link;   /* in swarm->pools */
+    struct replica_list offers; /* holders */
+    bool is_wished;             /* The peer knows of a wish for any content. */
+    uint64_t wished_ms;         /* when it was told, or last gave a turn */
+};
 
 struct swarm_peer {
     struct replica_slot node; /* by store */
@@ -163,6 +194,10 @@ struct swarm_peer {
     uint32_t slot_parts;         /* that the single pieces take which are being sent to it */
     struct replica_link turn;    /* in swarm->turns while queue is not empty */
     struct swarm_group_peer group;
+    struct swarm_batch batch;
+    struct swarm_pool pool;
+    struct swarm_untold untold;
+    uint64_t news_ms; /* when it was last told the news of all contents */
 };
 
 struct swarm_holder {
@@ -171,28 +206,30 @@ struct swarm_holder {
     struct swarm_peer *peer;
     struct replica_link ready;
     struct replica_list *ready_list;
-    uint64_t *bits;   /* PARTIAL: chunks it has; NULL: none */
-    uint32_t present; /* … and how many these are */
+    struct replica_link offer; /* in peer->pool */
+    uint64_t *bits;            /* PARTIAL: chunks it has; NULL: none */
+    uint32_t present;          /* … and how many these are */
     uint16_t volume;
-    uint8_t state;      /* enum swarm_holding */
-    uint32_t ids;       /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
-    bool connected;     /* each has told the other what it has */
-    bool opened;        /* this node asked for that */
-    bool connecting;    /* a CONNECT is unanswered */
-    bool rotten;        /* a chunk of its was wrong: that may have been its disk */
-    bool turns;         /* it gives turns: chunks are asked for when it says so */
-    bool fetches;       /* it takes part in fetching the content, too */
-    bool told;          /* … and was told that this node does */
-    bool wished;        /* it knows that this node would take chunks */
-    bool told_urgent;   /* it was told that a reader waits */
-    bool answers;       /* the next ASK is the answer to its TURN */
-    bool far;           /* it is in another zone */
-    bool gave_ids;      /* of a page, in this fetch */
-    bool is_member;     /* it is asked as the owner or the deputy of a stripe (swarm_route.c) */
-    bool reads_through; /* it is the owner, and fetches what it lacks */
-    bool imports;       /* It reads the content from the bucket. */
-    bool may_read;      /* It is known to have access to the volume of the fetch. */
-    bool is_lessee;     /* The tracker has referred this node to it. */
+    uint8_t state;        /* enum swarm_holding */
+    uint32_t ids;         /* pages whose ids of chunks it has, from the first on; of others its chunks tell */
+    bool connected;       /* each has told the other what it has */
+    bool opened;          /* this node asked for that */
+    bool connecting;      /* a CONNECT is unanswered */
+    bool rotten;          /* a chunk of its was wrong: that may have been its disk */
+    bool turns;           /* it gives turns: chunks are asked for when it says so */
+    bool fetches;         /* it takes part in fetching the content, too */
+    bool told;            /* … and was told that this node does */
+    bool wished;          /* it knows that this node would take chunks */
+    bool told_urgent;     /* it was told that a reader waits */
+    bool answers;         /* the next ASK is the answer to its TURN */
+    bool answers_for_any; /* … which was for any content */
+    bool far;             /* it is in another zone */
+    bool gave_ids;        /* of a page, in this fetch */
+    bool is_member;       /* it is asked as the owner or the deputy of a stripe (swarm_route.c) */
+    bool reads_through;   /* it is the owner, and fetches what it lacks */
+    bool imports;         /* It reads the content from the bucket. */
+    bool may_read;        /* It is known to have access to the volume of the fetch. */
+    bool is_lessee;       /* The tracker has referred this node to it. */
     uint64_t zone;
     uint64_t wished_ms;
     uint64_t heard_ms;  /* when it last told what it has */
@@ -214,6 +251,7 @@ struct swarm_wish {
     bool silent;           /* not counted among those who wait */
     bool is_urgent;        /* a reader waits for the content */
     uint32_t run;          /* the length of the runs that the receiver wants */
+    uint32_t position;     /* swarm_fetch_position at the receiver */
     uint32_t given;        /* runs that it may ask for now; 0: it is not its turn */
     uint32_t first, named; /* the chunks that were named with the turn */
     uint64_t given_ms;
@@ -227,6 +265,7 @@ struct swarm_request {
     bool slow;    /* … and it has taken so long that another turn is taken beside it */
     bool far;     /* … of another zone */
     bool sent;
+    bool is_plain;             /* It is to name no bases. */
     bool has_bases;            /* Differences may answer it. */
     uint32_t usual_ms;         /* what a chunk from there takes others; 0: not known, or not in a turn */
     uint32_t index, following; /* the first piece, and the further chunks of the run */
@@ -250,6 +289,8 @@ struct swarm_waiter {
     bool is_prefetch;
     int refusal; /* why there was no space for it at the last attempt; 0: there was */
 };
+
+#define SWARM_FAILED_MAX 8 /* differences of one fetch; after a further one its bases are given up */
 
 /* What only contents of more than one chunk need. */
 struct swarm_large {
@@ -280,8 +321,10 @@ struct swarm_large {
     bool hurried;      /* nothing comes: it asks other zones for all that is missing */
     /* The chunks in flight to this node, in multiples of those on a slow link. Distances in chunks grow with it. */
     uint32_t scale;
-    bool is_read_all_over;   /* a reader reads it out of order, and gets all of it */
-    bool has_reader;         /* a reader has been followed; exact wants are not */
+    struct swarm_waiter *prefetch; /* It wants the whole content for a series; NULL: none does. */
+    uint32_t position;             /* in that series, from 1 on */
+    bool is_read_all_over;         /* a reader reads it out of order, and gets all of it */
+    bool has_reader;               /* a reader has been followed; exact wants are not */
     bool began_at_end;       /* Its last chunk was read first, as the footer of a Parquet or zip file is. */
     uint32_t last_read;      /* the chunk that any reader read, or waited for, last */
     uint32_t read_at;        /* the chunk that a reader asked for last */
@@ -292,8 +335,9 @@ struct swarm_large {
     bool has_lost;           /* Chunks were evicted during this fetch. */
     uint32_t lost_n;         /* those of them that others were not told of */
     bool gets_differences;   /* The last chunks that arrived were small differences. */
-    bool has_got_differences, has_got_whole; /* at any time of this fetch */
-    bool follows;                            /* It waits for the chunks of `leader` (swarm_follow.c). */
+    bool has_got_differences, has_got_whole;     /* at any time of this fetch */
+    uint32_t failed[SWARM_FAILED_MAX], failed_n; /* chunks whose differences have failed */
+    bool follows;                                /* It waits for the chunks of `leader` (swarm_follow.c). */
     struct replica_content_id leader;
     uint32_t *news; /* chunks that arrived, and that not all were told of */
     uint32_t news_n;
@@ -373,8 +417,9 @@ struct swarm_item {
     uint32_t index, following;
     uint32_t run;   /* ASK: the length of the runs that the receiver wants next; 0: it withdraws its wish */
     bool is_urgent; /* ASK: a reader waits for the content */
-    bool answers;   /* ASK: it is the answer to a TURN */
-    bool turn;      /* asked for in a turn */
+    uint32_t position;  /* WISH */
+    bool answers;       /* ASK: it is the answer to a TURN */
+    bool turn;          /* asked for in a turn */
     bool reads_through; /* ASK: the piece is to be fetched if it is not here */
     int code;
     struct replica_bases bases; /* ASK */
@@ -393,6 +438,7 @@ struct swarm_pace {
     uint32_t rate;          /* chunks per second, smoothed */
     uint64_t delivered;     /* chunks so far */
     bool has_differences;   /* The last run consisted of small differences. */
+    uint32_t job_places;    /* the runs in flight that the size of a shared job justifies */
     uint32_t long_left;     /* runs of short contents until no long one counts as being in flight */
 };
 
@@ -451,8 +497,16 @@ struct gossip_swarm {
     size_t volumes_n, volumes_capacity;
 
     uint64_t credit_used;
-    uint64_t wanted_chunks; /* the length of all large contents that are being fetched */
-    uint64_t job_chunks;    /* its greatest value since it was 0 */
+    uint64_t wanted_chunks;                     /* the length of all large contents that are being fetched */
+    uint64_t job_chunks;                        /* its greatest value since it was 0 */
+    bool is_job_shared;                         /* Since then, several of them have been fetched at once. */
+    bool answers_batch;                         /* The event of this step is a BATCH. */
+    struct replica_list batches, pools, untold; /* peers */
+    struct replica_list series;                 /* swarm_series.h */
+    uint64_t unlisted_until_ms;                 /* A directory could not be listed, so none is until then. */
+
+    uint64_t prefetched_ms; /* when a piece of a prefetched content last arrived */
+    uint64_t round_at_ms;   /* when the contents of a shared job tell their news */
     struct swarm_lag lag;
     struct swarm_jumps jumps;
     struct swarm_pace taking[2];               /* runs asked for in turns: of this zone, of others */
@@ -512,6 +566,14 @@ bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch); /* present */
 void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,
                          struct gossip_update *update);
+/* Wants a large content, or its first `count` chunks unless that is 0, without a caller. A failure ends that silently. */
+void swarm_fetch_prefetch(struct gossip_swarm *swarm, const struct replica_id *volume,
+                          const struct replica_content_id *content, uint32_t count);
+/* Its position in a series; 0: it is not prefetched, or a caller wants it whole. */
+uint32_t swarm_fetch_position(const struct swarm_fetch *fetch);
+void swarm_fetch_end_prefetch(struct gossip_swarm *swarm, const struct replica_content_id *content);
+bool swarm_fetch_awaits(const struct swarm_fetch *fetch,
+                        struct swarm_run run); /* A reader waits for one of its chunks. */
 /* The number that stands for a volume in fetches and holders. Errors: NOSPACE, NOMEM. */
 int swarm_fetch_volume_number(struct gossip_swarm *swarm, const struct replica_id *volume,
                               uint16_t *ret_number);
@@ -531,6 +593,8 @@ void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 bool swarm_reader_is_in_order(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The fetch goes on for a reader, although nobody may be waiting. */
 bool swarm_reader_keeps(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* Another node of this zone is loading the content too. */
+bool swarm_reader_has_company(const struct swarm_fetch *fetch);
 /* A reader needs particular chunks soon. */
 bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The reader leaves it to complete holders which chunks they give next. */
@@ -650,6 +714,8 @@ bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_
                 struct swarm_run *ret_run);
 /* Whether ids of chunks may have to be asked for, which nobody waits with until it is his turn. */
 bool swarm_pick_needs_ids(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
+/* How many neighbours have the chunk. Returns whether they are at least half of all. */
+bool swarm_pick_count_copies(const struct swarm_fetch *fetch, uint32_t chunk, uint32_t *ret_copies);
 /* Whether the holder has the ids of that page's chunks. */
 bool swarm_pick_has_page(const struct swarm_holder *holder, uint32_t page);
 uint32_t swarm_piece_size(const struct replica_content_id *content, uint8_t kind, uint32_t index);
@@ -701,6 +767,7 @@ int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *messa
 void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
                         struct gossip_update *update);
 void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update);
+void swarm_send_wish_for_any(struct gossip_swarm *swarm, const struct swarm_holder *offer);
 void swarm_send_decline(struct gossip_swarm *swarm, const struct replica_id *to,
                         const struct replica_content_id *content, struct gossip_update *update);
 void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, uint32_t run,
@@ -719,9 +786,19 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
 /* A MAP that offers all of a content that this voter relays from the bucket. It gives no turns. */
 void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
                           const struct replica_content_id *content, struct gossip_update *update);
-/* These chunks are here; whole: all are. */
-void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
-                     const uint32_t *chunks, uint32_t n, struct gossip_update *update);
+void swarm_send_completed(struct gossip_swarm *swarm, const struct replica_id *to,
+                          const struct replica_content_id *content);
+/* These chunks are here. */
+void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, const uint32_t *chunks,
+                     uint32_t n, struct gossip_update *update);
+
+/* swarm_batch.c: several messages in one */
+
+bool swarm_batch_is_taken(const struct gossip_swarm *swarm, const struct replica_id *store);
+/* Sends swarm->payload. */
+void swarm_batch_send(struct gossip_swarm *swarm, const struct replica_id *to, enum swarm_message type,
+                      bool may_join);
+void swarm_batch_flush_all(struct gossip_swarm *swarm);
 
 /* swarm_news.c: when other receivers hear what has changed here */
 /* The chunks first + i, for each bit i of `chunks`, have arrived. */
@@ -730,8 +807,7 @@ void swarm_news_of_chunks(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
 /* The ids of further pages' chunks are here. */
 void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* The content is complete. */
-void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                       struct gossip_update *update);
+void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* That chunk is no longer here. */
 void swarm_news_of_loss(struct gossip_swarm *swarm, struct swarm_large *large, uint32_t chunk);
 /* Nothing is known to be here any more. */
@@ -739,6 +815,9 @@ void swarm_news_forget(struct swarm_large *large);
 /* The fetch is about to end before the content is complete; its chunks stay, and are given to others. */
 void swarm_news_tell_rest(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                           struct gossip_update *update);
+/* A message goes to that peer anyway, so it hears the news of all contents. */
+void swarm_news_tell_peer(struct gossip_swarm *swarm, struct swarm_peer *peer);
+void swarm_news_close(struct gossip_swarm *swarm);
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update);
 
 /* swarm_pace.c: how many runs are in flight, and how long they are */
@@ -759,6 +838,11 @@ void swarm_pace_rescale(const struct gossip_swarm *swarm, struct swarm_fetch *fe
 /* Whether there is a place for another chunk of that holder's, and whether it is worth telling it so. */
 bool swarm_pace_may_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
 bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+/* The same for a peer's pool, in which starved contents need no place. */
+bool swarm_pace_pool_may_take(const struct gossip_swarm *swarm, const struct swarm_peer *peer);
+uint32_t swarm_pace_pool_free_wishes(const struct gossip_swarm *swarm);
+/* Whether the fetch takes a run even if other contents occupy all places. */
+bool swarm_pace_is_starved(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Chunks that one holder, of this zone or of another, may give in a turn. */
 uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, bool far);
 
@@ -795,6 +879,27 @@ struct swarm_turn {
 };
 void swarm_wish_on_turn(struct gossip_swarm *swarm, const struct replica_id *from,
                         const struct swarm_turn *turn, struct gossip_update *update);
+
+bool swarm_wish_can_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+/* Requests the run in answer to the turn. False: there is no memory. */
+bool swarm_wish_request(struct gossip_swarm *swarm, struct swarm_holder *holder, struct swarm_run run,
+                        const struct swarm_turn *turn);
+
+/* swarm_pool.c: one wish for all contents */
+
+bool swarm_pool_accepts(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+static inline bool swarm_pool_has(const struct swarm_holder *holder)
+{
+    return replica_list_is_linked(&holder->offer);
+}
+void swarm_pool_add(struct gossip_swarm *swarm, struct swarm_holder *holder);
+void swarm_pool_remove(struct gossip_swarm *swarm, struct swarm_holder *holder);
+/* Wishes at once if the content is starved. */
+void swarm_pool_hasten(struct gossip_swarm *swarm, const struct swarm_holder *offer);
+/* Sends the wishes for which there are places. */
+void swarm_pool_wish(struct gossip_swarm *swarm);
+/* False: the turn is to be declined. */
+bool swarm_pool_take_turn(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_turn *turn);
 
 /* swarm_turn.c: whose turn it is */
 void swarm_turn_pass_slow(struct gossip_swarm *swarm);
@@ -848,8 +953,7 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
 /* How many have asked about the content lately. */
 uint64_t swarm_ledger_count(const struct gossip_swarm *swarm, const struct replica_content_id *content);
 /* Of several contents that one receiver wishes for, the one with the lowest rank is given first. */
-uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
-                           bool far);
+uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct swarm_wish *wish);
 /* They were given, or not after all. */
 void swarm_ledger_note(struct gossip_swarm *swarm, const struct replica_content_id *content, bool far,
                        uint32_t first, uint32_t n, bool given);

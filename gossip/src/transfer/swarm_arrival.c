@@ -144,7 +144,7 @@ bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fet
         answer_filled(waiter, update);
     gossip_update_note(update, GOSSIP_NOTE_HAVE, &swarm->volumes[fetch->volume], NULL, &fetch->content);
     if (fetch->large != NULL)
-        swarm_news_of_end(swarm, fetch, update);
+        swarm_news_of_end(swarm, fetch);
     swarm_fetch_destroy(swarm, fetch);
     return true;
 }
@@ -254,6 +254,8 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
 {
     struct swarm_large *large = fetch->large;
     fetch->progress_ms = swarm->now_ms;
+    if (large != NULL && large->prefetch != NULL)
+        swarm->prefetched_ms = swarm->now_ms;
     fetch->level = 0;
     fetch->has_retried = false;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)

@@ -126,6 +126,16 @@ static bool covers(const struct gossip_swarm *swarm, const struct replica_conten
     return true;
 }
 
+bool swarm_bases_isolate_failed(const struct swarm_fetch *fetch, struct swarm_run *run)
+{
+    for (uint32_t i = 0; fetch->bases != NULL && fetch->large != NULL && i < fetch->large->failed_n; i++)
+        if (run->kind == REPLICA_PIECE_CHUNK && fetch->large->failed[i] - run->index <= run->following) {
+            *run = (struct swarm_run){REPLICA_PIECE_CHUNK, fetch->large->failed[i], 0};
+            return true;
+        }
+    return false;
+}
+
 void swarm_bases_name(struct gossip_swarm *swarm, const struct swarm_holder *holder, struct swarm_ask *ask)
 {
     struct swarm_fetch *fetch = holder->fetch;
@@ -168,7 +178,7 @@ void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
 
 /* Either end's base may be at fault, so the source is not blamed. A request without bases stays: the difference is a late answer to
  * an earlier one. */
-void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *request,
+void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *request, uint32_t chunk,
                             struct gossip_update *update)
 {
     struct swarm_fetch *fetch;
@@ -176,7 +186,9 @@ void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *re
     if (request == NULL || !request->has_bases)
         return;
     fetch = request->holder->fetch;
-    if (!REPLICA_MUTANT(KEEP_FAILED_BASE)) {
+    if (fetch->large != NULL && fetch->large->failed_n < SWARM_FAILED_MAX) {
+        fetch->large->failed[fetch->large->failed_n++] = chunk;
+    } else if (!REPLICA_MUTANT(KEEP_FAILED_BASE)) {
         free(fetch->bases);
         fetch->bases = NULL;
         fetch->bases_state = SWARM_BASES_GIVEN_UP;

@@ -22,8 +22,10 @@ bool swarm_bases_are_promising(const struct swarm_fetch *fetch);
 /* Chunks have been stored. */
 void swarm_bases_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                           const struct gossip_swarm_event *event);
+/* If the run has a chunk whose difference has failed, it shrinks to that chunk, which is to travel whole. */
+bool swarm_bases_isolate_failed(const struct swarm_fetch *fetch, struct swarm_run *run);
 /* A difference for that request (NULL: for none) could not be used. The fetch may be gone afterwards. */
-void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *request,
+void swarm_bases_on_failure(struct gossip_swarm *swarm, struct swarm_request *request, uint32_t chunk,
                             struct gossip_update *update);
 
 /* The source */

@@ -101,6 +101,8 @@ struct swarm_bucket_ops {
     const struct gossip_running *(*running)(const struct gossip_bucket *bucket);
     /* Whether the volume has a bucket from which this node can read now. */
     bool (*is_readable)(struct gossip_bucket *bucket, const struct replica_id *volume);
+    /* The volume's entry in the registry; NULL: there is none. */
+    const struct gossip_volume *(*entry)(const struct gossip_bucket *bucket, const struct replica_id *volume);
     uint32_t (*requests_max)(const struct gossip_bucket *bucket);
     /* Looks an object up in the newest catalog. Errors: NOTFOUND, CORRUPT, IO, NOMEM. */
     int (*find_object)(const struct gossip_bucket *bucket, const struct replica_id *volume,

@@ -30,9 +30,11 @@ static void check_large(const struct gossip_swarm *swarm, const struct swarm_fet
     }
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
         assert(holder->news_told <= large->news_n);
+        assert(holder->wished || !swarm_pool_has(holder));
         assert(holder->present == (holder->bits == NULL ? 0 : swarm_bit_count(holder->bits, large->chunks)));
     }
     assert(large->news_n == 0 || replica_list_is_linked(&large->telling));
+    assert(large->prefetch == NULL || large->prefetch->fetch == fetch);
     if (large->has_lost)
         check_evicted(swarm, fetch);
 }
@@ -102,6 +104,10 @@ static void check_peer(const struct gossip_swarm *swarm, const struct swarm_peer
     uint64_t bytes = 0;
     uint32_t through = 0;
     assert(peer->outgoing.n == 0);
+    assert(peer->batch.n == 0);
+    assert((peer->untold.n > 0) == replica_list_is_linked(&peer->untold.link));
+    assert((peer->pool.offers.n > 0) == replica_list_is_linked(&peer->pool.link));
+    assert(peer->pool.offers.n <= peer->wished_n);
     REPLICA_LIST_EACH (const struct swarm_request, request, &peer->requests, in_peer) {
         bytes += request->bytes;
         through += request->holder->reads_through;

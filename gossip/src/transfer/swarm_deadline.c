@@ -116,15 +116,6 @@ static bool is_suspect(const struct gossip_swarm *swarm, const struct swarm_peer
            record.state == GOSSIP_MEMBER_SUSPECT;
 }
 
-/* A reader waits for one of the request's chunks. */
-static bool is_awaited(const struct swarm_fetch *fetch, const struct swarm_request *request)
-{
-    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
-        if (waiter->range && waiter->cursor - request->index <= request->following)
-            return true;
-    return false;
-}
-
 /* All chunks that are missing have been requested. */
 static bool is_all_asked(const struct swarm_large *large)
 {
@@ -155,7 +146,9 @@ static struct swarm_holder *quicker(const struct gossip_swarm *swarm, const stru
 {
     bool suspect = is_suspect(swarm, request->holder->peer);
     if (request->turn && !suspect &&
-        (!request->slow || (!is_all_asked(fetch->large) && !is_awaited(fetch, request))))
+        (!request->slow ||
+         (!is_all_asked(fetch->large) &&
+          !swarm_fetch_awaits(fetch, (struct swarm_run){request->kind, request->index, request->following}))))
         return NULL; /* its bytes are on their way, and nobody waits for them */
     REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch) {
         uint64_t patience = (uint64_t)TAKE_OVER_FACTOR * holder->peer->srtt_ms;

@@ -63,6 +63,24 @@ bool swarm_fetch_takes_part(const struct gossip_swarm *swarm, const struct swarm
                                          swarm->now_ms >= fetch->large->slow_until_ms));
 }
 
+uint32_t swarm_fetch_position(const struct swarm_fetch *fetch)
+{
+    if (fetch->large == NULL || fetch->large->prefetch == NULL || fetch->wants > 0)
+        return 0;
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (!waiter->range && waiter != fetch->large->prefetch)
+            return 0;
+    return fetch->large->position;
+}
+
+bool swarm_fetch_awaits(const struct swarm_fetch *fetch, struct swarm_run run)
+{
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (waiter->range && waiter->cursor - run.index <= run.following)
+            return true;
+    return false;
+}
+
 uint64_t swarm_fetch_bytes(const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
@@ -136,6 +154,8 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
     fetch->large->is_heir = replica_span_is_heir(swarm->contents, content);
     if (swarm->wanted_chunks == 0)
         swarm->job_chunks = 0;
+    else
+        swarm->is_job_shared = true;
     swarm->wanted_chunks += fetch->large->chunks;
     if (swarm->job_chunks < swarm->wanted_chunks)
         swarm->job_chunks = swarm->wanted_chunks;
@@ -145,6 +165,8 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
 void swarm_fetch_waiter_free(struct gossip_swarm *swarm, struct swarm_waiter *waiter)
 {
     assert(swarm->progress.n > 0);
+    if (waiter->token == 0 && !waiter->range)
+        waiter->fetch->large->prefetch = NULL;
     replica_list_remove(&waiter->fetch->waiters, &waiter->in_fetch);
     replica_list_remove(&swarm->progress, &waiter->in_progress);
     free(waiter);
@@ -251,6 +273,8 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         if (!event->is_exact)
             swarm_reader_follow(swarm, fetch, waiter->cursor, true);
     }
+    if (waiter->token == 0 && !waiter->range)
+        fetch->large->prefetch = waiter;
     insert_waiter(fetch, waiter);
     replica_list_append(&swarm->progress, &waiter->in_progress);
     return 0;
@@ -403,6 +427,40 @@ void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_e
     if (event->token == 0)
         fetch->wants++;
     start_wanted(swarm, fetch, event, volume, made, update);
+}
+
+/* The waiter has the token 0, whose answers are dropped. */
+void swarm_fetch_prefetch(struct gossip_swarm *swarm, const struct replica_id *volume,
+                          const struct replica_content_id *content, uint32_t count)
+{
+    const struct gossip_swarm_event event = {.kind = count > 0 ? GOSSIP_SWARM_EVENT_WANT_RANGE
+                                                               : GOSSIP_SWARM_EVENT_WANT,
+                                             .volume = *volume,
+                                             .content = *content,
+                                             .count = count,
+                                             .is_exact = true,
+                                             .is_prefetch = true};
+    struct swarm_fetch *fetch;
+    uint16_t number;
+    bool made;
+    assert(content->length > REPLICA_CHUNK_SIZE);
+    if (known_at_once(swarm, &event) != 1 || swarm_fetch_volume_number(swarm, volume, &number) != 0 ||
+        find_or_make(swarm, &event, number, &fetch, &made) != 0 || fetch->large->prefetch != NULL)
+        return;
+    if (add_waiter(swarm, fetch, &event) == 0)
+        start_wanted(swarm, fetch, &event, number, made, swarm->update);
+    else
+        swarm_fetch_destroy_unwanted(swarm, fetch, swarm->update);
+}
+
+void swarm_fetch_end_prefetch(struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    if (fetch == NULL || fetch->large->prefetch == NULL)
+        return;
+    fetch->large->is_read_all_over = false;
+    swarm_fetch_waiter_free(swarm, fetch->large->prefetch);
+    swarm_fetch_destroy_unwanted(swarm, fetch, swarm->update);
 }
 
 void swarm_fetch_on_unwant(struct gossip_swarm *swarm, const struct gossip_swarm_event *event,

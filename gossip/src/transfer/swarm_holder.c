@@ -28,7 +28,9 @@ struct swarm_holder *swarm_holder_find(const struct swarm_fetch *fetch, const st
 
 static bool may_have_all(const struct swarm_holder *holder)
 {
-    return holder->state != SWARM_LACKS && holder->state != SWARM_BAD && holder->state != SWARM_PARTIAL;
+    if (holder->state == SWARM_PARTIAL)
+        return holder->present == replica_merkle_chunks(holder->fetch->content.length);
+    return holder->state != SWARM_LACKS && holder->state != SWARM_BAD;
 }
 
 bool swarm_holder_may_have(const struct gossip_swarm *swarm, const struct replica_content_id *content,
@@ -131,6 +133,7 @@ void swarm_holder_set_wished(struct gossip_swarm *swarm, struct swarm_holder *ho
     } else {
         assert(holder->peer->wished_n > 0);
         holder->peer->wished_n--;
+        swarm_pool_remove(swarm, holder);
         swarm_peer_dirty(swarm, holder->peer); /* the next may wish */
     }
 }
@@ -630,6 +633,10 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     assert(large != NULL);
     SWARM_MOVE(fetch, timer, NULL);
     large->looks++;
+    /* A file that waits behind the others of its series is not stalled. */
+    if (swarm_fetch_position(fetch) > 0 && !swarm_fetch_is_urgent(fetch) &&
+        fetch->progress_ms < swarm->prefetched_ms)
+        fetch->progress_ms = swarm->prefetched_ms;
     if (swarm_follow_look(swarm, fetch, update) || swarm_space_report(swarm, fetch, update) ||
         swarm_fetch_destroy_unwanted(swarm, fetch, update))
         return;

@@ -60,7 +60,8 @@ void swarm_import_close(struct gossip_swarm *swarm)
 
 static bool has_seat(const struct gossip_swarm *swarm, const struct replica_id *volume)
 {
-    return gossip_control_has_seat(swarm->control, volume, &swarm->self);
+    const struct gossip_volume *entry = swarm->bucket_ops->entry(swarm->bucket, volume);
+    return entry != NULL && gossip_configuration_has_seat(&entry->configuration, &swarm->self);
 }
 
 bool swarm_import_locate(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t slot,
@@ -130,7 +131,7 @@ bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request
                         uint32_t silence_ms, bucket_done_fn *done)
 {
     struct gossip_swarm *swarm = job->swarm;
-    const struct gossip_volume *entry = gossip_control_volume(swarm->control, &job->download.volume);
+    const struct gossip_volume *entry = swarm->bucket_ops->entry(swarm->bucket, &job->download.volume);
     const struct replica_id skipped = swarm->now_ms < swarm->imports->silent_until_ms
                                           ? swarm->imports->silent_tracker
                                           : (struct replica_id){{0}};
@@ -434,7 +435,7 @@ void swarm_import_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch
 
 static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
 {
-    const struct gossip_volume *entry = gossip_control_volume(swarm->control, &job->download.volume);
+    const struct gossip_volume *entry = swarm->bucket_ops->entry(swarm->bucket, &job->download.volume);
     char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
     const struct bucket_answer answer = {.code = REPLICA_E_UNAVAILABLE, .reason = reason};
     replica_catalog_object_key(&job->download.object, key);

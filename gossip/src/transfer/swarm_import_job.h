@@ -92,6 +92,7 @@ enum swarm_race { SWARM_RACE_OFF, SWARM_RACE_TRIAL, SWARM_RACE_ON };
 
 struct swarm_import_pace {
     uint32_t window;      /* ranges and blocks that may be in flight */
+    uint32_t importers;   /* of this zone beside this node, in the fetch that was planned last */
     uint32_t job_ms;      /* what a download takes, smoothed; 0: not known */
     uint64_t arrival_ms;  /* when the bucket last delivered anything */
     uint64_t received_ms; /* when any source did */
@@ -187,6 +188,8 @@ void swarm_import_small_release(struct swarm_job *job, const struct bucket_answe
 void swarm_import_pace_init(struct gossip_swarm *swarm);
 /* How many further ranges or blocks may be leased now. */
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window);
+/* So many other nodes import the content that is being planned. */
+void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers);
 void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job);
 /* The time within which a healthy node downloads a range. */
 uint32_t swarm_import_pace_patience_ms(const struct gossip_swarm *swarm);

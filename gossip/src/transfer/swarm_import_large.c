@@ -84,10 +84,26 @@ uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const st
     return bytes;
 }
 
+static uint32_t position_at(const struct replica_link *due)
+{
+    return swarm_fetch_position(REPLICA_ITEM(due, struct swarm_import, due)->fetch);
+}
+
+/* Prefetched contents wait behind the others, in their order. */
 void swarm_import_reconsider(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    if (swarm_import_is_active(fetch) && !replica_list_is_linked(&fetch->import->due))
-        replica_list_append(&swarm->imports->large, &fetch->import->due);
+    struct replica_list *due;
+    struct replica_link *before = NULL;
+    if (!swarm_import_is_active(fetch) || replica_list_is_linked(&fetch->import->due))
+        return;
+    due = &swarm->imports->large;
+    while (before != due->first) {
+        struct replica_link *previous = (before == NULL ? due->first : before)->prev;
+        if (position_at(previous) <= swarm_fetch_position(fetch))
+            break;
+        before = previous;
+    }
+    replica_list_insert(due, before, &fetch->import->due);
 }
 
 /* Candidates */
@@ -523,12 +539,28 @@ static bool has_space(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uin
     return piece.kind != REPLICA_PIECE_CHUNK || swarm_space_admits(swarm, fetch, &run);
 }
 
+/* Only ids and the chunks that a reader waits for may exceed the window. */
+static uint32_t window_for(struct plan *plan)
+{
+    const struct swarm_fetch *fetch = plan->fetch;
+    const struct replica_piece first = replica_extent_piece(fetch->content.length, plan->request.units[0]);
+    const struct swarm_import_pace *pace = &plan->swarm->imports->pace;
+    uint32_t importers = 0;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        importers += swarm_holder_is_neighbour(holder) && holder->imports;
+    swarm_import_pace_share(plan->swarm, importers);
+    if (first.kind == REPLICA_PIECE_CHUNK &&
+        !swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index}))
+        return pace->window;
+    return pace->window + (swarm_import_pace_free(plan->swarm, pace->window + 1) > 0 ? 1 : URGENT_EXTRA);
+}
+
 /* False: the fetch has candidates, and waits for a download to end. */
 static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct swarm_import *import = fetch->import;
     const uint32_t patience_ms = swarm_import_pace_patience_ms(swarm);
-    uint32_t window = swarm->imports->pace.window + (swarm_fetch_is_urgent(fetch) ? URGENT_EXTRA : 0), jobs;
+    uint32_t window, jobs;
     struct plan plan = {.swarm = swarm, .fetch = fetch};
     if (import->awaited != NULL || !may_start(fetch) || awaits_maps(swarm, fetch))
         return true;
@@ -541,8 +573,7 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     if (plan.reliance == ON_NOBODY)
         cancel_slow_requests(swarm, fetch, true);
     add_candidates(&plan);
-    if (plan.request.units_n == 0)
-        window = race_peers(&plan);
+    window = plan.request.units_n == 0 ? race_peers(&plan) : window_for(&plan);
     if (plan.request.units_n == 0)
         return true;
     jobs = swarm_import_pace_free(swarm, window);

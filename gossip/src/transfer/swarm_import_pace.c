@@ -5,6 +5,7 @@
  *   OFF ──peers deliver little──▸ TRIAL: two downloads beside them ──the total rate rises──▸ ON: the whole window
  *    ▴                                     │ it does not                                        │ it falls back
  *    └─────────────────────────────────────┴────────────────────────────────────────────────────┘ */
+#include "replica/number.h"
 #include "transfer/swarm_import_job.h"
 
 /* Eight connections of 20 MB/s fill 1 Gbit/s. The window grows while downloads are quick. It stays small on a slow link,
@@ -45,14 +46,27 @@ uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t windo
     return used < window ? window - used : 0;
 }
 
+/* Nodes that begin together share the first window, because the bucket's link may be no faster than one of theirs. */
+void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers)
+{
+    struct swarm_import_pace *pace = &swarm->imports->pace;
+    pace->importers = importers;
+    if (pace->job_ms == 0)
+        pace->window = (uint32_t)replica_clamp(WINDOW_START / (importers + 1), 1, pace->window);
+}
+
+/* Ids and single chunks do not tell what a range takes. */
 void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job)
 {
     struct swarm_import_pace *pace = &swarm->imports->pace;
     const uint64_t took_ms = swarm->now_ms - job->began_ms;
+    if (!job->is_small && took_ms < QUICK_MS &&
+        (job->extents_n == 0 || job->extents->count < SWARM_IMPORT_CHUNKS))
+        return;
     pace->job_ms = swarm_smooth(pace->job_ms, took_ms);
     if (took_ms < QUICK_MS && pace->window < window_max(swarm))
         pace->window++;
-    else if (took_ms > 2 * (uint64_t)QUICK_MS && pace->window > WINDOW_MIN)
+    else if (took_ms > 2 * (uint64_t)QUICK_MS && pace->window > (pace->importers > 0 ? 1 : WINDOW_MIN))
         pace->window--;
 }
 

@@ -274,6 +274,8 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
     struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
     assert(runs > 0);
     *ret_first = 0;
+    if (content->length == 0)
+        return runs * run;
     if (round == NULL || !allocate_round(round, chunks))
         return run; /* not remembered: any will do */
     if (!seek(round, chunks) && !begin_round(swarm, ledger, far))
@@ -288,19 +290,18 @@ uint32_t swarm_ledger_next(struct gossip_swarm *swarm, const struct replica_cont
     return taken;
 }
 
-/* A content in its first round goes before one whose chunks are being repeated. Among equals, the content with the
- * shortest rest of its round goes first. */
-uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct replica_content_id *content,
-                           bool far)
+/* A content in its first round goes before one whose chunks are being repeated. Among equals, prefetched
+ * contents come last and in their order. Of the others, the one with the shortest rest of its round goes first. */
+uint64_t swarm_ledger_rank(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
 {
-    const struct swarm_ledger *ledger = find_ledger(swarm, content);
-    const struct round *round = ledger == NULL ? NULL : &ledger->rounds[far];
-    const uint32_t chunks = replica_merkle_chunks(content->length);
-    if (round == NULL || swarm->now_ms >= round->named_ms + STARVED_MS)
+    const struct swarm_ledger *ledger = find_ledger(swarm, &wish->content);
+    const struct round *round = ledger == NULL ? NULL : &ledger->rounds[wish->far];
+    const uint32_t chunks = replica_merkle_chunks(wish->content.length);
+    if (round == NULL || (wish->position == 0 && swarm->now_ms >= round->named_ms + STARVED_MS))
         return 1;
     if (round->low >= chunks)
         return UINT64_MAX;
-    return ((uint64_t)round->repeats << 32) + 1 + chunks - round->low;
+    return ((uint64_t)round->repeats << 48) + ((uint64_t)wish->position << 32) + 1 + chunks - round->low;
 }
 
 /* Naming others */
@@ -321,6 +322,30 @@ static size_t name_some(struct gossip_swarm *swarm, const struct swarm_ledger *l
                 !swarm_peer_is_gone(swarm, store))
                 ret[n++] = *store;
         }
+    return n;
+}
+
+/* The contents of a batch are to have the same neighbours, in whichever order their receivers have asked. So these are
+ * chosen by a hash of the pair. */
+static size_t name_near(struct gossip_swarm *swarm, const struct swarm_ledger *ledger,
+                        const struct replica_id *asker, size_t max, struct replica_id *ret, size_t n)
+{
+    const uint64_t zone = swarm_zone_of(swarm, asker), own = replica_u64_decode(asker->bytes);
+    if (!swarm->answers_batch)
+        return name_some(swarm, ledger, asker, false, max, ret, n);
+    for (; n < max; n++) {
+        uint64_t best = 0;
+        for (const struct replica_id *store = ledger->stores; store < ledger->stores + ledger->n; store++) {
+            const uint64_t hash = gossip_mix(own ^ replica_u64_decode(store->bytes));
+            if (hash > best && !replica_id_equal(store, asker) && !is_named(ret, n, store) &&
+                swarm_zone_of(swarm, store) == zone && !swarm_peer_is_gone(swarm, store)) {
+                best = hash;
+                ret[n] = *store;
+            }
+        }
+        if (best == 0)
+            break;
+    }
     return n;
 }
 
@@ -398,9 +423,9 @@ size_t swarm_ledger_others(struct gossip_swarm *swarm, const struct replica_cont
         return 0;
     if (swarm_zone_is_far(swarm, asker))
         n = name_importers(swarm, ledger, asker, ret);
-    n = name_some(swarm, ledger, asker, false, OTHERS_OF_ZONE, ret, n);
+    n = name_near(swarm, ledger, asker, OTHERS_OF_ZONE, ret, n);
     n = name_some(swarm, ledger, asker, true, SWARM_OTHERS_MAX, ret, n);
-    n = name_some(swarm, ledger, asker, false, SWARM_OTHERS_MAX, ret, n);
+    n = name_near(swarm, ledger, asker, SWARM_OTHERS_MAX, ret, n);
     assert(n <= SWARM_OTHERS_MAX);
     return n;
 }

@@ -1,7 +1,9 @@
-/* Handles the messages of other nodes (swarm_wire.h). Nothing changes before a whole message has been decoded. */
+/* Handles the messages of other nodes (swarm_wire.h). Nothing changes before a whole message, or a whole part of a BATCH, has
+ * been decoded. */
 #include "transfer/swarm_bases.h"
 
 #include "replica/error.h"
+#include "replica/span.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -72,6 +74,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
         swarm_bases_on_suggested(swarm, holder, &map.bases);
         swarm_zone_heard(swarm, fetch, &from->store, (map.features & SWARM_FEATURE_FETCHES) != 0);
         swarm_holder_set_wished(swarm, holder, false); /* it may have begun anew, and know of none */
+        holder->peer->pool.is_wished = false;
         take_map(swarm, fetch, holder, &map, update);
     }
     return 0;
@@ -105,6 +108,20 @@ static struct swarm_holder *take_news(struct gossip_swarm *swarm, const struct r
     return holder;
 }
 
+/* A neighbour that has completed one of several contents goes on as a neighbour. */
+static void take_completion(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_t ids)
+{
+    const uint32_t chunks = holder->fetch->large->chunks;
+    if (!swarm_pool_accepts(swarm, holder) || holder->bits == NULL ||
+        replica_span_is(&holder->fetch->content)) {
+        swarm_holder_learn(swarm, holder, SWARM_WHOLE, NULL, 0, ids);
+        return;
+    }
+    for (size_t word = 0; word < swarm_bit_words(chunks); word++)
+        holder->bits[word] = swarm_bit_range(word, 0, chunks);
+    holder->present = chunks;
+}
+
 static int on_have(struct gossip_swarm *swarm, const struct gossip_principal *from,
                    struct replica_pack_reader *reader)
 {
@@ -116,7 +133,7 @@ static int on_have(struct gossip_swarm *swarm, const struct gossip_principal *fr
         swarm_turn_heard_of(swarm, &from->store, &have.content, have.news.chunks[i]);
     holder = take_news(swarm, &from->store, &have.content, &have.news);
     if (holder != NULL && have.is_whole)
-        swarm_holder_learn(swarm, holder, SWARM_WHOLE, NULL, 0, have.ids);
+        take_completion(swarm, holder, have.ids);
     else if (holder != NULL)
         holder->ids = have.ids;
     return 0;
@@ -225,6 +242,25 @@ static int on_wait(struct gossip_swarm *swarm, const struct gossip_principal *fr
     return 0;
 }
 
+static int on_batch(struct gossip_swarm *swarm, const struct gossip_principal *from,
+                    struct replica_pack_reader *reader, struct gossip_update *update)
+{
+    struct swarm_part parts[SWARM_BATCH_PARTS_MAX];
+    size_t n = 0;
+    int rv = 0;
+    while (n < SWARM_BATCH_PARTS_MAX && rv == 0 && reader->offset < reader->size)
+        rv = REPLICA_READ(reader, swarm_wire_part, &parts[n++]);
+    if (n == 0 || reader->size > SWARM_BATCH_SIZE_MAX || replica_pack_reader_finish(reader) != 0)
+        return REPLICA_E_MALFORMED;
+    swarm->answers_batch = true;
+    for (size_t i = 0; i < n && rv == 0; i++) {
+        const struct gossip_message part = {
+            .from = from, .type = (uint8_t)parts[i].type, .payload = parts[i].payload, .size = parts[i].size};
+        rv = swarm_message(swarm, &part, update);
+    }
+    return rv;
+}
+
 int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *message,
                   struct gossip_update *update)
 {
@@ -249,6 +285,8 @@ int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *messa
         return on_cancel(swarm, message->from, &reader);
     case SWARM_WAIT:
         return on_wait(swarm, message->from, &reader);
+    case SWARM_BATCH:
+        return swarm->options.turns ? on_batch(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
     case SWARM_WISH:
         return swarm->options.turns ? on_wish(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
     case SWARM_TURN:

@@ -6,8 +6,12 @@
  * it is told just before its turn, when it chooses. Everybody is told after two chunks' time at the latest: they
  * judge by it which chunks are rare, and what they seem to know is a guess from their own late news.
  *
+ * The contents of a shared job have their rounds together, and any batch to a peer carries the news of all of them.
+ *
  * Invariant: each chunk that arrives while a holder hears news has been told to it, or is in large->news from
  * holder->news_told on. While there are any news, another round is due. */
+#include "replica/number.h"
+#include "replica/span.h"
 #include "transfer/swarm.h"
 #include "transfer/swarm_wire.h"
 
@@ -34,7 +38,9 @@ static bool is_full(const struct swarm_large *large)
 
 static bool hears_news(const struct swarm_holder *holder)
 {
-    return !holder->peer->dead && (holder->state == SWARM_PARTIAL || holder->connecting);
+    return !holder->peer->dead &&
+           ((holder->state == SWARM_PARTIAL && holder->present < holder->fetch->large->chunks) ||
+            holder->connecting);
 }
 
 static bool is_told_all(const struct swarm_holder *holder)
@@ -54,7 +60,7 @@ static void tell(struct gossip_swarm *swarm, struct swarm_holder *holder, struct
 {
     const struct swarm_large *large = holder->fetch->large;
     uint32_t n = large->news_n - holder->news_told;
-    swarm_send_have(swarm, holder, false, n == 0 ? NULL : &large->news[holder->news_told], n, update);
+    swarm_send_have(swarm, holder, n == 0 ? NULL : &large->news[holder->news_told], n, update);
     count_as_told(swarm, holder);
 }
 
@@ -92,7 +98,8 @@ static bool can_wait(const struct gossip_swarm *swarm, const struct swarm_holder
         swarm_reader_is_particular(swarm, fetch))
         return false;
     if (holder->ids_told < fetch->large->ids_low || is_full(fetch->large) ||
-        swarm->now_ms >= holder->news_ms + (uint64_t)IDLE_NEWS_CHUNKS * swarm->taking[0].ms)
+        swarm->now_ms >= replica_max(holder->news_ms, holder->peer->news_ms) +
+                             (uint64_t)IDLE_NEWS_CHUNKS * swarm->taking[0].ms)
         return false;
     untold = count_untold(holder);
     return untold == 0 || swarm_turn_is_wished(holder->peer, &fetch->content) || lacks_more(holder, untold);
@@ -114,7 +121,9 @@ static void tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
 {
     if (replica_list_is_linked(&large->telling))
         return;
-    large->tell_at_ms = swarm->now_ms + round_ms(swarm);
+    if (!swarm->is_job_shared || swarm->round_at_ms <= swarm->now_ms)
+        swarm->round_at_ms = swarm->now_ms + round_ms(swarm);
+    large->tell_at_ms = swarm->round_at_ms;
     replica_list_append(&swarm->telling, &large->telling);
 }
 
@@ -148,7 +157,7 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
 
 static void tell_soon(struct gossip_swarm *swarm, struct swarm_large *large, struct gossip_update *update)
 {
-    if (is_full(large) || swarm->now_ms >= large->told_ms + round_ms(swarm))
+    if (is_full(large) || (!swarm->is_job_shared && swarm->now_ms >= large->told_ms + round_ms(swarm)))
         tell_round(swarm, large, update);
     else
         tell_later(swarm, large);
@@ -176,12 +185,49 @@ void swarm_news_of_ids(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     tell_soon(swarm, fetch->large, update);
 }
 
-void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                       struct gossip_update *update)
+static void forget_completed(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
-    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (hears_news(holder))
-            swarm_send_have(swarm, holder, true, NULL, 0, update);
+    peer->untold.n = 0;
+    replica_list_remove(&swarm->untold, &peer->untold.link);
+    swarm_peer_drop(swarm, peer);
+}
+
+/* A content may have been evicted since. */
+static void tell_completed(struct gossip_swarm *swarm, struct swarm_peer *peer)
+{
+    for (const struct replica_content_id *id = peer->untold.completed;
+         id < peer->untold.completed + peer->untold.n; id++)
+        if (replica_contents_transfer_state(swarm->contents, id) >= REPLICA_CONTENTS_FILLED)
+            swarm_send_completed(swarm, &peer->store, id);
+    if (peer->untold.n > 0)
+        forget_completed(swarm, peer);
+}
+
+/* While other contents arrive, this waits for a round like any other news. */
+void swarm_news_of_end(struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    const bool may_wait = swarm->wanted_chunks > fetch->large->chunks && !replica_span_is(&fetch->content);
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
+        struct swarm_untold *untold = &holder->peer->untold;
+        if (!hears_news(holder))
+            continue;
+        if (!may_wait || !swarm_pool_accepts(swarm, holder) || untold->n == SWARM_UNTOLD_MAX) {
+            swarm_send_completed(swarm, &holder->peer->store, &fetch->content);
+            continue;
+        }
+        if (untold->n == 0) {
+            swarm_peer_hold(swarm, holder->peer);
+            untold->due_ms = swarm->now_ms + round_ms(swarm);
+            replica_list_append(&swarm->untold, &untold->link);
+        }
+        untold->completed[untold->n++] = fetch->content;
+    }
+}
+
+void swarm_news_close(struct gossip_swarm *swarm)
+{
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->untold, untold.link)
+        forget_completed(swarm, peer);
 }
 
 /* Its news are withdrawn, so that nobody is offered a chunk that is not here. */
@@ -224,8 +270,29 @@ void swarm_news_take(struct gossip_swarm *swarm, const struct replica_id *store,
     holder->news_ms = swarm->now_ms;
 }
 
+void swarm_news_tell_peer(struct gossip_swarm *swarm, struct swarm_peer *peer)
+{
+    size_t n = 0;
+    tell_completed(swarm, peer);
+    REPLICA_LIST_EACH (const struct swarm_large, large, &swarm->telling, telling) {
+        struct swarm_holder *holder = swarm_holder_find(large->fetch, &peer->store);
+        if (n++ == SWARM_BATCH_PARTS_MAX)
+            return;
+        if (holder != NULL && hears_news(holder) && !is_told_all(holder))
+            tell(swarm, holder, swarm->update);
+    }
+    peer->news_ms = swarm->now_ms;
+}
+
 void swarm_news_tell_due(struct gossip_swarm *swarm, struct gossip_update *update)
 {
+    REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->untold, untold.link) {
+        if (peer->untold.due_ms > swarm->now_ms) {
+            gossip_update_wake(update, peer->untold.due_ms);
+            break;
+        }
+        tell_completed(swarm, peer);
+    }
     for (size_t n = 0; n < SWARM_WORK_MAX && swarm->telling.n > 0; n++) {
         struct swarm_large *large = REPLICA_ITEM(swarm->telling.first, struct swarm_large, telling);
         if (large->tell_at_ms > swarm->now_ms)

@@ -16,13 +16,16 @@
  * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
 #define LONG_AT_ONCE 6
 #define LONG_SIZE    (512 * REPLICA_CHUNK_SIZE)
+/* In a shared job, ten keep real links 97 % full, and four 90 %. */
+#define JOB_AT_ONCE          10
+#define JOB_CHUNKS_PER_PLACE 32
 /* Twice the time that one connection needs for a chunk. While connections limit the rate, their number thus doubles. */
 #define CHUNK_MS 4
 /* Differences are limited by cores and not by the link, so this many times as many runs are in flight. */
 #define DIFFERENCE_FACTOR 2
 /* A node takes about this many runs per second at most, so that their messages leave its single threads mostly idle. */
 #define RUNS_PER_S 700
-/* Among several contents, few news share a message, so a run costs more. Short runs are then avoided at a lower rate,
+/* Among several contents, a run costs more messages. Short runs are then avoided at a lower rate,
  * since a node that is busy with messages would measure a low rate and keep its runs short. */
 #define SHARED_RUNS_PER_S 100
 #define SHARED_RUN        16
@@ -97,6 +100,10 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
     const uint64_t in_time = sample.chunks * (uint64_t)GOSSIP_RUN_REPORT_MS / (sample.took_ms + 1);
     const uint64_t grown = replica_clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
+    swarm->taking[0].job_places = swarm->giving[0].job_places =
+        swarm->is_job_shared && swarm_fetch_whole(request->holder->fetch)
+            ? (uint32_t)replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE)
+            : 0;
     peer->run = is_buffered ? 1 : (uint32_t)replica_clamp(in_time, 1, grown);
     swarm_pace_rescale(swarm, request->holder->fetch);
 }
@@ -116,9 +123,10 @@ uint32_t swarm_pace_streams(const struct swarm_pace *pace)
 
 uint32_t swarm_pace_at_once(const struct swarm_pace *pace)
 {
-    return (uint32_t)replica_clamp(SWARM_PACE_MIN - 1 + swarm_pace_streams(pace),
-                                   pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN,
-                                   factor_of(pace) * SWARM_PACE_MAX);
+    return (uint32_t)replica_clamp(
+        SWARM_PACE_MIN - 1 + swarm_pace_streams(pace),
+        replica_max(pace->job_places, pace->long_left > 0 ? LONG_AT_ONCE : SWARM_PACE_MIN),
+        factor_of(pace) * SWARM_PACE_MAX);
 }
 
 /* The length of runs */
@@ -213,6 +221,7 @@ static bool has_its_share(const struct gossip_swarm *swarm, const struct swarm_h
 {
     const struct swarm_fetch *fetch = holder->fetch;
     uint32_t holders = 0, given = 0;
+
     REPLICA_LIST_EACH (const struct swarm_holder, other, &fetch->holders, in_fetch)
         holders += other == holder ||
                    (other->wished && other->far == holder->far && swarm_holder_usable(swarm, other));
@@ -228,6 +237,16 @@ uint32_t swarm_pace_share(const struct gossip_swarm *swarm, const struct swarm_f
         holders += holder->turns && holder->far == far && swarm_holder_usable(swarm, holder);
     share = swarm_pace_at_once(&swarm->taking[far]) / (holders > 0 ? holders : 1);
     return share > 0 ? share : 1;
+}
+
+bool swarm_pace_is_starved(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    if (fetch->requests.n > 0)
+        return false;
+    return swarm_fetch_is_urgent(fetch)
+               ? !swarm_reader_defers(swarm, fetch)
+               : swarm->now_ms >= fetch->progress_ms + swarm->options.request_ms_min &&
+                     swarm_fetch_position(fetch) == 0;
 }
 
 /* A content of which nothing is on its way takes a chunk in any case: no other one, however large, keeps it waiting. */
@@ -262,4 +281,26 @@ bool swarm_pace_may_wish(const struct gossip_swarm *swarm, const struct swarm_ho
     return !swarm_holder_is_neighbour(holder) || fetch->requests.n == 0 ||
            swarm_reader_is_particular(swarm, fetch) || is_behind(swarm, fetch) ||
            !has_wished_enough(swarm, fetch);
+}
+
+/* The same rules for pools */
+
+bool swarm_pace_pool_may_take(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
+{
+    const struct swarm_holder *oldest = REPLICA_ITEM(peer->pool.offers.first, struct swarm_holder, offer);
+    const uint32_t n = swarm->taking[0].n, max = swarm_pace_at_once(&swarm->taking[0]);
+    uint32_t peers = 0;
+    if (oldest == NULL || n >= max + BEHIND_PLACES || (n >= max && !is_behind(swarm, oldest->fetch)))
+        return false;
+    REPLICA_LIST_EACH (const struct swarm_peer, other, &swarm->pools, pool.link)
+        peers += other == peer || (other->pool.is_wished && !other->dead);
+    return peer->asked * peers < max;
+}
+
+uint32_t swarm_pace_pool_free_wishes(const struct gossip_swarm *swarm)
+{
+    uint32_t expected = swarm->taking[0].n;
+    REPLICA_LIST_EACH (const struct swarm_peer, peer, &swarm->pools, pool.link)
+        expected += peer->pool.is_wished && swarm->now_ms < peer->pool.wished_ms + swarm->taking[0].ms;
+    return (uint32_t)replica_excess(swarm_pace_at_once(&swarm->taking[0]) + WISHES_SPARE, expected);
 }

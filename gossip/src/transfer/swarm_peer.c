@@ -1,5 +1,6 @@
 /* Other stores, and what was asked of them. */
 #include "transfer/swarm.h"
+#include "transfer/swarm_bases.h"
 
 #include "replica/mutant.h"
 
@@ -153,6 +154,7 @@ struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct 
         swarm->no_memory = true;
         return NULL;
     }
+    request->is_plain = swarm_bases_isolate_failed(holder->fetch, &run);
     request->holder = holder;
     request->kind = run.kind;
     request->index = run.index;

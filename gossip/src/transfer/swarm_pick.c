@@ -82,14 +82,21 @@ static uint64_t offered(const struct swarm_holder *holder, size_t word)
     return swarm_bit(large->pages_have, (uint32_t)(word * 64 / REPLICA_PAGE_CHUNKS)) ? chunks : 0;
 }
 
+static bool is_overdue(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
+                       uint64_t patience_ms)
+{
+    const struct swarm_pool *pool = &holder->peer->pool;
+    return swarm_pool_has(holder) ? pool->is_wished && swarm->now_ms >= pool->wished_ms + patience_ms
+                                  : holder->wished && swarm->now_ms >= holder->wished_ms + patience_ms;
+}
+
 /* What other receivers have, and will soon give a turn for. */
 static uint64_t coming(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, size_t word)
 {
     uint64_t patience_ms = swarm_turn_patience_ms(swarm, swarm->taking, false), chunks = 0;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (holder->state == SWARM_PARTIAL && holder->bits != NULL && holder->turns && !holder->far &&
-            swarm_holder_usable(swarm, holder) &&
-            (!holder->wished || swarm->now_ms < holder->wished_ms + patience_ms))
+            swarm_holder_usable(swarm, holder) && !is_overdue(swarm, holder, patience_ms))
             chunks |= holder->bits[word];
     return chunks;
 }
@@ -343,15 +350,62 @@ static bool pick_in_span(struct gossip_swarm *swarm, const struct swarm_holder *
     return true;
 }
 
+bool swarm_pick_count_copies(const struct swarm_fetch *fetch, uint32_t chunk, uint32_t *ret_copies)
+{
+    uint32_t neighbours = 0;
+    *ret_copies = 0;
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (swarm_holder_is_neighbour(holder)) {
+            neighbours++;
+            *ret_copies += swarm_holder_has(holder, chunk);
+        }
+    return 2 * *ret_copies >= neighbours;
+}
+
+/* Any useful chunk of the word that is as rare. The first one after a random position is mostly the same, if they are few. */
+static uint32_t draw_equal(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t chunk,
+                           uint32_t low, uint32_t end)
+{
+    const uint32_t word = chunk / 64;
+    uint32_t copies;
+    uint64_t chunks =
+        rarest(holder, word, useful(swarm, holder, word) & swarm_bit_range(word, low, end), &copies);
+    assert(chunks != 0);
+    for (uint64_t n = gossip_random_below(&swarm->random, swarm_bit_count(&chunks, 64)); n > 0; n--)
+        chunks &= chunks - 1;
+    return word * 64 + (uint32_t)__builtin_ctzll(chunks);
+}
+
+/* Readers that load a model together need the same chunk next. If few nodes have it, these would send it to everybody,
+ * and nobody would have anything to pass on. */
+static bool is_contended(const struct swarm_holder *holder, struct swarm_run run)
+{
+    uint32_t copies;
+    return swarm_pool_has(holder) && run.kind == REPLICA_PIECE_CHUNK &&
+           swarm_reader_has_company(holder->fetch) &&
+           !swarm_pick_count_copies(holder->fetch, run.index, &copies);
+}
+
 static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holder *holder, uint32_t from,
                             uint32_t length, struct swarm_run *ret_run)
 {
     struct span span = {.end = 0};
+    uint32_t chunk;
     if (holder->state == SWARM_WHOLE && swarm_reader_defers(swarm, holder->fetch))
         return false;
-    for (size_t i = 0; i < SPANS_MAX && find_span(swarm, holder->fetch, span.end, &span); i++)
-        if (pick_in_span(swarm, holder, span, from, length, ret_run))
+    for (size_t i = 0; i < SPANS_MAX && find_span(swarm, holder->fetch, span.end, &span); i++) {
+        if (!pick_in_span(swarm, holder, span, from, length, ret_run))
+            continue;
+        if (!is_contended(holder, *ret_run))
             return true;
+        if (swarm_reader_defers(swarm, holder->fetch))
+            return false;
+        from = span.low + (uint32_t)gossip_random_below(&swarm->random, span.end - span.low);
+        if (pick_rarest(swarm, holder, span.low, span.end, from, &chunk))
+            *ret_run = useful_run(swarm, holder, draw_equal(swarm, holder, chunk, span.low, span.end),
+                                  span.low, span.end, length);
+        return true;
+    }
     return false;
 }
 
@@ -377,6 +431,8 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
     if (!pick_for_other(swarm, holder, low, end, &chunk) &&
         !pick_rarest(swarm, holder, low, end, from, &chunk))
         return false;
+    if (swarm_pool_has(holder))
+        chunk = draw_equal(swarm, holder, chunk, low, end);
     *ret_run = useful_run(swarm, holder, chunk, chunk == named ? chunk : low, end, length);
     return true;
 }

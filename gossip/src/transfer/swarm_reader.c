@@ -16,7 +16,7 @@
 #define WHOLE_FACTOR 64
 /* A sparse reader's window is this part of its current range. */
 #define SPARSE_PART 2
-/* The longest that such a reader waits for the order of a complete holder. */
+/* The longest that such a reader waits for the order of the swarm, beyond what a run may take. */
 #define DEFER_MS 1000
 
 static bool is_present(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
@@ -41,22 +41,32 @@ bool swarm_reader_keeps(const struct gossip_swarm *swarm, const struct swarm_fet
 
 bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
+    if (fetch->large != NULL && fetch->large->prefetch != NULL)
+        return false;
     return swarm_fetch_is_urgent(fetch) || (is_present(swarm, fetch) && !fetch->large->is_read_all_over);
 }
 
-/* When many nodes warm a model and each loads its tensors in its own order, their demands would take all turns of the
- * complete holder, and it would send many chunks twice. All of them finish sooner if it keeps to its own order. */
+bool swarm_reader_has_company(const struct swarm_fetch *fetch)
+{
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (swarm_holder_is_neighbour(holder) && holder->fetches)
+            return true;
+    return false;
+}
+
+/* When many nodes load a model, the demands of their readers would take all turns of the complete holder, and it would
+ * send many chunks twice. All of them finish sooner if it keeps to its own order. */
 bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    bool is_shared = false;
-    if (fetch->large == NULL || !swarm_fetch_is_urgent(fetch) || !fetch->large->is_read_all_over ||
-        !swarm_fetch_is_wanted_whole(fetch))
+    const struct swarm_large *large = fetch->large;
+    if (large == NULL ||
+        (large->prefetch == NULL && !(large->is_read_all_over && swarm_fetch_is_wanted_whole(fetch))))
         return false;
-    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        is_shared = is_shared || (swarm_holder_is_neighbour(holder) && holder->fetches);
-    return is_shared &&
-           swarm->now_ms <
-               REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch)->started_ms + DEFER_MS;
+    if (swarm_fetch_is_urgent(fetch) &&
+        swarm->now_ms >= REPLICA_ITEM(fetch->waiters.first, struct swarm_waiter, in_fetch)->started_ms +
+                             DEFER_MS + (uint64_t)SWARM_PATIENCE * swarm->taking[0].ms)
+        return false;
+    return swarm_reader_has_company(fetch);
 }
 
 /* The chunks before `end` that are present without a gap, up to `most`. */
@@ -74,21 +84,12 @@ static bool is_volume_read_out_of_order(const struct gossip_swarm *swarm, const 
     return jumps->n == JUMPS_MIN && jumps->volume == fetch->volume && swarm->now_ms < jumps->until_ms;
 }
 
-static bool has_neighbour(const struct swarm_fetch *fetch)
-{
-    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (swarm_holder_is_neighbour(holder))
-            return true;
-    return false;
-}
-
-/* Nodes that load the same model need the large window from the start, to have chunks to pass on to each other. */
 static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
     if (is_volume_read_out_of_order(swarm, fetch))
         return false;
-    return large->began_at_end || (large->present < large->read_at / 2 && !has_neighbour(fetch));
+    return large->began_at_end || large->present < large->read_at / 2;
 }
 
 /* Readers in a larger swarm are further behind its front, so their window is larger. */
@@ -145,8 +146,7 @@ void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
     struct swarm_large *large = fetch->large;
     const bool in_order = chunk == 0 || swarm_bit(large->have, chunk - 1);
     const struct replica_piece last = {REPLICA_PIECE_CHUNK, large->chunks - 1};
-    if (large->reads_until_ms ==
-        0) /* This is the first reader of the fetch; earlier fetches may have ended. */
+    if (!large->has_reader) /* This is the first reader of the fetch; earlier fetches may have ended. */
         large->began_at_end =
             chunk == last.index || replica_contents_has(swarm->contents, &fetch->content, last);
     if (waits)

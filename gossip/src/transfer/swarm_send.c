@@ -43,7 +43,8 @@ static struct replica_buffer *new_payload(struct gossip_swarm *swarm)
 static void send(struct gossip_swarm *swarm, const struct replica_id *to, enum swarm_message type,
                  struct gossip_update *update)
 {
-    gossip_update_send(update, to, GOSSIP_MODULE_SWARM, (uint8_t)type, &swarm->payload, false);
+    assert(update == swarm->update);
+    swarm_batch_send(swarm, to, type, true);
 }
 
 /* The receiver, if it is a holder, hears of it again should it change: swarm_zone_tell. */
@@ -67,7 +68,10 @@ void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
                        (fetch->large->has_inherited ? SWARM_FEATURE_INHERITED : 0) |
                        (swarm_bases_seek(swarm, holder->fetch) ? SWARM_FEATURE_SEEKS : 0);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_connect, &connect);
-    send(swarm, &holder->peer->store, SWARM_CONNECT, update);
+    assert(update == swarm->update);
+    /* A search for bases may take a whole step of its receiver. */
+    swarm_batch_send(swarm, &holder->peer->store, SWARM_CONNECT,
+                     (connect.features & SWARM_FEATURE_SEEKS) == 0);
 }
 
 /* What lies here though nobody fetches it now; only the first chunks, as each is looked up. */
@@ -112,10 +116,10 @@ void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *t
     send(swarm, to, SWARM_MAP, update);
 }
 
-void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, bool whole,
-                     const uint32_t *chunks, uint32_t n, struct gossip_update *update)
+void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *holder, const uint32_t *chunks,
+                     uint32_t n, struct gossip_update *update)
 {
-    struct swarm_have have = {holder->fetch->content, whole, {.n = n}, holder->fetch->large->ids_low};
+    struct swarm_have have = {holder->fetch->content, false, {.n = n}, holder->fetch->large->ids_low};
     assert(n <= SWARM_HAVE_MAX);
     for (uint32_t i = 0; i < n; i++)
         have.news.chunks[i] = chunks[i];
@@ -123,11 +127,21 @@ void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *hold
     send(swarm, &holder->peer->store, SWARM_HAVE, update);
 }
 
+void swarm_send_completed(struct gossip_swarm *swarm, const struct replica_id *to,
+                          const struct replica_content_id *content)
+{
+    const struct swarm_have have = {
+        .content = *content, .is_whole = true, .ids = replica_merkle_pages(content->length)};
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_have, &have);
+    send(swarm, to, SWARM_HAVE, swarm->update);
+}
+
 /* The fields that WISH and ASK end with: the run length, the news, and whether a reader waits. */
 static void set_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct swarm_ask *wish)
 {
+    const bool is_wished = holder->answers_for_any ? holder->peer->pool.is_wished : holder->wished;
     wish->common.is_urgent = holder->told_urgent = swarm_wish_is_urgent(swarm, holder);
-    wish->common.run = holder->wished ? swarm_pace_run_to_take(swarm, holder) : 0;
+    wish->common.run = is_wished ? swarm_pace_run_to_take(swarm, holder) : 0;
     swarm_news_take(swarm, &holder->peer->store, &holder->fetch->content, &wish->news);
 }
 
@@ -135,9 +149,19 @@ void swarm_send_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, st
 {
     struct swarm_ask wish = {
         .common = {.volume = swarm->volumes[holder->volume], .content = holder->fetch->content}};
+    wish.common.position = swarm_fetch_position(holder->fetch);
     set_wish(swarm, holder, &wish);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_wish, &wish);
     send(swarm, &holder->peer->store, SWARM_WISH, update);
+}
+
+void swarm_send_wish_for_any(struct gossip_swarm *swarm, const struct swarm_holder *offer)
+{
+    const struct swarm_ask wish = {.common = {.volume = swarm->volumes[offer->volume],
+                                              .content = SWARM_ANY_CONTENT,
+                                              .run = swarm_pace_run_to_take(swarm, offer)}};
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_wish, &wish);
+    send(swarm, &offer->peer->store, SWARM_WISH, swarm->update);
 }
 
 /* The holder does not look at the volume of a withdrawn wish. */
@@ -159,6 +183,8 @@ void swarm_send_turn(struct gossip_swarm *swarm, const struct swarm_wish *wish, 
     assert(wish->given > 0);
     /* The first chunks found the link empty, so their time is not the usual one. */
     given.turn.usual_ms = pace->delivered < SWARM_PACE_MIN ? 0 : pace->chunk_ms;
+    if (wish->content.length == 0)
+        swarm_news_tell_peer(swarm, wish->peer);
     swarm_news_take(swarm, &wish->peer->store, &wish->content, &given.news);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_turn, &given);
     send(swarm, &wish->peer->store, SWARM_TURN, update);
@@ -186,10 +212,16 @@ static void move_connects(struct swarm_peer *peer)
             mark_sent(peer, request);
 }
 
+static bool share_group(const struct swarm_request *a, const struct swarm_request *b)
+{
+    return a->holder == b->holder && a->is_plain == b->is_plain;
+}
+
 /* Consecutive requests of one holder form a group, which shares its volume and content. Returns their number. */
 static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, size_t max)
 {
-    struct swarm_holder *holder = REPLICA_ITEM(peer->outgoing.first, struct swarm_request, in_peer)->holder;
+    const struct swarm_request *first = REPLICA_ITEM(peer->outgoing.first, struct swarm_request, in_peer);
+    struct swarm_holder *holder = first->holder;
     struct swarm_ask ask; /* It is large, and a message may have hundreds of groups, so it is not zeroed. */
     ask.common = (struct swarm_item){.volume = swarm->volumes[holder->volume],
                                      .content = holder->fetch->content,
@@ -197,11 +229,12 @@ static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, si
                                      .reads_through = holder->reads_through};
     ask.runs_n = 0;
     REPLICA_LIST_EACH (struct swarm_request, request, &peer->outgoing, in_peer) {
-        if (request->holder != holder || ask.runs_n == max)
+        if (!share_group(request, first) || ask.runs_n == max)
             break;
         ask.runs[ask.runs_n++] = (struct swarm_run){request->kind, request->index, request->following};
     }
-    swarm_bases_name(swarm, holder, &ask);
+    if (!first->is_plain)
+        swarm_bases_name(swarm, holder, &ask);
     ask.has_runs = holder->turns || holder->reads_through || ask.common.bases.n > 0;
     for (size_t i = 0; i < ask.runs_n; i++) {
         struct swarm_request *request = REPLICA_ITEM(peer->outgoing.first, struct swarm_request, in_peer);
@@ -209,8 +242,8 @@ static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, si
         mark_sent(peer, request);
     }
     if (ask.has_runs) {
-        holder->answers = false;
         set_wish(swarm, holder, &ask);
+        holder->answers = holder->answers_for_any = false;
     }
     REPLICA_ENCODE(&swarm->payload, swarm_wire_ask, &ask);
     return ask.runs_n;
@@ -219,11 +252,11 @@ static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, si
 /* One message of at most SWARM_ASK_MAX pieces: first how many groups it has, then the groups. */
 static void send_ask(struct gossip_swarm *swarm, struct swarm_peer *peer, struct gossip_update *update)
 {
-    const struct swarm_holder *previous = NULL;
+    const struct swarm_request *previous = NULL;
     size_t groups = 0, pieces = 0;
     REPLICA_LIST_EACH (const struct swarm_request, request, &peer->outgoing, in_peer) {
-        groups += request->holder != previous;
-        previous = request->holder;
+        groups += previous == NULL || !share_group(request, previous);
+        previous = request;
         if (++pieces == SWARM_ASK_MAX)
             break;
     }

@@ -94,7 +94,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         }
         if (state != SWARM_WHOLE)
             report_miss(swarm, volume, content, update);
-        if (state != SWARM_LACKS && (features & SWARM_FEATURE_SEEKS) != 0)
+        if (state != SWARM_LACKS && (features & SWARM_FEATURE_SEEKS) != 0 && !swarm->answers_batch)
             swarm_bases_suggest(swarm, volume, content, &suggested);
         others_n = swarm_ledger_others(swarm, content, &from->store, others);
         if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
@@ -351,7 +351,7 @@ void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal 
     size_t absent, busy;
     for (size_t i = 0; peer != NULL && i < n; i++) {
         if (i == 0 || !replica_content_id_equal(&items[i].content, &items[i - 1].content))
-            given = swarm_turn_taken(swarm, peer, &items[i]);
+            given += swarm_turn_taken(swarm, peer, &items[i]);
         items[i].turn = items[i].kind == REPLICA_PIECE_CHUNK && given > 0;
         given -= items[i].turn;
     }

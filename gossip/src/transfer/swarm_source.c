@@ -59,7 +59,8 @@ static void connect_to(struct gossip_swarm *swarm, struct swarm_holder *holder, 
 static bool awaits_turn(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
     return swarm_wish_stands(swarm, holder) && holder->turns && !holder->far &&
-           !swarm_pick_needs_ids(swarm, holder->fetch);
+           !swarm_pick_needs_ids(swarm, holder->fetch) &&
+           !(swarm_pool_has(holder) && swarm_pace_is_starved(swarm, holder->fetch));
 }
 
 static void ask_one(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
@@ -252,7 +253,7 @@ static void complete(struct gossip_swarm *swarm, struct swarm_request *request, 
     }
     /* A single chunk can hide in buffers, so its holder waits for this acknowledgement before it gives another turn. */
     if (request->turn && request->following == 0)
-        swarm_send_have(swarm, holder, false, &request->index, 1, update);
+        swarm_send_have(swarm, holder, &request->index, 1, update);
     holder->gave_ids = holder->gave_ids || request->kind == REPLICA_PIECE_PAGE;
     swarm_peer_request_release(swarm, request, false);
 }
@@ -288,7 +289,7 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
             complete(swarm, request, event->is_buffered, update);
         swarm_arrival_of_run(swarm, fetch, run, event->bytes, update);
     } else if (event->code == REPLICA_E_STALE) {
-        swarm_bases_on_failure(swarm, request, update);
+        swarm_bases_on_failure(swarm, request, run.index, update);
     } else if (request == NULL) {
         if (event->code ==
             REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */

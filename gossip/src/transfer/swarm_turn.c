@@ -197,12 +197,46 @@ static struct swarm_wish *add_wish(struct gossip_swarm *swarm, struct swarm_peer
     return wish;
 }
 
+/* A reader that waits does not queue behind prefetching. */
+static void overtake_prefetches(struct gossip_swarm *swarm, struct swarm_wish *wish)
+{
+    struct replica_list *ring = &swarm->wishes[wish->far];
+    size_t n = 0;
+    if (wish->in_turns_list != ring)
+        return;
+    REPLICA_LIST_EACH (struct swarm_wish, other, ring, in_turns) {
+        if (other == wish || n++ == WISHES_MAX)
+            return;
+        if (other->position > 0 && !other->is_urgent) {
+            replica_list_remove(ring, &wish->in_turns);
+            replica_list_insert(ring, &other->in_turns, &wish->in_turns);
+            return;
+        }
+    }
+}
+
 static void update_wish(struct gossip_swarm *swarm, struct swarm_wish *wish, const struct swarm_item *wanted)
 {
-    wish->run = wanted->run;
     wish->is_urgent = wanted->is_urgent;
-    if (wanted->run == 0)
+    if (wanted->run == 0) {
         free_wish(swarm, wish);
+        return;
+    }
+    /* Its other wishes may date from before it knew its rate. */
+    REPLICA_LIST_EACH (struct swarm_wish, other, &wish->peer->wishes, in_peer)
+        other->run = wanted->run;
+    if (wish->is_urgent && wish->position == 0)
+        overtake_prefetches(swarm, wish);
+}
+
+/* A turn reveals nothing, and each request in it is authorized on its own. */
+static bool may_wish(const struct gossip_swarm *swarm, const struct gossip_principal *from,
+                     const struct swarm_item *wanted, struct gossip_update *update)
+{
+    if (replica_content_id_equal(&wanted->content, &SWARM_ANY_CONTENT))
+        return swarm->directory.may_read(swarm->directory.context, &wanted->volume, from);
+    return wanted->content.length > REPLICA_CHUNK_SIZE &&
+           swarm_serve_is_allowed(swarm, from, &wanted->volume, &wanted->content, update);
 }
 
 void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principal *from,
@@ -215,17 +249,18 @@ void swarm_turn_on_wish(struct gossip_swarm *swarm, const struct gossip_principa
     swarm_first_on_wish(swarm, &from->store);
     if (wanted->run == 0)
         hear_of(swarm, peer);
-    if (wish == NULL && wanted->run > 0 && wanted->content.length > REPLICA_CHUNK_SIZE &&
-        swarm_serve_is_allowed(swarm, from, &wanted->volume, &wanted->content, update))
+    if (wish == NULL && wanted->run > 0 && may_wish(swarm, from, wanted, update))
         wish = add_wish(swarm, peer, &wanted->content);
-    if (wish != NULL)
+    if (wish != NULL) {
+        wish->position = wanted->position;
         update_wish(swarm, wish, wanted);
+    }
     swarm_peer_drop(swarm, peer);
 }
 
 bool swarm_turn_is_wished(const struct swarm_peer *peer, const struct replica_content_id *content)
 {
-    return find_wish(peer, content) != NULL;
+    return find_wish(peer, content) != NULL || find_wish(peer, &SWARM_ANY_CONTENT) != NULL;
 }
 
 /* This saves a HAVE and a WISH on the first hop. Later hops offer nothing, because their neighbours have mostly
@@ -238,8 +273,9 @@ void swarm_turn_offer(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         if (swarm->giving[0].n + swarm->wishes_n[0] < swarm_pace_at_once(&swarm->giving[0]) &&
             swarm_holder_is_neighbour(holder) && holder->turns && holder->fetches && !holder->peer->silent &&
-            !swarm_holder_has(holder, chunk) && find_wish(holder->peer, &fetch->content) == NULL)
-            add_wish(swarm, holder->peer, &fetch->content);
+            !swarm_holder_has(holder, chunk) && !swarm_turn_is_wished(holder->peer, &fetch->content))
+            add_wish(swarm, holder->peer,
+                     swarm_pool_accepts(swarm, holder) ? &SWARM_ANY_CONTENT : &fetch->content);
 }
 
 static void end_turn(struct gossip_swarm *swarm, struct swarm_wish *wish)
@@ -250,8 +286,10 @@ static void end_turn(struct gossip_swarm *swarm, struct swarm_wish *wish)
 
 uint32_t swarm_turn_taken(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item)
 {
-    struct swarm_wish *wish = find_wish(peer, &item->content);
+    struct swarm_wish *wish = find_wish(peer, &item->content), *any = find_wish(peer, &SWARM_ANY_CONTENT);
     uint32_t given;
+    if (wish == NULL || (wish->given == 0 && any != NULL && any->given > 0))
+        wish = any;
     if (wish == NULL || !item->answers)
         return 0;
     given = wish->given;
@@ -375,7 +413,12 @@ static void give_silent(struct gossip_swarm *swarm, struct gossip_update *update
 
 static uint64_t rank_of(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
 {
-    return wish->is_urgent ? 0 : swarm_ledger_rank(swarm, &wish->content, wish->far);
+    return wish->is_urgent ? 0 : swarm_ledger_rank(swarm, wish);
+}
+
+static bool is_for_complete(const struct gossip_swarm *swarm, const struct swarm_wish *wish)
+{
+    return wish->content.length > 0 && swarm_fetch_find(swarm, &wish->content) == NULL;
 }
 
 /* It is the turn of this wish's receiver. Of the complete contents that the receiver wishes for, one after the other is
@@ -384,17 +427,20 @@ static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swar
 {
     struct swarm_wish *best = due;
     uint64_t best_rank;
-    if (due->peer->wishes.n == 1 || swarm_fetch_find(swarm, &due->content) != NULL)
+    if (due->peer->wishes.n == 1 || !is_for_complete(swarm, due))
         return due;
     best_rank = rank_of(swarm, due);
     REPLICA_LIST_EACH (struct swarm_wish, wish, &due->peer->wishes, in_peer) {
-        const uint64_t rank = best_rank == 0 ? 0 : rank_of(swarm, wish);
-        if (rank < best_rank && wish->given == 0 && swarm_fetch_find(swarm, &wish->content) == NULL) {
+        uint64_t rank;
+        if (wish->given > 0 || !is_for_complete(swarm, wish))
+            continue;
+        line_up_as(swarm, wish, wish->silent); /* Many wishes bring no more turns than one. */
+        rank = rank_of(swarm, wish);
+        if (rank < best_rank) {
             best = wish;
             best_rank = rank;
         }
     }
-    line_up(swarm, due);
     return best;
 }
 

@@ -148,6 +148,8 @@ void swarm_wire_wish(struct replica_codec *c, struct swarm_ask *wish)
     replica_codec_id(c, &wish->common.volume);
     replica_codec_content_id(c, &wish->common.content);
     code_wished(c, wish);
+    if (replica_codec_has_more(c, wish->common.position > 0))
+        replica_codec_uint(c, &wish->common.position, UINT16_MAX);
     replica_codec_end(c);
 }
 
@@ -202,4 +204,10 @@ void swarm_wire_wait(struct replica_codec *c)
 {
     replica_codec_begin(c);
     replica_codec_end(c);
+}
+
+void swarm_wire_part(struct replica_codec *c, struct swarm_part *part)
+{
+    replica_codec_uint(c, &part->type, SWARM_WAIT);
+    replica_codec_bin(c, &part->payload, &part->size, SWARM_BATCH_SIZE_MAX);
 }

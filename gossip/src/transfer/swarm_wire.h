@@ -14,11 +14,13 @@
  *   REFUSE   [[[content, piece, code]…], [store…]]  ABSENT, or BUSY and who else may have it. Without pieces: the
  *                                                   sender is still fetching what it relays from a bucket
  *   CANCEL   [[content, piece]…]                    no longer needed
- *   WISH     [volume, content, run, news, urgent]   "I would take runs of this length"; 0: "give me no turns"
+ *   WISH     [volume, content, run, news, urgent, position]
+ *                                                   "I would take runs of this length"; 0: "give me no turns"
  *   TURN     [content, runs, first, usual, run, news]
  *                                                   "ASK now for so many runs of at most this length; best from the
  *                                                   first on": answered by ASK or WISH; usual: ms for each chunk
  *   WAIT     []                                     the sender is still fetching what it was asked to read through
+ *   BATCH    type, payload, type, payload…          other messages, without an array around them
  *
  * Features and ids are left out by older nodes. WISH and TURN go only to who has said SWARM_FEATURE_TURNS.
  * Urgent: a reader waits for the content. News are the chunks of a HAVE. Older nodes leave out the last fields of an ASK.
@@ -91,6 +93,17 @@ struct swarm_given {
 };
 void swarm_wire_turn(struct replica_codec *c, struct swarm_given *given);
 void swarm_wire_wait(struct replica_codec *c);
+
+/* A BATCH causes about as much work as the largest ASK. */
+#define SWARM_BATCH_PARTS_MAX 64
+#define SWARM_BATCH_SIZE_MAX  16384
+#define SWARM_PART_OVERHEAD   4 /* bytes */
+struct swarm_part {
+    enum swarm_message type;
+    const uint8_t *payload; /* borrowed */
+    size_t size;
+};
+void swarm_wire_part(struct replica_codec *c, struct swarm_part *part);
 
 /* swarm_news.c */
 

@@ -15,11 +15,37 @@ bool swarm_wish_stands(const struct gossip_swarm *swarm, const struct swarm_hold
 
 void swarm_wish(struct gossip_swarm *swarm, struct swarm_holder *holder, struct gossip_update *update)
 {
+    if (swarm_pool_has(holder) || (!holder->wished && swarm_pool_accepts(swarm, holder))) {
+        if (!swarm_wish_stands(swarm, holder))
+            swarm_pool_add(swarm, holder);
+        swarm_pool_hasten(swarm, holder);
+        return;
+    }
     if (swarm_wish_stands(swarm, holder) || !swarm_pace_may_wish(swarm, holder))
         return;
     swarm_holder_set_wished(swarm, holder, true);
     holder->wished_ms = swarm->now_ms;
     swarm_send_wish(swarm, holder, update);
+}
+
+bool swarm_wish_can_take(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
+{
+    const struct swarm_fetch *fetch = holder->fetch;
+    return holder->turns && fetch->large != NULL && fetch->begun && !fetch->scanning &&
+           swarm_holder_usable(swarm, holder);
+}
+
+bool swarm_wish_request(struct gossip_swarm *swarm, struct swarm_holder *holder, struct swarm_run run,
+                        const struct swarm_turn *turn)
+{
+    struct swarm_request *request =
+        swarm_peer_request_add(swarm, holder, run, run.kind == REPLICA_PIECE_CHUNK);
+    if (request == NULL)
+        return false;
+    request->usual_ms = turn->usual_ms;
+    holder->answers = true;
+    swarm_peer_dirty(swarm, holder->peer);
+    return true;
 }
 
 /* Returns how many runs it requested. */
@@ -31,15 +57,13 @@ static uint32_t take_turn(struct gossip_swarm *swarm, struct swarm_holder *holde
     uint32_t from = holder->state == SWARM_WHOLE ? turn->first : SWARM_FROM_ANY;
     struct swarm_run run;
     uint32_t taken = 0;
+    swarm_pool_remove(swarm, holder);
     holder->wished_ms = swarm->now_ms;
     for (; taken < turn->runs && taken < share && swarm_pace_may_take(swarm, holder) &&
            swarm_pick(swarm, holder, from, wanted < turn->run ? wanted : turn->run, &run);
          taken++) {
-        struct swarm_request *request =
-            swarm_peer_request_add(swarm, holder, run, run.kind == REPLICA_PIECE_CHUNK);
-        if (request == NULL)
+        if (!swarm_wish_request(swarm, holder, run, turn))
             break;
-        request->usual_ms = turn->usual_ms;
         if (run.kind == REPLICA_PIECE_CHUNK && from == run.index)
             from += run.following + 1;
     }
@@ -47,10 +71,10 @@ static uint32_t take_turn(struct gossip_swarm *swarm, struct swarm_holder *holde
      * where many wait, in another zone, where a new wish takes long, and for a reader. */
     swarm_holder_set_wished(
         swarm, holder,
-        taken > 0 && (holder->state == SWARM_WHOLE || holder->far ||
-                      swarm_reader_is_particular(swarm, holder->fetch) ||
-                      (swarm_pace_may_take(swarm, holder) && swarm_pick(swarm, holder, from, 1, &run))));
-    holder->answers = holder->answers || taken > 0;
+        taken > 0 && !swarm_pool_accepts(swarm, holder) &&
+            (holder->state == SWARM_WHOLE || holder->far ||
+             swarm_reader_is_particular(swarm, holder->fetch) ||
+             (swarm_pace_may_take(swarm, holder) && swarm_pick(swarm, holder, from, 1, &run))));
     swarm_peer_dirty(swarm, holder->peer);
     return taken;
 }
@@ -60,8 +84,10 @@ void swarm_wish_on_turn(struct gossip_swarm *swarm, const struct replica_id *fro
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &turn->content);
     struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, from);
-    if (holder != NULL && holder->turns && fetch->large != NULL && fetch->begun && !fetch->scanning &&
-        swarm_holder_usable(swarm, holder) && take_turn(swarm, holder, turn) > 0)
+    struct swarm_peer *pooled = turn->content.length == 0 ? swarm_peer_find(swarm, from) : NULL;
+    if (pooled != NULL && swarm_pool_take_turn(swarm, pooled, turn))
+        return;
+    if (holder != NULL && swarm_wish_can_take(swarm, holder) && take_turn(swarm, holder, turn) > 0)
         return;
     if (holder != NULL)
         swarm_holder_set_wished(swarm, holder, false);

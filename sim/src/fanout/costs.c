@@ -12,7 +12,9 @@
  * `locked` is the CPU time of pwrite on ext4 with large folios, and `unlocked` the additional time for writing the same file
  * through mappings. With pages of 4 KiB, they are 500 and 560.
  *
- * `encode` and `rebuild` are the bulk threads of the trainer and the voter in `tests/bench/weights.sh DIRECTORY safetensors --threads`. */
+ * `encode` and `rebuild` are the bulk threads of the trainer and the voter in `tests/bench/weights.sh DIRECTORY safetensors --threads`.
+ *
+ * `part` is an estimate: such a message is coded and handled, but wakes no thread. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .send = 905,
     .receive = 1458,
@@ -21,6 +23,7 @@ const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .encode = 650,
     .rebuild = 1400,
     .loop = 42,
+    .part = 3,
     .transport = 106,
 };
 
@@ -34,7 +37,7 @@ static uint32_t *find_cost(struct fanout_costs *costs, const char *name, size_t 
     } table[] = {
         {"send", &costs->send},         {"receive", &costs->receive}, {"locked", &costs->locked},
         {"unlocked", &costs->unlocked}, {"loop", &costs->loop},       {"transport", &costs->transport},
-        {"encode", &costs->encode},     {"rebuild", &costs->rebuild},
+        {"encode", &costs->encode},     {"rebuild", &costs->rebuild}, {"part", &costs->part},
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         if (strlen(table[i].name) == n && memcmp(table[i].name, name, n) == 0)

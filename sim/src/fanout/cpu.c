@@ -150,3 +150,9 @@ uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struc
         write_piece(fan, connection, segment);
     return thread->free_ns;
 }
+
+void cpu_parts(struct fan *fan, uint32_t node, uint32_t parts)
+{
+    charge(fan, node, &fan->nodes[node].loop, fan->now_ns,
+           event_cost_ns(fan, parts * fan->options->costs.part), &fan->result->nodes[node].loop_s);
+}

@@ -26,6 +26,7 @@ struct fanout_costs {
     uint32_t rebuild;  /* Read the base, decode, hash and write. */
                        /* Microseconds, on the single threads. */
     uint32_t loop;     /* For each event of the swarm, and for each message or upload that results from it. */
+    uint32_t part;     /* On the loop, for each further message in a batch, at each end. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };
 extern const struct fanout_costs FANOUT_COSTS_MEASURED;
@@ -49,10 +50,14 @@ struct fanout_options {
     uint32_t older;      /* percent of the nodes that know no turns, as the first versions */
     bool sequential;     /* nodes read in order, as fast as their link, what has arrived */
     uint32_t leave;      /* percent of the nodes that read only the first chunk */
-    bool warm;    /* The nodes of readers also want all files from the beginning, as with `remora warm`. */
-    bool mounted; /* Readers read through a mount, which prefetches, and not as `remora cat`. */
-    bool
-        mapped; /* Nodes read tensors of FANOUT_TENSOR_CHUNKS, each node in its own random order, through a mount. */
+    bool warm;       /* The nodes of readers also want all files from the beginning, as with `remora warm`. */
+    bool mapped;     /* Nodes read tensors, each node in its own random order, through a mount. */
+    uint32_t tensor; /* Chunks of a tensor. */
+    bool same_order; /* All nodes read the tensors in the same order. */
+    bool headers;    /* Readers begin with the first chunk of each file. */
+    uint64_t read_rate; /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
+    bool bucket; /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
+    uint32_t unbatched;       /* Percent of the nodes that take no batches, as in release 0.2. */
     uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
     uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */

@@ -65,6 +65,8 @@ enum happening_kind {
     HAPPENING_PIECE,
     HAPPENING_WANT_RANGE,
     HAPPENING_WAS_READ,
+    HAPPENING_LEASED,
+    HAPPENING_DOWNLOADED,
 };
 
 struct happening {
@@ -79,8 +81,9 @@ struct happening {
     uint32_t size;
     int code;
     union {
-        uint64_t token;          /* WANT_RANGE and WAS_READ */
-        struct segment *segment; /* LEFT and ENTERED */
+        struct origin_call *call; /* LEASED and DOWNLOADED */
+        uint64_t token;           /* WANT_RANGE and WAS_READ */
+        struct segment *segment;  /* LEFT and ENTERED */
     };
     void *data; /* DEPARTED and MESSAGE: the payload, owned. OPENED to WRITTEN: the connection, if any. */
 };
@@ -212,7 +215,7 @@ struct reader {
 
 struct fan_node {
     struct gossip_swarm *swarm;
-    bool joined, dead;
+    bool joined, dead, is_unbatched;
     uint32_t zone;
     uint64_t wake_ns; /* Of the earliest TIMER that is queued. */
     struct machine *machine;
@@ -253,6 +256,7 @@ struct fan {
     struct pair **pairs; /* By sender and receiver; open addressing. */
     size_t pairs_n, pairs_capacity;
     struct segment *spare_segments;
+    struct origin *origin; /* NULL: there is no bucket. */
 };
 
 static inline bool is_difference(const struct fan *fan, struct replica_piece piece)
@@ -281,6 +285,7 @@ void cpu_init(struct fan *fan);
 void cpu_close(struct fan *fan);
 /* These add work to a thread, and return when the thread has done it. The work starts at at_ns at the earliest. */
 uint64_t cpu_loop(struct fan *fan, uint32_t node, uint64_t at_ns);
+void cpu_parts(struct fan *fan, uint32_t node, uint32_t parts);
 uint64_t cpu_transport(struct fan *fan, uint32_t node);
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment);
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment);
@@ -290,6 +295,17 @@ void loop_init(struct fan *fan, uint32_t node, bool turns);
 void loop_want_all(struct fan *fan, uint32_t node);
 void loop_tell_dead(struct fan *fan, uint32_t dead);
 void loop_handle(struct fan *fan, const struct happening *happening); /* An event of the swarm. */
+
+/* origin.c: the bucket and its tracker */
+
+void origin_init(struct fan *fan);
+void origin_close(struct fan *fan);
+void origin_written(struct fan *fan, uint32_t node, const struct segment *segment); /* It has ended a run. */
+void origin_answer(struct fan *fan, const struct happening *happening);             /* Steps the swarm. */
+static inline bool is_bucket(const struct fan *fan, uint32_t node)
+{
+    return fan->options->bucket && node == 0;
+}
 
 /* pairs.c */
 struct pair *pairs_obtain(struct fan *fan, uint32_t from, uint32_t to);

@@ -1,8 +1,11 @@
 /* Each node's event loop: it steps the shipped swarm and carries out the updates, as gossip/step.h describes. */
 #include "fanout/inside.h"
+#include "gossip/bucket_order.h"
+#include "transfer/swarm_wire.h"
 
 #include "replica/error.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* The swarm's directory: there is one volume, the seed is its voter, and every node may read it. */
@@ -45,11 +48,35 @@ static uint64_t zone(void *context, const struct replica_id *store)
     return fan->nodes[number_of(store)].zone;
 }
 
+/* All files are shards in one directory. */
+static size_t siblings(void *context, const struct replica_id *volume,
+                       const struct replica_content_id *content, struct gossip_swarm_sibling *ret, size_t max)
+{
+    const struct fan *fan = context;
+    size_t n = 0;
+    (void)volume;
+    for (size_t i = store_file_number(content) < max ? 0 : store_file_number(content);
+         i < fan->options->files && n < max; i++)
+        ret[n++] = (struct gossip_swarm_sibling){.content = fan->contents[i]};
+    return n;
+}
+
+static bool takes_batches(void *context, const struct replica_id *store)
+{
+    const struct fan *fan = context;
+    return !fan->nodes[number_of(store)].is_unbatched;
+}
+
 void loop_init(struct fan *fan, uint32_t node, bool turns)
 {
     struct fan_node *self = &fan->nodes[node];
-    struct gossip_swarm_directory directory = {
-        .context = fan, .holders = holders, .may_read = may_read, .belongs = belongs, .zone = zone};
+    struct gossip_swarm_directory directory = {.context = fan,
+                                               .holders = holders,
+                                               .may_read = may_read,
+                                               .belongs = belongs,
+                                               .zone = zone,
+                                               .siblings = siblings,
+                                               .takes_batches = self->is_unbatched ? NULL : takes_batches};
     struct gossip_swarm_options options = fan->options->swarm;
     options.turns = turns;
     for (int i = 0; i < 4; i++)
@@ -64,6 +91,19 @@ void loop_init(struct fan *fan, uint32_t node, bool turns)
 
 /* Carrying out an update */
 
+static void charge_parts(struct fan *fan, uint32_t node, const struct happening *message)
+{
+    struct replica_pack_reader reader = {.data = message->data, .size = message->size};
+    struct swarm_part part;
+    uint32_t n = 0;
+    if (message->type != SWARM_BATCH)
+        return;
+    assert(!fan->nodes[node].is_unbatched);
+    while (REPLICA_READ(&reader, swarm_wire_part, &part) == 0)
+        n++;
+    cpu_parts(fan, node, n - 1);
+}
+
 static void send_message(struct fan *fan, uint32_t node, const struct gossip_send *send)
 {
     struct happening departure = {.kind = HAPPENING_DEPARTED,
@@ -76,6 +116,7 @@ static void send_message(struct fan *fan, uint32_t node, const struct gossip_sen
         abort();
     memcpy(departure.data, fan->update.bytes.data + send->offset, send->size);
     cpu_loop(fan, node, fan->now_ns);
+    charge_parts(fan, node, &departure);
     departure.at_ns = cpu_transport(fan, node);
     fan->result->messages++;
     happenings_push(&fan->queue, &departure);
@@ -92,13 +133,9 @@ static void set_timer(struct fan *fan, uint32_t node, uint64_t wake_ms)
                     &(struct happening){.kind = HAPPENING_TIMER, .at_ns = wake_ns, .node = node});
 }
 
-static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event *event)
+static void carry_out(struct fan *fan, uint32_t node)
 {
-    struct gossip_update *update = &fan->update;
-    event->time.now_ms = event->time.wall_ms = fan->now_ns / NS_PER_MS;
-    gossip_update_clear(update);
-    if (gossip_swarm_step(fan->nodes[node].swarm, event, update) == REPLICA_E_NOMEM)
-        abort();
+    const struct gossip_update *update = &fan->update;
     for (size_t i = 0; i < update->sends_n; i++)
         send_message(fan, node, &update->sends[i]);
     for (size_t i = 0; i < update->uploads_n; i++) {
@@ -108,6 +145,15 @@ static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event 
     for (size_t i = 0; i < update->answers_n; i++)
         reader_answered(fan, node, &update->answers[i]);
     set_timer(fan, node, update->wake_ms);
+}
+
+static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event *event)
+{
+    event->time.now_ms = event->time.wall_ms = fan->now_ns / NS_PER_MS;
+    gossip_update_clear(&fan->update);
+    if (gossip_swarm_step(fan->nodes[node].swarm, event, &fan->update) == REPLICA_E_NOMEM)
+        abort();
+    carry_out(fan, node);
 }
 
 static void step_while_again(struct fan *fan, uint32_t node)
@@ -158,7 +204,8 @@ static void make_event(const struct fan *fan, const struct happening *happening,
     case HAPPENING_UPLOADED:
         event->kind =
             happening->kind == HAPPENING_PIECE ? GOSSIP_SWARM_EVENT_PIECE : GOSSIP_SWARM_EVENT_UPLOADED;
-        event->source = fan->nodes[happening->from].id;
+        event->source =
+            is_bucket(fan, happening->from) ? GOSSIP_BUCKET_SOURCE : fan->nodes[happening->from].id;
         event->content = fan->contents[happening->file];
         event->piece = happening->piece;
         event->following = happening->following;
@@ -175,6 +222,7 @@ static void make_event(const struct fan *fan, const struct happening *happening,
         event->first = happening->piece.index;
         event->count = happening->following + 1;
         event->token = happening->token;
+        event->is_read = happening->kind == HAPPENING_WANT_RANGE;
         break;
     default:
         event->kind = GOSSIP_SWARM_EVENT_TIMER;
@@ -191,8 +239,10 @@ static void queue_for_loop(struct fan *fan, const struct happening *happening)
             return; /* An earlier timer has replaced it. */
         self->wake_ns = UINT64_MAX;
     }
-    if (happening->kind == HAPPENING_MESSAGE)
+    if (happening->kind == HAPPENING_MESSAGE) {
         handled.at_ns = cpu_transport(fan, happening->node);
+        charge_parts(fan, happening->node, happening);
+    }
     handled.at_ns = cpu_loop(fan, happening->node, handled.at_ns);
     handled.charged = true;
     happenings_push(&fan->queue, &handled);
@@ -205,7 +255,11 @@ void loop_handle(struct fan *fan, const struct happening *happening)
         queue_for_loop(fan, happening);
         return;
     }
-    if (!self->dead) {
+    if (!self->dead && happening->kind >= HAPPENING_LEASED) {
+        origin_answer(fan, happening);
+        carry_out(fan, happening->node);
+        step_while_again(fan, happening->node);
+    } else if (!self->dead) {
         struct gossip_swarm_event event = {0};
         make_event(fan, happening, &event);
         step_once(fan, happening->node, &event);

@@ -74,7 +74,7 @@ static void add_to_report(struct fan *fan, struct connection *connection, uint32
     else
         connection->unreported.following++;
     connection->unreported.size += size;
-    if (code != 0 || segment->ends_run ||
+    if (code != 0 || segment->ends_run || is_bucket(fan, connection->from) ||
         fan->now_ns >= connection->reported_ns + (uint64_t)GOSSIP_RUN_REPORT_MS * NS_PER_MS)
         receiver_report(fan, connection);
     if (segment->ends_run)
@@ -98,6 +98,8 @@ void receiver_written(struct fan *fan, struct connection *connection)
     if (!known)
         count_pause(fan, connection->to);
     add_to_report(fan, connection, size, code);
+    if (segment->ends_run && is_bucket(fan, connection->from))
+        origin_written(fan, connection->to, segment);
     connection->writing = false;
     receiver_read(fan, connection);
     if (!connection->scheduled)

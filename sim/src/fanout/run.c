@@ -19,6 +19,7 @@ void fanout_options_default(struct fanout_options *options)
         .nodes = 31,
         .size = (uint64_t)1 << 30,
         .files = 1,
+        .tensor = FANOUT_TENSOR_CHUNKS,
         .rate = 12500000,
         .socket = (uint64_t)128 << 10, /* The bulk channel's TCP_NOTSENT_LOWAT. */
         .window = (uint64_t)3 << 20, /* Half of tcp_rmem's 6 MiB in Linux 5 and 6.1; tcp_wmem allows 4 MiB. */
@@ -111,6 +112,8 @@ void fanout_run_handle(struct fan *fan, const struct happening *happening)
     case HAPPENING_PIECE:
     case HAPPENING_WANT_RANGE:
     case HAPPENING_WAS_READ:
+    case HAPPENING_LEASED:
+    case HAPPENING_DOWNLOADED:
         loop_handle(fan, happening);
         break;
     }
@@ -141,12 +144,14 @@ static void make_node(struct fan *fan, uint32_t node)
     self->zone = figures->zone =
         options->apart && node > 0 ? 1 + node % (options->zones - 1) : node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
-    store_files_init(&self->store, fan->contents, options->files, node == 0);
+    store_files_init(&self->store, fan->contents, options->files, node == 0 && !options->bucket);
     /* An option that is off draws no random number, so that it does not change other simulations. */
     if (options->older > 0)
         turns = gossip_random_below(&fan->random, 100) >= options->older;
     if (options->leave > 0)
         figures->left = node > 0 && gossip_random_below(&fan->random, 100) < options->leave;
+    self->is_unbatched =
+        !turns || (options->unbatched > 0 && gossip_random_below(&fan->random, 100) < options->unbatched);
     loop_init(fan, node, turns);
 }
 
@@ -183,6 +188,8 @@ void fanout_run_begin(struct fan *fan, const struct fanout_options *options, str
         make_node(fan, i);
     wire_init(fan);
     cpu_init(fan);
+    if (options->bucket)
+        origin_init(fan);
     fan->nodes[0].joined = true;
     fan->result->nodes[0].complete = true;
     fan->unfinished = fan->nodes_n - 1;
@@ -201,6 +208,7 @@ void fanout_run_end(struct fan *fan)
     }
     pairs_close(fan);
     cpu_close(fan);
+    origin_close(fan);
     happenings_close(&fan->queue);
     gossip_update_close(&fan->update);
     free(fan->contents);

@@ -101,8 +101,14 @@ static int share(struct replica_contents *contents, const struct replica_content
     return 0;
 }
 
+static struct replica_contents_part part(struct replica_contents *contents,
+                                         const struct replica_content_id *id)
+{
+    return (struct replica_contents_part){.present = file_of(contents, id)->present * REPLICA_CHUNK_SIZE};
+}
+
 static const struct replica_contents_ops OPS = {
-    .state = state, .begin = begin, .end = end, .reserve = reserve, .share = share, .has = has};
+    .part = part, .state = state, .begin = begin, .end = end, .reserve = reserve, .share = share, .has = has};
 
 bool store_has_chunk(const struct store_file *file, uint32_t chunk)
 {

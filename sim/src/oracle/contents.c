@@ -3,7 +3,7 @@
 
 #include "gossip/cache.h"
 #include "replica/catalog.h"
-#include "transfer/swarm.h"
+#include "transfer/swarm_wire.h"
 
 static bool has_chunk(struct replica_contents *contents, const struct replica_content_id *content,
                       uint64_t index)
@@ -70,6 +70,15 @@ static bool may_relay(const struct gossip_peer *peer, const struct replica_conte
     return false;
 }
 
+static void check_batch(struct world *world, size_t node, const uint8_t *bytes, size_t size)
+{
+    struct replica_pack_reader reader = {.data = bytes, .size = size};
+    struct swarm_part part;
+    while (REPLICA_READ(&reader, swarm_wire_part, &part) == 0)
+        contents_announced(world, node, &(struct gossip_send){.type = (uint8_t)part.type, .size = part.size},
+                           part.payload);
+}
+
 void contents_announced(struct world *world, size_t node, const struct gossip_send *send,
                         const uint8_t *bytes)
 {
@@ -77,6 +86,8 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
     struct replica_content_id content;
     struct replica_pack_reader reader;
     size_t fields;
+    if (send->type == SWARM_BATCH)
+        check_batch(world, node, bytes, send->size);
     if (send->type != SWARM_MAP && send->type != SWARM_HAVE)
         return;
     /* Messages leave at the end of their step, which may have evicted a chunk after it was announced. */

@@ -61,6 +61,7 @@ int verb_fanout(int argc, char **argv)
              join_over = 0, older = 0, leave = 0, socket_kib = 128, seed = 1;
     uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, difference = 0, cores,
              window_kib;
+    uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0, unbatched = 0;
     const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
     struct fanout_options options;
     struct fanout_result result;
@@ -133,11 +134,34 @@ int verb_fanout(int argc, char **argv)
          .help = "with --sequential or --mapped: `remora warm` runs meanwhile",
          .flag = &options.warm},
         {.name = "--mounted",
-         .help = "with --sequential: through a mount, which prefetches",
-         .flag = &options.mounted},
+         .help = "no effect: a mount reads like any other program",
+         .flag = &(bool){false}},
         {.name = "--mapped",
-         .help = "nodes read tensors of 16 MiB, each node in its own random order",
+         .help = "nodes read tensors, each node in its own random order",
          .flag = &options.mapped},
+        {.name = "--tensor",
+         .value = "MIB",
+         .help = "with --mapped: the size of a tensor",
+         .number = &tensor,
+         .min = 1,
+         .max = 1 << 20},
+        {.name = "--same-order",
+         .help = "with --mapped: all nodes have the same order",
+         .flag = &options.same_order},
+        {.name = "--headers",
+         .help = "readers begin with the first chunk of each file",
+         .flag = &options.headers},
+        {.name = "--read-rate",
+         .value = "MB",
+         .help = "what a reader consumes per second; 0: as much as its link carries",
+         .number = &read_rate,
+         .max = 1000000},
+        {.name = "--bucket", .help = "the seed is a bucket", .flag = &options.bucket},
+        {.name = "--unbatched",
+         .value = "PERCENT",
+         .help = "share of nodes that take no batches, as in release 0.2",
+         .number = &unbatched,
+         .max = 100},
         {.name = "--files",
          .value = "N",
          .help = "number of files that the size is split into",
@@ -221,6 +245,9 @@ int verb_fanout(int argc, char **argv)
     options.socket = socket_kib << 10;
     options.seed = seed;
     options.files = (uint32_t)files;
+    options.tensor = (uint32_t)tensor;
+    options.read_rate = read_rate * 1000000;
+    options.unbatched = (uint32_t)unbatched;
     options.zone_rate = zone_rate * 125000;
     options.cores = (uint32_t)cores;
     options.difference = (uint32_t)difference;
@@ -238,6 +265,8 @@ int verb_fanout(int argc, char **argv)
             costs);
     if (options.apart && zones < 2)
         arguments_refuse("--apart needs at least two --zones");
+    if (options.bucket && (kill_seed > 0 || difference > 0))
+        arguments_refuse("a --bucket neither stops nor sends differences");
     if (size < 2 * files)
         arguments_refuse("each file needs at least 2 MiB: use fewer --files or a larger --size");
     if (options.mapped && options.sequential)

@@ -132,7 +132,8 @@ static void pack_claim(const struct gossip_member_record *record, struct replica
     replica_pack_cstr(&about, "");
     replica_pack_cstr(&about, "");
     replica_pack_uint(&about, 0);
-    replica_pack_uint(&about, GOSSIP_FEATURES); /* A voter without them would be replaced. */
+    /* A voter without them would be replaced. This member reads no batches. */
+    replica_pack_uint(&about, GOSSIP_FEATURES & ~GOSSIP_FEATURE_BATCHES);
     replica_pack_array(out, 6);
     replica_pack_id(out, &record->store);
     replica_pack_bin(out, about.data, about.size);

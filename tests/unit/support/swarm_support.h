@@ -30,6 +30,7 @@ struct swarm_net_node {
     bool stranger;     /* may not read the volume */
     bool denies;       /* nothing belongs to the volume, as far as it knows */
     bool forgot;       /* nothing on it needs any content */
+    bool is_unbatched; /* neither sends nor takes batches, as release 0.2 */
     bool has_evicted;  /* in the running step, whose end therefore wakes the fetches, as the peer does */
     int (*make_space)(struct swarm_net *net, size_t node, uint64_t bytes,
                       bool is_prefetch); /* NULL: NOSPACE */
@@ -61,6 +62,9 @@ struct swarm_net {
     struct replica_id volume;
     size_t voters[SWARM_NODES_MAX]; /* what every directory names */
     size_t voters_n;
+    const struct gossip_swarm_sibling *siblings; /* all contents that are read; borrowed */
+    size_t siblings_n;
+    struct replica_content_id purged;
     unsigned loss_percent; /* of messages and of bytes */
     struct gossip_random random;
     uint64_t trace; /* a hash of all that happened, in order */

@@ -135,17 +135,17 @@ static struct bucket_lease *take_lease(struct bucket_lease *leases, uint64_t has
 }
 
 /* Whether the asker is referred to the lessee. */
-static bool stands(const struct gossip_bucket *bucket, const struct bucket_lease *lease,
+static bool stands(const struct bucket_tracker *tracker, const struct bucket_lease *lease,
                    const struct bucket_lease_request *request, const struct replica_id *asker)
 {
     uint32_t age_ms = request->age_ms;
     if (replica_id_is_zero(&lease->lessee) || replica_id_equal(&lease->lessee, asker) ||
-        !gossip_member_is_alive(bucket->member, &lease->lessee))
+        (tracker->member != NULL && !gossip_member_is_alive(tracker->member, &lease->lessee)))
         return false;
     for (size_t i = 0; i < request->known_n; i++)
         if (replica_id_equal(&request->known[i].store, &lease->lessee))
             age_ms = request->known[i].age_ms;
-    return age_ms == BUCKET_LEASE_NEVER || bucket->time.now_ms - lease->since_ms < age_ms;
+    return age_ms == BUCKET_LEASE_NEVER || tracker->now_ms - lease->since_ms < age_ms;
 }
 
 /* A lease that has ended leaves no interest behind, so that one file does not download its block again. */
@@ -171,15 +171,19 @@ static bool refer(struct bucket_lease_answer *answer, const struct replica_id *s
     return true;
 }
 
-static void decide(struct gossip_bucket *bucket, struct bucket_lease *leases,
-                   const struct bucket_lease_request *request, const struct replica_id *asker,
-                   struct bucket_lease_answer *answer)
+struct bucket_lease *bucket_lease_new_table(void)
 {
-    const uint64_t base = gossip_mix(hash_subject(request) ^ hash_zone(bucket, asker)),
-                   now_ms = bucket->time.now_ms;
+    return calloc((size_t)SETS * WAYS, sizeof(struct bucket_lease));
+}
+
+void bucket_lease_decide(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
+                         const struct replica_id *asker, struct bucket_lease_answer *answer)
+{
+    const uint64_t base = gossip_mix(hash_subject(request) ^ tracker->zone), now_ms = tracker->now_ms;
     for (uint32_t granted = 0; answer->n < request->units_n && granted < request->most;) {
-        struct bucket_lease *lease = take_lease(leases, gossip_mix(base + request->units[answer->n]), now_ms);
-        if (stands(bucket, lease, request, asker)) {
+        struct bucket_lease *lease =
+            take_lease(tracker->leases, gossip_mix(base + request->units[answer->n]), now_ms);
+        if (stands(tracker, lease, request, asker)) {
             if (!refer(answer, &lease->lessee))
                 return;
         } else if (add_interest(lease, request->interest, now_ms)) {
@@ -215,13 +219,15 @@ int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
     if (REPLICA_READ(payload, code_request, &request) != 0)
         return REPLICA_E_MALFORMED;
     if (reads != NULL && reads->leases == NULL)
-        reads->leases = calloc((size_t)SETS * WAYS, sizeof *reads->leases);
+        reads->leases = bucket_lease_new_table();
     if (reads == NULL || reads->leases == NULL)
         return REPLICA_E_NOMEM;
     if (serves_itself(bucket, caller, &request))
         (void)refer(&answer, &bucket->self);
     else
-        decide(bucket, reads->leases, &request, &caller->store, &answer);
+        bucket_lease_decide(&(struct bucket_tracker){reads->leases, bucket->member,
+                                                     hash_zone(bucket, &caller->store), bucket->time.now_ms},
+                            &request, &caller->store, &answer);
     BUCKET_ANSWER(bucket, caller, code_answer, &answer);
     return 0;
 }

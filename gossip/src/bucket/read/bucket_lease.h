@@ -15,6 +15,19 @@ int bucket_lease_ask(struct gossip_bucket *bucket, const struct gossip_volume *e
 void bucket_lease_read_answer(const struct bucket_answer *answer, size_t n, uint32_t most,
                               struct bucket_lease_answer *ret_answer);
 
+/* What a tracker knows when it decides on a request. */
+struct bucket_tracker {
+    struct bucket_lease *leases;
+    const struct gossip_member *member; /* NULL: all nodes are alive */
+    uint64_t zone;                      /* of the asker */
+    uint64_t now_ms;
+};
+/* An empty table, which the caller frees. NULL: there is no memory. */
+struct bucket_lease *bucket_lease_new_table(void);
+/* Appends the verdicts to an empty answer. */
+void bucket_lease_decide(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
+                         const struct replica_id *asker, struct bucket_lease_answer *answer);
+
 /* [content, object, [unit, …], most, interest, [[store, age], …], age] → [verdicts, [store, …]] */
 bucket_method_fn bucket_lease_serve;
 

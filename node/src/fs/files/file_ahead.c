@@ -1,21 +1,14 @@
-/* For a reader in order: the swarm hears where he is, and what he will want next is fetched before he asks
- * for it. */
+/* Tells the swarm of reads that found their bytes here, so that its prefetch window moves on. */
 #include "fs/files/files_internal.h"
 
 #include "daemon/shell/node.h"
 #include "replica/merkle.h"
 
-#include <assert.h>
 #include <stdlib.h>
-
-#define AHEAD_CHUNKS    16u                      /* what a reader in order is given beforehand */
-#define IN_ORDER_WITHIN (4 * REPLICA_CHUNK_SIZE) /* a kernel's read-ahead is asked for in any order */
 
 /* Reads are reported after this many chunks, an eighth of the swarm's prefetch window, or after this time. */
 #define REPORT_CHUNKS 16u
 #define REPORT_MS     10
-
-/* Telling the swarm of a read that found its bytes here */
 
 struct follow {
     struct node_post post;
@@ -86,45 +79,4 @@ void file_ahead_follow(struct node_file *file, const struct replica_content_id *
     pthread_mutex_unlock(&file->lock);
     report(file, content, before_jump);
     report(file, content, due);
-}
-
-/* Fetching what comes next */
-
-static void fetched_ahead(struct node_file_fetching *fetching, int code)
-{
-    (void)code; /* whoever gets there asks for himself */
-    assert(atomic_load(&fetching->file->ahead));
-    atomic_store(&fetching->file->ahead, false);
-    node_files_release(&fetching->file);
-    free(fetching);
-}
-
-static void fetch(struct node_file *file, uint64_t offset)
-{
-    struct node_file_fetching *ahead;
-    struct node_file_times now;
-    node_files_look(file, &now);
-    if (offset >= now.size || atomic_exchange(&file->ahead, true))
-        return;
-    ahead = malloc(sizeof *ahead);
-    if (ahead == NULL) {
-        atomic_store(&file->ahead, false);
-        return;
-    }
-    node_files_keep(file);
-    *ahead = (struct node_file_fetching){.file = file,
-                                         .offset = offset,
-                                         .n = AHEAD_CHUNKS * REPLICA_CHUNK_SIZE,
-                                         .ahead = true,
-                                         .done = fetched_ahead};
-    node_file_fetch(ahead);
-}
-
-void file_ahead_fetch(struct node_file *file, uint64_t offset, uint64_t end)
-{
-    const uint64_t read_to = atomic_load(&file->read_to);
-    if (offset + IN_ORDER_WITHIN < read_to || offset > read_to + IN_ORDER_WITHIN)
-        file->has_jumped = true;
-    if (!file->has_jumped && end > REPLICA_CHUNK_SIZE)
-        fetch(file, end);
 }

@@ -91,7 +91,7 @@ static void log_no_space(const struct node_file_fetch *fetch)
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
     char path[NODE_FILE_NAME_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
     uint64_t now_ms = node_now_ms();
-    if (fetch->fetching->n == UINT64_MAX || fetch->fetching->ahead ||
+    if (fetch->fetching->n == UINT64_MAX ||
         (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS))
         return;
     files->refused_ms = now_ms;
@@ -144,7 +144,7 @@ static void log_failure(const struct node_file_fetch *fetch, int code)
     const uint64_t now_ms = node_now_ms();
     const uint64_t again_ms =
         replica_content_id_equal(&files->failed, &fetch->content) ? FAILED_AGAIN_MS : FAILED_OTHER_MS;
-    if (fetch->fetching->ahead || (files->failed_ms != 0 && now_ms < files->failed_ms + again_ms))
+    if (files->failed_ms != 0 && now_ms < files->failed_ms + again_ms)
         return;
     files->failed_ms = now_ms;
     files->failed = fetch->content;
@@ -176,9 +176,8 @@ static void hold(const struct node_file_fetch *fetch, uint32_t first, uint32_t c
 {
     struct node_file_fetching *fetching = fetch->fetching;
     node_file_fetch_end(fetching);
-    if (!fetching->ahead)
-        (void)replica_contents_hold(fetch->file->files->contents, &fetch->content,
-                                    (struct replica_range){first, count}, &fetching->hold);
+    (void)replica_contents_hold(fetch->file->files->contents, &fetch->content,
+                                (struct replica_range){first, count}, &fetching->hold);
 }
 
 void node_file_fetch_end(struct node_file_fetching *fetching)
@@ -281,9 +280,7 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
         (void)replica_buffer_append(&fetch->reason, result, n);
     if (code != 0) /* Fetches that wait for space must not keep it from each other. */
         node_file_fetch_end(fetch->fetching);
-    if (fetch->fetching->ahead)
-        finish(fetch, code);
-    else if (code == 0)
+    if (code == 0)
         go_on(fetch);
     else if (fetch->unreached && fetch->fetching->timeout_ms > 0 && !has_stalled(fetch))
         wait(fetch, FETCH_WAITING, LOOK_MS);
@@ -325,7 +322,9 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
                                           .content = fetch->content,
                                           .first = first,
                                           .count = count,
-                                          .is_prefetch = fetch->fetching->ahead,
+                                          .is_read = fetch->fetching->is_read &&
+                                                     fetch->version->source == FILE_CONTENT &&
+                                                     fetch->file->files->prefetch != NULL,
                                           .is_exact = fetch->fetching->is_exact};
     assert(fetch->token == 0); /* one request at a time */
     fetch->state = FETCH_ASKING;

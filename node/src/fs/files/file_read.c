@@ -69,8 +69,6 @@ static int read_file(struct node_file *file, bool verified, void *data, size_t n
     files_version_release(version);
     if (rv == REPLICA_E_ABSENT)
         rv = REPLICA_E_AGAIN;
-    if (rv == 0)
-        atomic_store_explicit(&file->read_to, offset + *ret_n, memory_order_relaxed);
     return rv;
 }
 

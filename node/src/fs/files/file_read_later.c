@@ -83,6 +83,7 @@ static void read_on_loop(void *context)
     later->fetching = (struct node_file_fetching){.file = file,
                                                   .offset = reading->offset,
                                                   .n = reading->n,
+                                                  .is_read = true,
                                                   .keeps = true,
                                                   .timeout_ms = reading->timeout_ms,
                                                   .done = fetched,
@@ -90,7 +91,6 @@ static void read_on_loop(void *context)
                                                   .context = later};
     node_file_fetch(&later->fetching);
     node_files_note_miss(file, reading->offset);
-    file_ahead_fetch(file, reading->offset, reading->offset + reading->n);
 }
 
 void node_file_read_later(struct node_file_reading *reading)

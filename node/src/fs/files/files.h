@@ -105,7 +105,6 @@ struct node_file_fetching {
     /* the caller's; all of it lives until done */
     struct node_file *file; /* kept meanwhile */
     uint64_t offset, n;     /* of the bytes; n UINT64_MAX: all of the file, ready for node_file_read_fd */
-    bool ahead;             /* nobody reads them yet: as many as there is space for */
     bool is_exact;          /* nothing after them is prefetched */
     bool is_read;           /* A program reads them, so other files may be prefetched. */
     /* Without progress. 0: NODE_FILES_TIMEOUT_MS, and holders that cannot be reached are not waited for */

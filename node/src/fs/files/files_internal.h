@@ -7,7 +7,7 @@
  *   file_copy.c   private copies, as descriptors
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
- *   file_ahead.c  fetching what a reader in order will want next
+ *   file_ahead.c  telling the swarm how far a reader has come
  *   prefetch.h    fetching the other files of a directory
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
@@ -108,10 +108,7 @@ struct node_file {
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
     struct replica_link link, among_open;
     struct replica_list begins; /* loop only; the first is under way */
-    _Atomic uint64_t read_to;   /* where the last read ended: who goes on there reads in order */
     _Atomic uint64_t missed;    /* a bit for the offset of each read that waits for data */
-    bool has_jumped;            /* Loop only. A read that missed was not in order. */
-    atomic_bool ahead;          /* bytes are being fetched ahead of him */
 };
 
 /* files.c */
@@ -143,9 +140,6 @@ void file_lease_log(struct node_files *files); /* loop only */
  * reported in batches. */
 void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
                        struct file_chunks chunks);
-/* Loop only. Somebody waits for [offset, end): if the file has been read in order so far, and beyond its
- * first chunk, what follows is fetched, too. The swarm alone prefetches for other readers. */
-void file_ahead_fetch(struct node_file *file, uint64_t offset, uint64_t end);
 
 /* file_fetch.c; loop only */
 #define FILE_DAMAGES_MAX 8 /* met by one fetch, or one read: then the disk is to blame */

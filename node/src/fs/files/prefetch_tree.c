@@ -87,7 +87,7 @@ static int set_path(struct replica_buffer *buffer, struct replica_path path)
 static bool is_small_file(const struct replica_entry *entry)
 {
     return entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT &&
-           entry->size <= PREFETCH_SMALL_MAX;
+           entry->size <= GOSSIP_SWARM_SMALL_MAX;
 }
 
 /* Walking */

@@ -206,6 +206,7 @@ static void fetch_missing(struct api_call *call)
     reading->fetching = (struct node_file_fetching){.file = reading->file,
                                                     .offset = reading->offset,
                                                     .n = is_whole ? UINT64_MAX : reading->length,
+                                                    .is_read = !reading->verify,
                                                     .keeps = !is_whole,
                                                     .timeout_ms = call->timeout_ms,
                                                     .progress = on_progress,

@@ -572,6 +572,10 @@ static void swarm_wish_is_unchanged(void **state)
     EXPECT_WHOLE(swarm_wire_wish, &m,
                  "95c4103eef571cd7b0e880b1d34287afee222ec42834ad373db398c9c20c8cebf366a4847ae72b07997f"
                  "5d71d48757418b81d542f8000000000026bba50190c3");
+    EXPECT_WHOLE(swarm_wire_wish, &m,
+                 "96c4103eef571cd7b0e880b1d34287afee222ec42834ad373db398c9c20c8cebf366a4847ae72b07997f"
+                 "5d71d48757418b81d542f8000000000026bba50190c305");
+    assert_int_equal(m.common.position, 5);
     assert_int_equal(m.common.volume.bytes[0], 0x3e);
     assert_int_equal(m.common.run, 1);
     assert_int_equal(m.common.is_urgent, true);

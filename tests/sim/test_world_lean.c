@@ -2,6 +2,7 @@
 #include "change_support.h"
 #include "tag_support.h"
 
+#include "replica/history.h"
 #include "replica/lean.h"
 #include "replica/purge.h"
 #include "sim/lean.h"
@@ -185,6 +186,9 @@ static void a_lean_cache_gets_the_trees_before_it_votes(void **state)
     test_change_ask(&three, next[0], next, 3);
     test_converge(three.world, 60000);
     expect_trees(&three, next[2]);
+    /* A recovery point must not list the place of the fill. */
+    assert_int_equal(replica_volume_summaries(replica_of(&three, next[2]), 0, 1, NULL, NULL),
+                     REPLICA_E_EXPIRED);
     world_node_crash(three.world, next[0], true);
     test_publish(&three, next[1], "file", "new");
     end(&three);

@@ -10,7 +10,8 @@ static void code_lean(struct replica_codec *c, struct replica_volume *volume)
 {
     replica_codec_begin(c);
     replica_codec_bool(c, &volume->state.is_lean);
-    replica_codec_uint(c, &volume->missed_trees_seq, UINT64_MAX);
+    replica_codec_uint(c, &volume->fill_seq, UINT64_MAX);
+    replica_codec_bool(c, &volume->has_missed_trees);
     replica_codec_end_exact(c);
 }
 
@@ -37,8 +38,8 @@ void lean_end(struct replica_volume *volume, bool has_missed_trees, struct repli
 {
     assert(volume->state.is_lean);
     volume->state.is_lean = false;
-    if (has_missed_trees)
-        volume->missed_trees_seq = volume->state.applied_seq;
+    volume->has_missed_trees = has_missed_trees;
+    volume->fill_seq = volume->state.applied_seq;
     save_lean(volume, log);
 }
 

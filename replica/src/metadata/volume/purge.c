@@ -12,7 +12,8 @@ bool replica_purge_has_path(struct replica_path path)
 bool replica_purge_has_history(const struct replica_volume *volume)
 {
     return volume_places_are_known(volume) && volume->places.start_seq <= volume->swept_contents_seq &&
-           !volume->state.is_lean && volume->missed_trees_seq <= volume->swept_contents_seq;
+           !volume->state.is_lean &&
+           (!volume->has_missed_trees || volume->fill_seq <= volume->swept_contents_seq);
 }
 
 const struct replica_purge_state *replica_purge_state(const struct replica_volume *volume)

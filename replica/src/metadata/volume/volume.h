@@ -105,7 +105,6 @@ int lean_load(struct replica_volume *volume, const struct replica_buffer *value)
 /* The trees' share of the totals is stored beside each checkpoint. Errors: CORRUPT, IO, NOMEM. */
 void lean_save_totals(const struct replica_volume *volume, struct replica_kv_batch *log);
 int lean_load_totals(struct replica_volume *volume);
-/* has_missed_trees: trees were removed that this replica never had. */
 void lean_end(struct replica_volume *volume, bool has_missed_trees, struct replica_kv_batch *log);
 
 struct replica_volume {
@@ -142,7 +141,8 @@ struct replica_volume {
     struct volume_places places;
     struct volume_bookkeeping bookkeeping;
     struct volume_purge purge;
-    uint64_t missed_trees_seq; /* The history before this place lacks trees that were removed. */
+    uint64_t fill_seq; /* The place at which a lean replica got the trees, and which is no commit; or 0. */
+    bool has_missed_trees; /* Before that, trees were removed that it never had. */
     /* All targets of the map while an archive is imported, and otherwise NULL. The volume owns it. */
     struct map_filter *imported;
 };

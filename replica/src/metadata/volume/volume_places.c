@@ -8,6 +8,7 @@
  * start then moves to base_seq, and its stamp is found among the known commit ids. */
 #include "metadata/volume/volume.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <string.h>
 
@@ -183,7 +184,10 @@ static int move_to_base(struct replica_volume *volume, size_t *reads, struct rep
 
 int volume_places_advance(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log)
 {
-    const uint64_t swept = volume->swept_contents_seq, applied = volume->state.applied_seq;
+    /* A voter gives its history to others, so that begins after a fill, as it does after any other image. */
+    const uint64_t swept =
+                       replica_max(volume->swept_contents_seq, volume->ended.holds ? volume->fill_seq : 0),
+                   applied = volume->state.applied_seq;
     const uint64_t upto_seq = !volume_places_are_known(volume) ? volume->state.base_seq
                               : swept < applied                ? swept
                                                                : applied;

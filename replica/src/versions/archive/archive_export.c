@@ -132,7 +132,7 @@ static int begin_increment(struct replica_archive_export *export, const struct r
 static int begin_base(struct replica_archive_export *export, const struct replica_volume *volume)
 {
     const struct volume_places *places = &volume->places;
-    if (places->start_seq > volume->state.applied_seq)
+    if (places->start_seq > volume->state.applied_seq || places->start_seq < volume->fill_seq)
         return REPLICA_E_BUSY;
     if (replica_stamp_compare(&places->start_stamp, &export->archive.stamp) > 0)
         return REPLICA_E_EXPIRED;

@@ -2,10 +2,12 @@
  *
  * Every node runs the shipped protocol: it fetches and verifies all metadata, merges it, and checks the state hash. Two
  * measures keep a thousand nodes in memory: their disks share equal blocks, and most nodes discard the writes to their maps. */
+#include "gossip/partial.h"
 #include "io/disk/disk_memory.h"
 #include "program/arguments.h"
 #include "replica/image.h"
 #include "replica/table.h"
+#include "sim/partial.h"
 #include "world/inside.h"
 
 #include <inttypes.h>
@@ -16,6 +18,7 @@
 #define VOTERS           3
 #define MAPS_KEPT        4 /* of new nodes, each of which reads a file at the end */
 #define LINK_BYTES_PER_S 125000000
+#define FILE_READ        "train/000/sample-0000000.json"
 #define LIMIT_MS         120000
 #define TICK_MS          20
 #define FILES_PER_STEP   200
@@ -23,10 +26,12 @@
 
 static struct {
     uint64_t nodes, files, commits, spread_ms, seed;
-    bool is_direct;
+    bool is_direct, is_tag, is_busy;
     struct world *world;
-    struct replica_id volume;
-    struct world_call **opens;
+    struct replica_id volume, view;
+    struct calls {
+        struct world_call *open, *lookup;
+    } * calls;
     uint64_t written, commit_end;
     struct disk_block *blocks[SHARED_BLOCKS];
 } crowd = {.nodes = 1000, .files = 100000, .commits = 250, .spread_ms = 1000, .seed = 1};
@@ -36,7 +41,7 @@ int __wrap_replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch
 int __wrap_replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch *batch)
 {
     for (size_t i = VOTERS + MAPS_KEPT;
-         crowd.opens != NULL && batch->count > FILES_PER_STEP / 10 && i < VOTERS + crowd.nodes; i++)
+         !crowd.is_busy && batch->count > FILES_PER_STEP / 10 && i < VOTERS + crowd.nodes; i++)
         if (kv == crowd.world->nodes[i].disk.map)
             return 0;
     return __real_replica_kv_write(kv, batch);
@@ -127,6 +132,13 @@ static void create_volume(void)
                     world_view_commit(crowd.world, 0, &view) == 0,
                 "a commit");
     }
+    crowd.view = view;
+    if (crowd.is_tag)
+        require(world_view_reload(crowd.world, 0, &view) == 0 &&
+                    world_cluster_enable_features(crowd.world, 0, "data") == 0 &&
+                    world_call_wait(crowd.world,
+                                    world_tag_start(crowd.world, 0, &view, "t", REPLICA_TAG_CREATE, 1)) == 0,
+                "tagging");
     world_run_for(crowd.world, 5000);
 }
 
@@ -170,36 +182,54 @@ static struct sent count_sent(void)
     return sent;
 }
 
-/* Takes the node's next step. Returns whether it has opened the volume. */
+/* Takes the node's next step: it starts, opens a view, and looks a file up. Returns whether it also has the rest by now. */
 static bool advance(size_t node)
 {
-    struct world_call **open = &crowd.opens[node - VOTERS];
+    struct calls *calls = &crowd.calls[node - VOTERS];
     if (!world_node_is_up(crowd.world, node))
         world_node_boot(crowd.world, node);
-    if (*open == NULL &&
-        gossip_control_volume(gossip_peer_control(world_peer(crowd.world, node)), &crowd.volume) != NULL)
-        *open = world_view_open_start(crowd.world, node, &crowd.volume);
-    require(*open == NULL || world_call_code(*open) >= 0, "opening the volume");
-    return *open != NULL && world_call_code(*open) == 0;
+    const struct gossip_peer *peer = world_peer(crowd.world, node);
+    if (calls->open == NULL && gossip_control_volume(gossip_peer_control(peer), &crowd.volume) != NULL)
+        calls->open = world_partial_open_start(crowd.world, node, &crowd.volume, crowd.is_tag ? "t" : NULL);
+    if (calls->open == NULL || world_call_code(calls->open) == WORLD_PENDING)
+        return false;
+    const struct replica_id view = world_view_opened(calls->open);
+    if (calls->lookup == NULL)
+        calls->lookup = world_partial_await_start(crowd.world, node, &view, FILE_READ);
+    require(world_call_code(calls->open) == 0 && world_call_code(calls->lookup) >= 0, "opening the volume");
+    return world_call_code(calls->lookup) == 0 &&
+           gossip_partial_is_whole(peer, world_view_find(crowd.world, node, &view));
+}
+
+/* Starts the next commit of one file as soon as the previous one has returned. */
+static void keep_committing(void)
+{
+    static struct world_call *commit;
+    if (commit != NULL && world_call_code(commit) == WORLD_PENDING)
+        return;
+    const uint64_t now_ms = world_now(crowd.world);
+    require(world_edit_put(crowd.world, 0, &crowd.view, "status", &now_ms, sizeof now_ms) == 0, "a write");
+    commit = world_view_commit_start(crowd.world, 0, &crowd.view);
 }
 
 /* Returns the time until the last node has all metadata. */
 static uint64_t open_all(void)
 {
     uint64_t ms = 0;
-    crowd.opens = calloc(crowd.nodes, sizeof(struct world_call *));
+    crowd.calls = calloc(crowd.nodes, sizeof *crowd.calls);
     for (size_t done = 0; done < crowd.nodes; ms += TICK_MS) {
-        require(crowd.opens != NULL && ms < crowd.spread_ms + LIMIT_MS, "waiting for the nodes");
+        require(crowd.calls != NULL && ms < crowd.spread_ms + LIMIT_MS, "waiting for the nodes");
         world_run_for(crowd.world, TICK_MS);
+        if (crowd.is_busy)
+            keep_committing();
         done = 0;
         for (size_t i = 0; i < crowd.nodes && i * crowd.spread_ms <= ms * crowd.nodes; i++)
             done += advance(VOTERS + i);
     }
     for (size_t i = 0; i < MAPS_KEPT && i < crowd.nodes; i++) {
-        const struct replica_id view = world_view_opened(crowd.opens[i]);
+        const struct replica_id view = world_view_opened(crowd.calls[i].open);
         struct replica_buffer bytes = {0};
-        require(world_view_read(crowd.world, VOTERS + i, &view, "train/000/sample-0000000.json", &bytes) == 0,
-                "a read");
+        require(world_view_read(crowd.world, VOTERS + i, &view, FILE_READ, &bytes) == 0, "a read");
         replica_buffer_close(&bytes);
     }
     return ms;
@@ -233,6 +263,8 @@ int main(int argc, char **argv)
          .help = "time within which the nodes start",
          .number = &crowd.spread_ms},
         {.name = "--seed", .value = "S", .help = "the random seed", .number = &crowd.seed},
+        {.name = "--tag", .help = "open a tag; each node keeps it in memory", .flag = &crowd.is_tag},
+        {.name = "--busy", .help = "commit continuously; each node keeps its map", .flag = &crowd.is_busy},
         {.name = "--direct", .help = "use no bundles", .flag = &crowd.is_direct},
         {0},
     };

@@ -3,7 +3,10 @@
 
 #include "gossip/purge.h"
 #include "peer/peer.h"
+#include "sim/partial.h"
 #include "sim/purge.h"
+#include "sim/tag.h"
+#include "tag_support.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/image.h"
 #include "volume/volume_message.h"
@@ -24,6 +27,7 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
 {
     (void)node;
     options->replication.bundle_bytes = ((struct scene *)context)->bundle_bytes;
+    options->quorum.partial_inodes_min = 0;
     options->replication.log_bytes = 10000; /* The first commit leaves the log. */
 }
 
@@ -239,6 +243,43 @@ static void a_purge_overtakes_the_fetch_of_a_bundle(void **state)
     end(&scene);
 }
 
+static void read_whole_tag(struct scene *scene, size_t node)
+{
+    struct world_call *open = world_partial_open_start(scene->world, node, &scene->three.volume, "t");
+    assert_int_equal(world_call_wait(scene->world, open), 0);
+    const struct replica_id view = world_view_opened(open);
+    assert_int_equal(
+        world_call_wait(scene->world, world_partial_await_start(scene->world, node, &view, NULL)), 0);
+    world_partial_check(scene->world, node, &view);
+    await_open(scene, node, open);
+}
+
+/* The second reader gets nothing from the swarm. A purge reaches the bundle although its node has no map. */
+static void a_tag_comes_as_a_bundle_or_else_in_slices(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared <= 1; is_shared++) {
+        struct scene scene;
+        begin(&scene, 2, FILES);
+        if (is_shared)
+            assert_int_equal(world_tag_enable_shared(scene.world, 0, VOLUME), 0);
+        test_see(&scene.three, 0, WORLD_SECRET, SECRET);
+        assert_int_equal(world_call_wait(scene.world, world_tag_start(scene.world, 0, &scene.three.views[0],
+                                                                      "t", REPLICA_TAG_CREATE, 1)),
+                         0);
+        read_whole_tag(&scene, CACHE);
+        assert_int_equal(bundle_of(&scene, CACHE)->subject.kind, BUNDLE_TREE);
+        assert_int_equal(bundle_of(&scene, CACHE)->phase, BUNDLE_READY);
+        scene.blocks_swarm = true;
+        read_whole_tag(&scene, CACHE + 1);
+        scene.blocks_swarm = false;
+        purge(&scene);
+        world_run_for(scene.world, 40000);
+        assert_false(world_purge_finds(scene.world, CACHE, SECRET, strlen(SECRET)));
+        end(&scene);
+    }
+}
+
 /* Whether the cache takes a request for its bundle's first chunk, from a reader of one volume who names another or the same. */
 static bool is_served(const struct scene *scene, const char *readable, const struct replica_id *named)
 {
@@ -291,6 +332,7 @@ int main(void)
         cmocka_unit_test(a_bundle_yields_its_space_to_a_write),
         cmocka_unit_test(a_purge_erases_earlier_bundles_and_spares_later_ones),
         cmocka_unit_test(a_purge_overtakes_the_fetch_of_a_bundle),
+        cmocka_unit_test(a_tag_comes_as_a_bundle_or_else_in_slices),
         cmocka_unit_test(only_readers_of_its_volume_get_a_bundle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

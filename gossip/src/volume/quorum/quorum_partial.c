@@ -10,6 +10,7 @@
 
 #include "replica/mutant.h"
 #include "volume/replication/activity.h"
+#include "volume/replication/bundle.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -138,6 +139,7 @@ static struct partial_layer *add_layer(struct gossip_quorum *quorum, const struc
 static void remove_layer(struct gossip_quorum *quorum, struct partial_layer *layer)
 {
     quorum_partial_ask_cancel(quorum, layer);
+    bundle_release(&layer->bundle);
     replica_list_remove(&quorum->partials.layers, &layer->link);
     free(layer);
 }
@@ -342,8 +344,8 @@ static int fill_layer(struct gossip_quorum *quorum, struct partial_layer *layer,
     if (layer->is_complete)
         return 0;
     gossip_update_wake(update, quorum->partials.review_at_ms);
-    if (layer->slices > 0 &&
-        (!layer->is_filling || layer->asks_n > 0 || (is_early && layer->bytes >= EARLY_BYTES)))
+    if (layer->slices > 0 && (!layer->is_filling || layer->bundle != NULL || layer->asks_n > 0 ||
+                              (is_early && layer->bytes >= EARLY_BYTES)))
         return 0;
     if (update->reads >= GOSSIP_STEP_READS_MAX) {
         update->again = true;
@@ -367,8 +369,10 @@ static int tick_layers(struct gossip_quorum *quorum, struct gossip_update *updat
     }
     if (rv == 0)
         rv = quorum_partial_wait_tick(quorum, update);
-    REPLICA_LIST_EACH (struct partial_layer, layer, &quorum->partials.layers, link)
+    REPLICA_LIST_EACH (struct partial_layer, layer, &quorum->partials.layers, link) {
+        rv = rv != 0 ? rv : quorum_partial_bundle_continue(quorum, layer, update);
         rv = rv != 0 ? rv : fill_layer(quorum, layer, update);
+    }
     return rv;
 }
 

@@ -6,6 +6,7 @@
  *   quorum_partial_wait.c    requests that wait for slices
  *   quorum_partial_data.c    what fetches of file data read in layers
  *   quorum_partial_ask.c     questions to voters
+ *   quorum_partial_bundle.c  completes a large tag through the swarm
  *   quorum_partial_serve.c   their answers, and the encoding of both
  *
  * Invariant: a view shows the same tree until it is reloaded, whether that comes from its layer or from the map. */
@@ -63,6 +64,8 @@ struct partial_layer {
     uint64_t expired_ms;     /* Until then no voter is asked, because all have lacked the history. */
     struct replica_id voter; /* that has last answered */
     size_t asks_n;
+    struct bundle *bundle; /* that completes it; the table of bundles owns it */
+    bool has_tried_bundle;
     struct replica_vector checked;           /* The voters had no further purge at this vector. */
     struct replica_partial_kv tree, catalog; /* quorum_partial_data.c */
     struct replica_slice_key missed;         /* by them */
@@ -165,6 +168,16 @@ int quorum_partial_ask_receive(struct gossip_quorum *quorum, const struct gossip
 int quorum_partial_ask_tick(struct gossip_quorum *quorum, struct gossip_update *update);
 /* owner: a layer or a reload. */
 void quorum_partial_ask_cancel(struct gossip_quorum *quorum, const void *owner);
+
+/* Adds an untrusted slice. Errors: BUSY (it predates a purge), and those of replica_partial_add. */
+int quorum_partial_ask_take_slice(struct gossip_quorum *quorum, struct partial_layer *layer,
+                                  const struct attached_volume *attached, const struct replica_slice *slice,
+                                  struct gossip_update *update);
+
+/* quorum_partial_bundle.c. While layer->bundle is set afterwards, the voters are asked only for slices that readers miss. Errors:
+ * those of the store. */
+int quorum_partial_bundle_continue(struct gossip_quorum *quorum, struct partial_layer *layer,
+                                   struct gossip_update *update);
 
 /* quorum_partial_serve.c */
 void quorum_partial_serve_code_question(struct replica_codec *c, struct partial_question *question);

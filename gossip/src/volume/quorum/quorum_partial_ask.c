@@ -168,10 +168,10 @@ static int take_snapshot(struct partial_ask *ask, struct attached_volume *attach
 
 /* Slices */
 
-/* This node's pass may be over, and would then miss the purged files of a slice. Errors: BUSY, and those of replica_partial_add. */
-static int take_slice(struct gossip_quorum *quorum, struct partial_layer *layer,
-                      const struct attached_volume *attached, const struct replica_slice *slice,
-                      struct gossip_update *update)
+/* This node's pass may be over, and would then miss the purged files of a slice. */
+int quorum_partial_ask_take_slice(struct gossip_quorum *quorum, struct partial_layer *layer,
+                                  const struct attached_volume *attached, const struct replica_slice *slice,
+                                  struct gossip_update *update)
 {
     struct replica_slice_key gap;
     uint64_t purges_n;
@@ -203,7 +203,7 @@ static int take_own_slice(struct gossip_quorum *quorum, struct partial_layer *la
     int rv = replica_slice_give(attached->volume, &question->snapshot, question->size, &slice, &records,
                                 &update->reads);
     if (rv == 0)
-        rv = take_slice(quorum, layer, attached, &slice, update);
+        rv = quorum_partial_ask_take_slice(quorum, layer, attached, &slice, update);
     replica_buffer_close(&records);
     return rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
 }
@@ -255,7 +255,7 @@ static int take_answer(struct partial_ask *ask, const struct replica_id *from, s
     if (replica_slice_key_compare(&answer->slice.from, &ask->question.from) != 0)
         return REPLICA_E_MALFORMED;
     ask->layer->voter = *from;
-    return take_slice(quorum, ask->layer, attached, &answer->slice, update);
+    return quorum_partial_ask_take_slice(quorum, ask->layer, attached, &answer->slice, update);
 }
 
 /* On a slow link, the answer may come from a voter that was asked earlier. */

@@ -1,5 +1,5 @@
-/* A *bundle* is metadata in the form of contents, so that the swarm can carry it. A voter writes the parts of an image, each
- * after its size, cuts these bytes into *segments*, and vouches for the segments' ids in a *manifest*.
+/* A *bundle* is metadata in the form of contents, so that the swarm can carry it. A voter writes the parts of an image, or
+ * the slices of a tag, each after its size, cuts these bytes into *segments*, and vouches for their ids in a *manifest*.
  *
  *   on a voter    BUILDING ─────────────▸ READY ──▸ DROPPED ──▸ retention deletes the segments
  *   on a cache    ASKING ──▸ FETCHING ──▸ READY ──▸ DROPPED
@@ -13,6 +13,7 @@
 
 #include "gossip/rpc.h"
 #include "replica/image.h"
+#include "replica/slice.h"
 #include "volume/replication/replication.h"
 
 #define BUNDLES_MAX          32     /* on one node; further requests are refused */
@@ -28,7 +29,8 @@ enum bundle_phase { BUNDLE_DROPPED, BUNDLE_BUILDING, BUNDLE_READY, BUNDLE_ASKING
 
 struct bundle_subject {
     enum { BUNDLE_IMAGE, BUNDLE_LEAN_IMAGE, BUNDLE_TREE } kind;
-    struct replica_id tree; /* zero for an image */
+    struct replica_id tree;             /* zero for an image */
+    char tag[REPLICA_TAG_NAME_MAX + 1]; /* one that names the tree */
 };
 
 struct bundle_manifest {
@@ -57,13 +59,18 @@ struct bundle {
         struct replica_buffer position, pending; /* of the next part; the bytes that are in no segment yet */
         size_t capacity;                         /* of the segments */
         bool is_serialized, lacks_space;
-        uint64_t deltas; /* that its receivers have had to pull after it, in total */
-        struct replica_id receivers[BUNDLE_RECEIVERS_MAX];
+        uint64_t deltas;                        /* that its receivers have had to pull after it, in total */
+        struct replica_slice_snapshot snapshot; /* of a tree */
+        struct {
+            struct replica_id store;
+            uint64_t asked_ms;
+        } receivers[BUNDLE_RECEIVERS_MAX];
         size_t receivers_n;
     } give;
     struct {
         struct gossip_rpc_call call;
         struct replica_vector at_least;
+        bool is_paused;          /* The holder sets this to postpone the first segments. */
         size_t complete, wanted; /* The segments between these two are being fetched. */
         size_t segment;          /* where the next chunk begins */
         uint64_t offset;
@@ -92,6 +99,14 @@ bool bundle_predates_purge(const struct bundle *bundle, const struct attached_vo
 /* Errors: CORRUPT, IO, NOMEM. */
 int bundle_tick(struct gossip_replication *replication, uint64_t now_ms, struct gossip_update *update);
 
+/* bundle_parts.c: what a bundle contains. */
+/* Describes the subject in the volume's newest state. Errors: REFUSED (a tree is small, or its tag has moved), NOTFOUND, and those of the store. */
+int bundle_parts_begin(const struct gossip_replication *replication, const struct replica_volume *volume,
+                       struct bundle *bundle);
+/* Appends the part at give.position, and advances that. It is empty after the last part. Errors: EXPIRED, BUSY, and those of the store. */
+int bundle_parts_give(const struct replica_volume *volume, struct bundle *bundle, struct replica_buffer *part,
+                      size_t *reads);
+
 /* bundle_give.c. Errors: as gossip_replication_step. */
 int bundle_give_receive(struct gossip_replication *replication, const struct gossip_replication_event *event,
                         struct gossip_update *update);
@@ -103,6 +118,10 @@ int bundle_give_build(struct gossip_replication *replication, struct attached_vo
 struct bundle *bundle_fetch(struct gossip_replication *replication, const struct replica_id *volume,
                             const struct bundle_subject *subject, const struct replica_id *voter,
                             const struct replica_vector *at_least);
+/* The voter that all nodes ask first, so that they form one swarm. It is `otherwise` if membership knows of no suitable one. */
+struct replica_id bundle_fetch_choose_voter(const struct gossip_replication *replication,
+                                            const struct replica_id *volume,
+                                            const struct replica_id *otherwise);
 /* Reads the next part. Errors: NOTFOUND (there is none, or the bundle is dropped), MALFORMED, ABSENT, CORRUPT, IO, NOMEM. */
 int bundle_fetch_read(const struct gossip_replication *replication, struct bundle *bundle,
                       struct replica_buffer *ret_part);

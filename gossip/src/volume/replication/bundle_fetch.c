@@ -4,6 +4,7 @@
 #include "replica/merkle.h"
 #include "replica/number.h"
 #include "volume/replication/activity.h"
+#include "volume/replication/lean.h"
 #include "volume/volume_message.h"
 
 #include <assert.h>
@@ -46,6 +47,20 @@ static void ask_voter(struct gossip_replication *replication, struct bundle *bun
     gossip_random_id(&replication->random, &call->id);
     if (gossip_rpc_add(call, &bundle->voter) == NULL || gossip_rpc_start(replication->rpc, call) != 0)
         bundle->phase = BUNDLE_DROPPED;
+}
+
+/* The first voter comes last, because it is the sequencer. */
+struct replica_id bundle_fetch_choose_voter(const struct gossip_replication *replication,
+                                            const struct replica_id *volume,
+                                            const struct replica_id *otherwise)
+{
+    const struct gossip_volume *entry = gossip_control_volume(replication->control, volume);
+    for (size_t i = entry == NULL ? 0 : entry->configuration.voters_n; i > 0; i--) {
+        const struct replica_id *voter = &entry->configuration.voters[i - 1];
+        if (gossip_member_is_alive(replication->member, voter) && lean_is_supported_by(replication, voter))
+            return *voter;
+    }
+    return *otherwise;
 }
 
 struct bundle *bundle_fetch(struct gossip_replication *replication, const struct replica_id *volume,
@@ -173,6 +188,10 @@ void bundle_fetch_continue(struct gossip_replication *replication, struct attach
     struct gossip_rpc_call *call = &bundle->fetch.call;
     assert(bundle->is_held);
     activity_mark(attached);
+    if (bundle->phase == BUNDLE_FETCHING && bundle->fetch.is_paused) {
+        bundle->progress_ms = now_ms;
+        return;
+    }
     if (bundle->phase == BUNDLE_FETCHING &&
         note_progress(attached, bundle, want_segments(replication, bundle, update), now_ms))
         gossip_rpc_close(call);

@@ -22,30 +22,11 @@
 
 /* Building */
 
-static int give_image_part(const struct replica_volume *volume, struct bundle *bundle,
-                           struct replica_buffer *part, size_t *reads)
-{
-    const struct replica_image *image = &bundle->manifest.image;
-    struct replica_buffer *position = &bundle->give.position;
-    const int rv = (image->is_lean ? replica_image_give_lean_part : replica_image_give_part)(
-        volume, image->apply_seq, position->data, position->size, part, reads);
-    struct replica_pack_reader reader = {.data = part->data, .size = part->size};
-    const uint8_t *next;
-    size_t n;
-    if (rv != 0)
-        return rv;
-    replica_pack_read_array(&reader, 2, &n);
-    replica_pack_read_bin(&reader, REPLICA_IMAGE_POSITION_MAX, &next, &n);
-    assert(!reader.failed);
-    replica_buffer_clear(position);
-    return replica_buffer_append(position, next, n);
-}
-
 static int add_part(const struct replica_volume *volume, struct bundle *bundle, size_t *reads)
 {
     struct replica_buffer part = {0};
     uint8_t header[BUNDLE_HEADER_SIZE];
-    const int rv = give_image_part(volume, bundle, &part, reads);
+    const int rv = bundle_parts_give(volume, bundle, &part, reads);
     replica_u64_encode(part.size, header);
     replica_buffer_append(&bundle->give.pending, header, sizeof header);
     replica_buffer_append(&bundle->give.pending, part.data, part.size);
@@ -86,10 +67,7 @@ static int build_some(const struct gossip_replication *replication, const struct
         return add_segment(replication->table->contents, bundle, SEGMENT_UNITS * unit);
     if (bundle->give.is_serialized)
         return add_segment(replication->table->contents, bundle, pending);
-    return replica_image_give_is_possible(volume, bundle->manifest.image.apply_seq,
-                                          bundle->manifest.image.floor)
-               ? add_part(volume, bundle, reads)
-               : REPLICA_E_EXPIRED;
+    return add_part(volume, bundle, reads);
 }
 
 int bundle_give_build(struct gossip_replication *replication, struct attached_volume *attached,
@@ -126,10 +104,10 @@ static struct bundle *begin_build(struct gossip_replication *replication,
                                 : NULL;
     if (bundle == NULL)
         return NULL;
-    (subject->kind == BUNDLE_IMAGE ? replica_image_give_description : replica_image_give_lean_description)(
-        attached->volume, &bundle->manifest.image);
-    bundle->manifest.purges_n = replica_purge_state(attached->volume)->records_n;
-    bundle->manifest.purges_digest = replica_purge_state(attached->volume)->digest;
+    if (bundle_parts_begin(replication, attached->volume, bundle) != 0) {
+        bundle_free(replication, bundle);
+        return NULL;
+    }
     bundle->give.epoch = replication_configuration(replication, attached)->epoch;
     bundle->phase = BUNDLE_BUILDING;
     update->again = true;
@@ -148,15 +126,16 @@ static bool is_usable(const struct gossip_replication *replication, const struct
            bundle->subject.kind == question->subject.kind &&
            replica_id_equal(&bundle->subject.tree, &question->subject.tree) &&
            bundle->give.epoch == replication_configuration(replication, attached)->epoch &&
-           image->apply_seq >= replica_volume_state(attached->volume)->base_seq &&
+           (bundle->subject.kind == BUNDLE_TREE ||
+            image->apply_seq >= replica_volume_state(attached->volume)->base_seq) &&
            replica_vector_covers(&image->applied, &question->at_least);
 }
 
 /* A newer bundle pays off once the deltas after this one have cost the voter as much as sending it again. */
 static bool is_stale(const struct bundle *bundle, uint64_t now_ms)
 {
-    return bundle->phase == BUNDLE_READY && bundle->give.deltas > bundle->bytes / DELTA_BYTES &&
-           now_ms >= bundle->progress_ms + REUSE_MS_MIN;
+    return bundle->subject.kind != BUNDLE_TREE && bundle->phase == BUNDLE_READY &&
+           bundle->give.deltas > bundle->bytes / DELTA_BYTES && now_ms >= bundle->progress_ms + REUSE_MS_MIN;
 }
 
 /* NULL: the question is refused. During the pass of a purge, the map may still have purged data. */
@@ -168,7 +147,7 @@ static struct bundle *choose_bundle(struct gossip_replication *replication,
     struct bundle *found = NULL, *begun = NULL;
     bool is_purging;
     if (state->applied_seq == 0 || state->applied_seq < attached->loaded_seq ||
-        question->subject.kind == BUNDLE_TREE ||
+
         !replica_vector_covers(&state->applied, &question->at_least) ||
         replica_purge_is_due(attached->volume, &is_purging) != 0 || is_purging)
         return NULL;
@@ -205,19 +184,21 @@ static void choose_sources(struct gossip_replication *replication, struct bundle
                            const struct replica_id *to, struct bundle_manifest *manifest)
 {
     size_t at = 0, near = 0;
-    for (; at < bundle->give.receivers_n && !replica_id_equal(&bundle->give.receivers[at], to); at++) {
-        if (!is_near(replication->member, &bundle->give.receivers[at], to))
+    for (; at < bundle->give.receivers_n && !replica_id_equal(&bundle->give.receivers[at].store, to); at++) {
+        if (replication->rpc->now_ms >= bundle->give.receivers[at].asked_ms + BUNDLE_LEASE_MS ||
+            !is_near(replication->member, &bundle->give.receivers[at].store, to))
             continue;
         const size_t place = ++near <= BUNDLE_SOURCES_MAX ? manifest->sources_n++
                                                           : gossip_random_below(&replication->random, near);
         if (place < BUNDLE_SOURCES_MAX)
-            manifest->sources[place] = bundle->give.receivers[at];
+            manifest->sources[place] = bundle->give.receivers[at].store;
     }
     if (near < SEEDS)
         manifest->sources[manifest->sources_n++] = replication->self;
     if (at == BUNDLE_RECEIVERS_MAX)
         at = gossip_random_below(&replication->random, BUNDLE_RECEIVERS_MAX);
-    bundle->give.receivers[at] = *to;
+    bundle->give.receivers[at].store = *to;
+    bundle->give.receivers[at].asked_ms = replication->rpc->now_ms;
     bundle->give.receivers_n += at == bundle->give.receivers_n;
 }
 

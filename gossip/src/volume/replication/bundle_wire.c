@@ -7,6 +7,7 @@ void bundle_wire_question(struct replica_codec *c, struct bundle_question *quest
     replica_codec_id(c, &question->subject.tree);
     replica_codec_require(c, question->subject.kind == BUNDLE_TREE ||
                                  replica_id_is_zero(&question->subject.tree));
+    replica_codec_text(c, question->subject.tag, sizeof question->subject.tag);
     replica_codec_vector(c, &question->at_least);
     if (replica_codec_has_value(c, question->awaited.length > 0))
         replica_codec_content_id(c, &question->awaited);

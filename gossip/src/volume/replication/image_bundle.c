@@ -38,9 +38,14 @@ bool image_bundle_fetch(struct gossip_replication *replication, struct attached_
                         const struct replica_id *voter, bool is_lean)
 {
     const struct bundle_subject subject = {.kind = is_lean ? BUNDLE_LEAN_IMAGE : BUNDLE_IMAGE};
+    const struct replica_id asked = attached->bundle_failures == 0
+                                        ? bundle_fetch_choose_voter(replication, &attached->id, voter)
+                                        : *voter;
     if (image_bundle_is_welcome(attached))
-        attached->bundle = bundle_fetch(replication, &attached->id, &subject, voter,
+        attached->bundle = bundle_fetch(replication, &attached->id, &subject, &asked,
                                         &replica_volume_state(attached->volume)->ordered);
+    if (attached->bundle != NULL)
+        attached->source = asked;
     return attached->bundle != NULL;
 }
 

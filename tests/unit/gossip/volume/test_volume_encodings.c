@@ -114,9 +114,9 @@ static void replication_bundle_is_unchanged(void **state)
     (void)state;
     assert_int_equal(MESSAGE_BUNDLE_ASK, 9);
     EXPECT_VOLUME(bundle_wire_question, &question,
-                  "96c410000102030405060708090a0b0c0d0e0fc410000102030405060708090a0b0c0d0e0f02c4100001"
-                  "02030405060708090a0b0c0d0e0f9100c428070707070707070707070707070707070707070707070707"
-                  "07070707070707070000000000000009");
+                  "97c410000102030405060708090a0b0c0d0e0fc410000102030405060708090a0b0c0d0e0f02c4100001"
+                  "02030405060708090a0b0c0d0e0fa276319100c428070707070707070707070707070707070707070707"
+                  "07070707070707070707070000000000000009");
     assert_int_equal(question.subject.kind, BUNDLE_TREE);
     assert_int_equal(question.awaited.length, 9);
     assert_int_equal(MESSAGE_BUNDLE, 10);

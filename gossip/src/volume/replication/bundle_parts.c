@@ -1,0 +1,88 @@
+/* Serializes an image, or the tree of one tag, in the formats in which a voter also sends them directly. */
+#include "volume/replication/bundle.h"
+
+#include "replica/purge.h"
+
+#include <assert.h>
+#include <string.h>
+
+static int describe_tree(const struct gossip_replication *replication, const struct replica_volume *volume,
+                         struct bundle *bundle)
+{
+    const struct bundle_subject *subject = &bundle->subject;
+    if (!replica_tag_name_is_valid((struct replica_path){subject->tag, strlen(subject->tag)}))
+        return REPLICA_E_NOTFOUND;
+    const struct replica_tag_path path = replica_tag_pointer_path(subject->tag);
+    const struct replica_target_name name = {.path = replica_tag_path_of(&path)};
+    struct replica_version pointer = {0};
+    int rv = replica_slice_describe(volume, subject->tag, &bundle->give.snapshot);
+    if (rv == 0)
+        rv = replica_map_get(replica_volume_map(volume), &name, bundle->manifest.image.apply_seq, &pointer);
+    if (rv == 0 && (!replica_id_equal(&bundle->give.snapshot.tree, &subject->tree) ||
+                    !bundle_is_worthwhile(replication, replica_tag_pointer_totals(&pointer.entry).files)))
+        rv = REPLICA_E_REFUSED;
+    replica_version_close(&pointer);
+    return rv;
+}
+
+int bundle_parts_begin(const struct gossip_replication *replication, const struct replica_volume *volume,
+                       struct bundle *bundle)
+{
+    if (bundle->subject.kind == BUNDLE_LEAN_IMAGE)
+        replica_image_give_lean_description(volume, &bundle->manifest.image);
+    else
+        replica_image_give_description(volume, &bundle->manifest.image);
+    bundle->manifest.purges_n = replica_purge_state(volume)->records_n;
+    bundle->manifest.purges_digest = replica_purge_state(volume)->digest;
+    return bundle->subject.kind == BUNDLE_TREE ? describe_tree(replication, volume, bundle) : 0;
+}
+
+static int give_image_part(const struct replica_volume *volume, struct bundle *bundle,
+                           struct replica_buffer *part, size_t *reads)
+{
+    const struct replica_image *image = &bundle->manifest.image;
+    struct replica_buffer *position = &bundle->give.position;
+    const int rv = (image->is_lean ? replica_image_give_lean_part : replica_image_give_part)(
+        volume, image->apply_seq, position->data, position->size, part, reads);
+    struct replica_pack_reader reader = {.data = part->data, .size = part->size};
+    const uint8_t *next;
+    size_t n;
+    if (rv != 0)
+        return rv;
+    replica_pack_read_array(&reader, 2, &n);
+    replica_pack_read_bin(&reader, REPLICA_IMAGE_POSITION_MAX, &next, &n);
+    assert(!reader.failed);
+    replica_buffer_clear(position);
+    return replica_buffer_append(position, next, n);
+}
+
+static int give_tree_part(const struct replica_volume *volume, struct bundle *bundle,
+                          struct replica_buffer *part, size_t *reads)
+{
+    struct replica_buffer *position = &bundle->give.position, records = {0};
+    struct replica_slice slice = {.from = {1, {REPLICA_SLICE_COUNTS}}};
+    if (position->size > 0) {
+        slice.from.size = position->size;
+        memcpy(slice.from.bytes, position->data, position->size);
+    }
+    const int rv =
+        replica_slice_give(volume, &bundle->give.snapshot, REPLICA_SLICE_SIZE_MAX, &slice, &records, reads);
+    if (rv == 0)
+        REPLICA_ENCODE(part, replica_slice_code, &slice);
+    replica_buffer_close(&records);
+    replica_buffer_clear(position);
+    return rv != 0 || slice.to.bytes[0] > REPLICA_SLICE_NAMES
+               ? rv
+               : replica_buffer_append(position, slice.to.bytes, slice.to.size);
+}
+
+int bundle_parts_give(const struct replica_volume *volume, struct bundle *bundle, struct replica_buffer *part,
+                      size_t *reads)
+{
+    if (!replica_image_give_is_possible(volume, bundle->manifest.image.apply_seq,
+                                        bundle->manifest.image.floor))
+        return REPLICA_E_EXPIRED;
+    const int rv =
+        (bundle->subject.kind == BUNDLE_TREE ? give_tree_part : give_image_part)(volume, bundle, part, reads);
+    return part->failed ? REPLICA_E_NOMEM : rv;
+}

@@ -2,10 +2,13 @@
 #include "change_support.h"
 #include "tag_support.h"
 
+#include "metadata/volume/log_key.h"
 #include "replica/history.h"
 #include "replica/lean.h"
 #include "replica/purge.h"
 #include "sim/lean.h"
+#include "volume/replication/image.h"
+#include "world/inside.h"
 
 #define CACHE     3
 #define SETTLE_MS 5000
@@ -100,7 +103,16 @@ static void keep_no_log(void *context, size_t node, struct gossip_peer_options *
     options->replication.log_bytes = 1;
 }
 
-/* The voters restart from a checkpoint. The fill brings entries that are older than the cache's floor. */
+static void make_checkpoint_older(struct test_three *three, size_t node)
+{
+    const struct replica_log_key key = replica_log_key_trees(&three->volume);
+    struct replica_kv_batch batch = {0};
+    replica_kv_batch_delete(&batch, key.bytes, key.size);
+    assert_int_equal(replica_kv_write(node_at(three->world, node)->disk.log, &batch), 0);
+    replica_kv_batch_close(&batch);
+}
+
+/* The voters restart from checkpoints, one of which is as an earlier release wrote it. The fill brings entries that are older than the cache's floor. */
 static void an_image_omits_the_trees_and_a_fill_brings_them(void **state)
 {
     struct test_three three;
@@ -109,11 +121,16 @@ static void an_image_omits_the_trees_and_a_fill_brings_them(void **state)
     world_node_crash(three.world, CACHE, true);
     change_tag(&three, 0, REPLICA_TAG_CREATE);
     world_run_for(three.world, 5 * TEST_SHORT_MS);
+    const struct replica_totals_trees trees = replica_volume_state(replica_of(&three, 0))->totals.trees;
+    make_checkpoint_older(&three, 0);
     for (size_t node = 0; node <= CACHE; node++) {
         if (node != CACHE)
             world_node_crash(three.world, node, true);
         world_node_boot(three.world, node);
     }
+    for (size_t node = 0; node < CACHE; node++)
+        assert_memory_equal(&replica_volume_state(replica_of(&three, node))->totals.trees, &trees,
+                            sizeof trees);
     test_see(&three, CACHE, "file", "text");
     assert_false(replica_lean_finds_trees(replica_volume_map(replica_of(&three, CACHE))));
     world_run_for(three.world, 5 * TEST_SHORT_MS);
@@ -155,6 +172,26 @@ static void a_fill_survives_a_crash_at_each_write(void **state)
         expect_trees(&three, CACHE);
         end(&three);
     }
+}
+
+static int drop_parts(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)from;
+    return to == CACHE && module == GOSSIP_MODULE_REPLICATION && type == MESSAGE_IMAGE_PART;
+}
+
+static void a_reload_without_new_commits_does_not_wait_for_a_fill(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, 10, NULL);
+    change_tag(&three, 0, REPLICA_TAG_CREATE);
+    world_network_set_filter(three.world, drop_parts, NULL);
+    assert_true(world_lean_want_trees(three.world, CACHE, &three.volume));
+    test_see(&three, CACHE, "file", "text");
+    assert_true(is_lean(&three, CACHE));
+    end(&three);
 }
 
 static void a_whole_cache_pulls_what_was_pushed_stripped(void **state)
@@ -227,6 +264,7 @@ int main(void)
         cmocka_unit_test(an_image_omits_the_trees_and_a_fill_brings_them),
         cmocka_unit_test(a_fill_keeps_the_history_unless_it_has_missed_a_tree),
         cmocka_unit_test(a_fill_survives_a_crash_at_each_write),
+        cmocka_unit_test(a_reload_without_new_commits_does_not_wait_for_a_fill),
         cmocka_unit_test(a_whole_cache_pulls_what_was_pushed_stripped),
         cmocka_unit_test(a_lean_cache_gets_the_trees_before_it_votes),
         cmocka_unit_test(a_lean_cache_notices_restored_voters),

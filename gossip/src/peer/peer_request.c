@@ -61,8 +61,10 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
         return open_cut(peer, event, &e, update);
     const int rv = gossip_quorum_step(&peer->quorum, &e, update);
     struct attached_volume *attached = attached_volume_find(&peer->table, &options.volume);
-    if (attached != NULL && request->needs_trees)
+    if (attached != NULL && request->needs_trees) {
         attached->wants_trees = true;
+        quorum_reader_need_trees(&peer->quorum, request->token);
+    }
     return rv;
 }
 

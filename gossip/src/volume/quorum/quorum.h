@@ -101,6 +101,7 @@ enum reload_phase { RELOAD_ASKING, RELOAD_APPLYING, RELOAD_CUTTING }; /* quorum_
 
 /* One reload, or the opening of a view, which begins with one. */
 struct reload {
+    bool needs_trees; /* It waits until a lean replica is whole. */
     uint64_t token;
     struct replica_id view, volume;
     bool open;                           /* opens a view at the end instead of moving one */
@@ -370,6 +371,8 @@ int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_
                        struct gossip_update *update);
 int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                          struct gossip_update *update);
+/* Makes the reload with that token, if it has not ended, wait for the trees of all tags. */
+void quorum_reader_need_trees(struct gossip_quorum *quorum, uint64_t token);
 int quorum_reader_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                         struct gossip_update *update);
 /* A voter tells what it holds, or that it refuses this reader. */

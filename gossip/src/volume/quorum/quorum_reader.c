@@ -193,7 +193,7 @@ static int try_finish(struct gossip_quorum *quorum, struct reload *reload, struc
         awaits_audit(quorum, reload) || has_said_enough(update))
         return 0;
     if ((reads_tag || (attached->wants_trees && reload->mode != GOSSIP_RELOAD_LOCAL)) &&
-        lean_want_trees(attached, update))
+        lean_want_trees(attached, update) && (reads_tag || reload->needs_trees))
         return 0;
     attached->has_reloaded |= reload->mode != GOSSIP_RELOAD_LOCAL;
     return reload->open ? quorum_reader_end_open(quorum, reload, attached, update)
@@ -575,6 +575,12 @@ static int check_time(struct gossip_quorum *quorum, struct reload *reload, struc
         return 0;
     }
     return start_round(quorum, reload, time, update);
+}
+
+void quorum_reader_need_trees(struct gossip_quorum *quorum, uint64_t token)
+{
+    for (size_t i = 0; i < quorum->reloads_n; i++)
+        quorum->reloads[i]->needs_trees |= quorum->reloads[i]->token == token;
 }
 
 int quorum_reader_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,

@@ -81,6 +81,8 @@ class OneNode(remora.AloneTest):
         self.assertEqual(answer(node, "tag", "v", "after")["files"], 0)
         self.assertEqual([list(tree(node, f"v@{name}")) for name in ("before", "one", "two", "after")], [["/copy"], [], [], []])
         self.assertEqual(test_purge.found(node, secret), [])
+        node.cli("mkdir", "v", "/d")
+        self.assertEqual(answer(node, "volume", "info", "v")["directories"], 1)
 
     @needs_fuse
     def test_a_mount_follows_its_tag_back_to_an_earlier_tree(self) -> None:

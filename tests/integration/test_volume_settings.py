@@ -24,13 +24,13 @@ class Alone(remora.AloneTest):
         node = self.node
         node.cli("volume", "create", "v")
         self.assertEqual(settings(node, "v"), ([], None, True))
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nencryption +optional\naudit +off\nfeatures +none\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +none\n")
         self.assertIn(b"keeps history for 36 hours", node.cli("volume", "set", "v", "--history", "36h").stderr)
         self.assertEqual(settings(node, "v"), (["versions"], DAY_MS * 3 // 2, True))
         node.cli("volume", "set", "v", "--free-history", "off")
         node.kill()
         node.start().wait_cluster()
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nencryption +optional\naudit +off\nfeatures +versions\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +versions\n")
         for text, history_ms in (("0", 0), ("2", 2 * DAY_MS), ("36500d", 36500 * DAY_MS), ("default", None)):
             node.cli("volume", "set", "v", "--history", text)
             self.assertEqual(settings(node, "v"), (["versions"], history_ms, False))

@@ -371,9 +371,10 @@ static void a_dead_writer_blocks_no_shared_tag(void **state)
     assert_int_equal(edit_shared(&three, 0, "t", REPLICA_TAG_CREATE, WORLD_TAG_STOPS), 0);
     world_node_crash(three.world, 0, false);
     test_publish(&three, 1, "a", "changed");
+    assert_int_equal(edit_shared(&three, 2, "t", REPLICA_TAG_CREATE, 2 * WORLD_TAG_STOPS), 0);
     assert_int_equal(edit_shared(&three, 1, "t", REPLICA_TAG_CREATE, 2), 0);
     assert_int_equal(edit_shared(&three, 2, "missing", REPLICA_TAG_DELETE, 4),
-                     0); /* It collects the partial generation. */
+                     0); /* It collects both partial generations. */
     test_three_end(&three);
 }
 

@@ -64,8 +64,6 @@ void replica_tag_edit_note_commit(struct replica_tag_edit *edit, const struct re
 /* Whether an edit with REPLICA_TAG_PART should follow. An edit that adds a generation cannot also remove one, because its
  * snapshot lacks its own records. */
 bool replica_tag_edit_leaves_garbage(const struct replica_tag_edit *edit);
-/* How many inodes the store adds to the totals of a volume; 0 if that cannot be read. */
-uint64_t replica_tag_edit_count_inodes(const struct replica_map *map, uint64_t apply_seq);
 
 /* The totals of the new tree so far. */
 struct replica_tag_totals replica_tag_edit_totals(const struct replica_tag_edit *edit);

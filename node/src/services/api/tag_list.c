@@ -64,12 +64,15 @@ uint64_t api_tag_list_count_inodes(const struct replica_volume *volume)
 {
     const struct replica_volume_state *state = replica_volume_state(volume);
     const struct replica_path dir = {REPLICA_TAG_POINTERS, strlen(REPLICA_TAG_POINTERS)};
-    uint64_t inodes =
-        state->map_lost ? 0 : replica_tag_edit_count_inodes(replica_volume_map(volume), state->applied_seq);
+    uint64_t inodes = 0;
     size_t reads = 0;
     bool more;
-    if (!state->map_lost)
-        (void)replica_map_list(replica_volume_map(volume), dir, (struct replica_path){"", 0},
-                               state->applied_seq, REPLICA_TAGS_MAX, &reads, &more, add_inodes, &inodes);
+    if (state->map_lost)
+        return 0;
+    if (!state->is_lean &&
+        replica_map_children(replica_volume_map(volume), dir, state->applied_seq, &inodes) == 0)
+        return inodes + state->totals.trees.inodes;
+    (void)replica_map_list(replica_volume_map(volume), dir, (struct replica_path){"", 0}, state->applied_seq,
+                           REPLICA_TAGS_MAX, &reads, &more, add_inodes, &inodes);
     return inodes;
 }

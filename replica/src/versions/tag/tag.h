@@ -24,7 +24,6 @@ struct tag_state {
     struct replica_op_list *list; /* of the step in progress */
     struct replica_stamp stamp;   /* of REPLICA_TAG_STORE_STATE; zero: there is none */
     uint32_t last;                /* No generation has ever had a higher number. */
-    uint64_t inodes;              /* that the store adds to the volume's totals */
     bool is_changed;              /* The list depends on the store, or changes it. */
 };
 

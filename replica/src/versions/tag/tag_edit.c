@@ -437,12 +437,6 @@ bool replica_tag_edit_leaves_garbage(const struct replica_tag_edit *edit)
     return !tag_collect_is_done(&edit->collect);
 }
 
-uint64_t replica_tag_edit_count_inodes(const struct replica_map *map, uint64_t apply_seq)
-{
-    struct tag_state state = {.map = *map, .seq = apply_seq};
-    return tag_state_load(&state) == 0 ? state.inodes : 0;
-}
-
 /* The edit */
 
 static int read_pointer(struct replica_tag_edit *edit, bool *ret_exists)

@@ -11,7 +11,6 @@ static void code_tag_state(struct replica_codec *c, struct tag_state *state)
 {
     replica_codec_begin(c);
     replica_codec_uint(c, &state->last, REPLICA_TAG_STORE_NEVER - 2);
-    replica_codec_uint(c, &state->inodes, UINT64_MAX);
     replica_codec_end(c);
 }
 
@@ -42,7 +41,6 @@ int tag_state_put(struct tag_state *state, struct replica_target_name name, stru
     const struct replica_op op = {
         .target = name.target, .path = name.path, .object = name.object, .base = base, .entry = *entry};
     state->is_changed = true;
-    state->inodes += replica_stamp_is_zero(&base) && entry->kind != REPLICA_KIND_LINK;
     return replica_op_list_add(state->list, &op);
 }
 
@@ -55,7 +53,6 @@ int tag_state_remove(struct tag_state *state, struct replica_target_name name,
                                   .base = live->stamp,
                                   .tombstone = true};
     state->is_changed = true;
-    state->inodes -= state->inodes > 0 && live->entry.kind != REPLICA_KIND_LINK;
     return replica_op_list_add(state->list, &op);
 }
 
@@ -127,10 +124,8 @@ int tag_state_load(struct tag_state *state)
 
 int tag_state_save(struct tag_state *state)
 {
-    struct tag_state saved = *state;
     struct replica_buffer fields = {0};
-    saved.inodes += replica_stamp_is_zero(&state->stamp); /* this entry */
-    REPLICA_ENCODE(&fields, code_tag_state, &saved);
+    REPLICA_ENCODE(&fields, code_tag_state, state);
     return put_fields(state, TAG_STORE_PATH(REPLICA_TAG_STORE_STATE), state->stamp, &fields);
 }
 

@@ -475,7 +475,6 @@ static void random_edits_keep_every_tag_and_leave_no_garbage(void **state)
         for (size_t tag = 0; tag < TAGS; tag++)
             run_edit(tag, plan(REPLICA_TAG_DELETE));
         assert_int_equal(expect_no_garbage(), 2 /* the state, and the mark of the last rollback */);
-        assert_true(model.has_purged || replica_tag_edit_count_inodes(map(), now()->applied_seq) == 2);
         teardown(state);
     }
 }

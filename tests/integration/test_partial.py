@@ -135,6 +135,26 @@ class NewNode(unittest.TestCase):
             reloaded = api.reload(view)
             self.assertEqual((reloaded["changed"], reloaded["more"]), (["new"], False))
 
+    def test_local_reads_notice_what_happens_to_a_tag(self) -> None:
+        volume, cache = self.create("--shared-tags"), self.add_cache()
+        self.voter.cli("tag", f"{volume}@t", "twin")
+        for tag in ("twin", "t"):
+            cache.cli("cat", f"{volume}@{tag}", "/linked")
+        local = ("cat", f"{volume}@twin", "/linked", "--local")
+        with self.paused(1, 2, 3):
+            self.assertEqual(cache.cli(*local).stdout, b"first")
+        self.voter.cli("tag", volume, "--delete", "twin")
+        remora.wait_for("the tag is gone", lambda: b"no tag" in cache.cli(*local, check=None).stderr)
+        self.assertFalse(has_map(cache, volume))
+
+    def test_a_cache_with_the_map_gets_no_other_tags(self) -> None:
+        volume = self.create()
+        with self.add_cache().api() as api:
+            inodes = api.call("volume.info", name=volume)["inodes"]
+            self.assertRaisesRegex(remora.ApiError, "no tag", api.view, f"{volume}@mistyped", read_only=True)
+            self.assertEqual(api.read(api.view(f"{volume}@t", read_only=True, local=True), LAST), data_of(LAST))
+            self.assertEqual(api.call("volume.info", name=volume)["inodes"], inodes)
+
     def test_sub_paths(self) -> None:
         with self.add_cache().api() as api:
             for version in ("same@t", "same"):
@@ -151,6 +171,7 @@ class NewNode(unittest.TestCase):
             self.assertFalse(os.path.exists(f"{top}/data/01500x"))
             self.assertTrue(os.path.samefile(f"{top}/linked", f"{top}/latest/config"))
             self.assertEqual(os.stat(f"{top}/linked").st_nlink, 2)
+            self.assertGreater(os.statvfs(top).f_files - os.statvfs(top).f_ffree, len(NAMES))
             self.assertEqual(sorted(os.listdir(f"{top}/data")), NAMES)
             self.assertTrue(read(top, "model/weights") == WEIGHTS)
         os.rename(f"{top}/model", f"{top}/moved")

@@ -10,6 +10,10 @@ bool gossip_partial_has_names(const struct gossip_peer *peer, const struct repli
 bool gossip_partial_is_whole(const struct gossip_peer *peer, const struct replica_view *view);
 /* Whether a view of that tag, or with "" of the volume's own tree, can open on a layer without the voters. */
 bool gossip_partial_exists(const struct gossip_peer *peer, const struct replica_id *volume, const char *tag);
+/* Whether a voter has said that the view's tag has moved, or was deleted. */
+bool gossip_partial_is_outdated(const struct gossip_peer *peer, const struct replica_view *view);
+/* The replica's totals. Until it has caught up, only the bytes and inodes, as a voter has last reported them. */
+struct replica_totals gossip_partial_totals(const struct gossip_peer *peer, const struct replica_id *volume);
 /* Whether this node does not follow the volume's commits, because it has read only tags. */
 bool gossip_partial_is_dormant(const struct gossip_peer *peer, const struct replica_id *volume);
 

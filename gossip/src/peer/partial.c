@@ -16,7 +16,26 @@ bool gossip_partial_is_whole(const struct gossip_peer *peer, const struct replic
 
 bool gossip_partial_exists(const struct gossip_peer *peer, const struct replica_id *volume, const char *tag)
 {
-    return quorum_partial_newest(&peer->quorum, volume, tag) != NULL;
+    const struct partial_layer *layer = quorum_partial_newest(&peer->quorum, volume, tag);
+    return layer != NULL && !layer->is_outdated;
+}
+
+bool gossip_partial_is_outdated(const struct gossip_peer *peer, const struct replica_view *view)
+{
+    const struct partial_layer *layer = quorum_partial_of_view(&peer->quorum, view);
+    return layer != NULL && layer->is_outdated;
+}
+
+struct replica_totals gossip_partial_totals(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct attached_volume *attached = attached_volume_find(&peer->table, volume);
+    if (attached == NULL)
+        return (struct replica_totals){0};
+    REPLICA_LIST_EACH (const struct partial_layer, layer, &peer->quorum.partials.layers, link)
+        if (replica_id_equal(&layer->stored.volume, volume) && quorum_partial_is_new(&peer->quorum, attached))
+            return (struct replica_totals){.bytes = layer->stored.snapshot.bytes,
+                                           .inodes = layer->stored.snapshot.inodes};
+    return replica_volume_state(attached->volume)->totals;
 }
 
 bool gossip_partial_is_dormant(const struct gossip_peer *peer, const struct replica_id *volume)

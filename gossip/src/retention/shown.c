@@ -184,6 +184,9 @@ static int compare_snapshots(const void *a, const void *b)
     const struct replica_view_options *one = ((const struct snapshot *)a)->options,
                                       *two = ((const struct snapshot *)b)->options;
     const int order = replica_id_compare(&one->volume, &two->volume);
+    if (order == 0 && one->snapshot == two->snapshot) /* Views on partial layers all have the snapshot 0. */
+        return (replica_vector_count(&one->vector) > replica_vector_count(&two->vector)) -
+               (replica_vector_count(&one->vector) < replica_vector_count(&two->vector));
     return order != 0 ? order : (one->snapshot > two->snapshot) - (one->snapshot < two->snapshot);
 }
 

@@ -22,7 +22,7 @@ void replica_partial_drop(const struct replica_partial *layer, struct replica_kv
 int replica_partial_next(struct replica_kv *log, struct replica_partial *layer);
 /* Finds a complete layer of a tag's tree that is not older than the map's purges at apply_seq. Errors: the same. */
 int replica_partial_find_tree(struct replica_kv *log, const struct replica_map *map, uint64_t apply_seq,
-                              const struct replica_id *tree, struct replica_id *ret_layer);
+                              const char *tag, const struct replica_id *tree, struct replica_id *ret_layer);
 
 /* Adds an untrusted slice. Slices may overlap, and come in any order. kv must show the batch. Errors: MALFORMED (nothing was
  * written), CORRUPT, IO, NOMEM. */

@@ -37,6 +37,7 @@ struct replica_slice_snapshot {
     uint64_t purges_n;                  /* the purge records that it has */
     char tag[REPLICA_TAG_NAME_MAX + 1]; /* "": the volume's own tree */
     struct replica_id tree;             /* that the tag names; zero without a tag */
+    uint64_t bytes, inodes;             /* of the whole volume */
 };
 void replica_slice_code_snapshot(struct replica_codec *c, struct replica_slice_snapshot *snapshot);
 

@@ -23,7 +23,8 @@ int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct
     if (rv != REPLICA_E_NOTFOUND || !replica_view_is_partial(options) ||
         (rv = replica_slice_find_tree(&map, snapshot, options->version.text, ret_tree)) != 0)
         return rv;
-    rv = replica_partial_find_tree(view->views->log, &map, snapshot, ret_tree, &options->partial);
+    rv = replica_partial_find_tree(view->views->log, &map, snapshot, options->version.text, ret_tree,
+                                   &options->partial);
     return rv == REPLICA_E_NOTFOUND && replica_tag_of_tree(options->sub, &shown, &below) &&
                    replica_id_equal(&shown, ret_tree)
                ? 0

@@ -297,6 +297,9 @@ static int set_entry(const struct replica_view *view, const struct replica_entry
     if (is_content && !record->kept)
         rv = replica_map_refers(view->views->map, &view->info.options.volume, &entry->blob.content,
                                 &record->kept);
+    if (rv == 0 && is_content && !record->kept && !replica_id_is_zero(&view->info.options.partial))
+        rv = replica_layer_refers(view->views->log, &view->info.options.volume, &entry->blob.content,
+                                  &record->kept);
     if (rv == 0 && is_content && !record->kept)
         rv = is_handed_over(view, &entry->blob.content, &record->kept);
     record->kept = record->kept && is_content;

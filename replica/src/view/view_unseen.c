@@ -2,6 +2,7 @@
 
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "view/view.h"
 
 #include <stdlib.h>
@@ -333,7 +334,11 @@ uint64_t replica_view_unseen_commits(const struct replica_view *view, const stru
 {
     const struct replica_volume_state *state = replica_volume_state(volume);
     const struct replica_view_options *options = &view->info.options;
-    uint64_t n = replica_bookkeeping_commits_since(volume, options->snapshot);
+    uint64_t seq = options->snapshot;
+    if (seq == 0 && replica_view_is_partial(options)) /* It has no place, so the vectors give an estimate. */
+        seq = replica_excess(state->applied_seq, replica_excess(replica_vector_count(&state->applied),
+                                                                replica_vector_count(&options->vector)));
+    uint64_t n = replica_bookkeeping_commits_since(volume, seq);
     for (size_t i = 0; i < view->own_n && n > 0; i++)
         n -= replica_vector_covers_dot(&state->applied, &view->own[i].dot);
     return n;

@@ -19,7 +19,9 @@
 #define EARLY_BYTES (128 * 1024) /* … except for so much of a tag. */
 #define REVIEW_MS   250
 #define UNUSED_MAX  16 /* layers of one volume that no view has */
-#define DORMANT     UINT64_MAX
+#define TREES_MAX                                                                                            \
+    2 /* of those, for one tag. The previous tree serves a rollback, and has the bases of differences. */
+#define DORMANT UINT64_MAX
 
 /* Finding layers */
 
@@ -51,7 +53,8 @@ struct partial_layer *quorum_partial_newest(const struct gossip_quorum *quorum,
 bool quorum_partial_is_same(const struct replica_slice_snapshot *a, const struct replica_slice_snapshot *b)
 {
     if (a->tag[0] != '\0' || b->tag[0] != '\0')
-        return replica_id_equal(&a->tree, &b->tree) && a->purges_n == b->purges_n;
+        return strcmp(a->tag, b->tag) == 0 && replica_id_equal(&a->tree, &b->tree) &&
+               a->purges_n == b->purges_n;
     return replica_vector_equal(&a->vector, &b->vector) &&
            replica_stamp_compare(&a->witness, &b->witness) == 0;
 }
@@ -155,6 +158,7 @@ static struct partial_layer *find_or_add_layer(struct gossip_quorum *quorum, str
             stored->id = layer->stored.id;
             layer->stored = *stored;
             layer->expired_ms = 0;
+            layer->is_outdated = false;
             replica_list_remove(layers, &layer->link);
             replica_list_prepend(layers, &layer->link);
             return layer;
@@ -226,14 +230,17 @@ static bool is_layer_used(const struct gossip_quorum *quorum, const struct parti
 
 static bool is_displaced(const struct gossip_quorum *quorum, const struct partial_layer *layer)
 {
-    size_t newer = 0, of_volume = 0;
+    size_t newer = 0, of_volume = 0, of_tag = 0;
     for (const struct replica_link *link = quorum->partials.layers.first; link != &layer->link;
          link = link->next) {
+        const struct replica_partial *other = &REPLICA_ITEM(link, struct partial_layer, link)->stored;
+        const bool is_of_volume = replica_id_equal(&other->volume, &layer->stored.volume);
         newer++;
-        of_volume += replica_id_equal(&REPLICA_ITEM(link, struct partial_layer, link)->stored.volume,
-                                      &layer->stored.volume);
+        of_volume += is_of_volume;
+        of_tag += is_of_volume && partial_is_of_tag(layer) &&
+                  strcmp(other->snapshot.tag, layer->stored.snapshot.tag) == 0;
     }
-    return newer >= PARTIAL_LAYERS_MAX / 2 || of_volume >= UNUSED_MAX;
+    return newer >= PARTIAL_LAYERS_MAX / 2 || of_volume >= UNUSED_MAX || of_tag >= TREES_MAX;
 }
 
 /* Whether a new view would no longer open on the layer. */
@@ -308,15 +315,18 @@ static int follow_replica(struct gossip_quorum *quorum, struct partial_layer *la
     return 0;
 }
 
-/* A dormant replica sees no purge records, but digests still tell it of new commits. */
+/* A dormant replica sees no purge records and no pointers of tags, but digests still tell it of new commits. */
 static int watch_dormant(struct gossip_quorum *quorum, struct partial_layer *layer,
                          struct attached_volume *attached, struct gossip_update *update)
 {
-    if (gossip_control_has_seat(quorum->control, &attached->id, &quorum->table->self))
+    const struct partial_layer *newest =
+        quorum_partial_newest(quorum, &attached->id, layer->stored.snapshot.tag);
+    if (gossip_control_has_seat(quorum->control, &attached->id, &quorum->table->self) ||
+        layer->stored.snapshot.purges_n < newest->stored.snapshot.purges_n)
         quorum_partial_wake(attached, update);
-    else if (layer->asks_n == 0 && !REPLICA_MUTANT(DORMANT_THROUGH_PURGE) &&
+    else if (layer == newest && layer->asks_n == 0 && !REPLICA_MUTANT(DORMANT_THROUGH_PURGE) &&
              !replica_vector_covers(&layer->checked, &replica_volume_state(attached->volume)->committed))
-        return quorum_partial_ask_purges(quorum, layer);
+        return quorum_partial_ask_news(quorum, layer);
     return 0;
 }
 

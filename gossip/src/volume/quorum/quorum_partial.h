@@ -56,6 +56,7 @@ struct partial_layer {
     struct replica_link link;
     struct replica_partial stored;
     bool is_complete;
+    bool is_outdated;        /* A voter has said that its tag has moved, or was deleted. */
     bool is_filling;         /* It is being completed. */
     uint64_t fill_at_ms;     /* Until then, only a small tag is completed. */
     uint64_t bytes, slices;  /* received in this life */
@@ -97,7 +98,7 @@ struct partial_layer *quorum_partial_of_view(const struct gossip_quorum *quorum,
                                              const struct replica_view *view);
 struct partial_layer *quorum_partial_newest(const struct gossip_quorum *quorum,
                                             const struct replica_id *volume, const char *tag);
-/* Whether two snapshots show the same. */
+/* Whether two snapshots show the same under the same name. Voters find a tree by its tag. */
 bool quorum_partial_is_same(const struct replica_slice_snapshot *a, const struct replica_slice_snapshot *b);
 /* Finds or creates the layer of a snapshot. NULL: there is no place or no memory. */
 struct partial_layer *quorum_partial_open(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -160,9 +161,9 @@ int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_lay
 int quorum_partial_ask_slice(struct gossip_quorum *quorum, struct partial_layer *layer,
                              const struct replica_slice_key *from, uint32_t size,
                              struct gossip_update *update);
-/* Asks for a snapshot that covers the reload's join; or whether the layer's volume has further purges. Errors: NOMEM. */
+/* Asks for a snapshot that covers the reload's join; or for news of the layer's tag and of purges. Errors: NOMEM. */
 int quorum_partial_ask_snapshot(struct gossip_quorum *quorum, struct reload *reload, const char *tag);
-int quorum_partial_ask_purges(struct gossip_quorum *quorum, struct partial_layer *layer);
+int quorum_partial_ask_news(struct gossip_quorum *quorum, struct partial_layer *layer);
 int quorum_partial_ask_receive(struct gossip_quorum *quorum, const struct gossip_message *message,
                                struct gossip_update *update);
 int quorum_partial_ask_tick(struct gossip_quorum *quorum, struct gossip_update *update);

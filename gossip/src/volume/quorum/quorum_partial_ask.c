@@ -136,9 +136,22 @@ int quorum_partial_ask_snapshot(struct gossip_quorum *quorum, struct reload *rel
     return start_ask(quorum, &reload->volume, &ask);
 }
 
-int quorum_partial_ask_purges(struct gossip_quorum *quorum, struct partial_layer *layer)
+int quorum_partial_ask_news(struct gossip_quorum *quorum, struct partial_layer *layer)
 {
-    return start_ask(quorum, &layer->stored.volume, &(struct partial_ask){.layer = layer});
+    struct partial_ask ask = {.layer = layer};
+    if (!layer->is_outdated) /* The answer for a deleted tag says nothing about purges. */
+        ask.question.snapshot = layer->stored.snapshot;
+    return start_ask(quorum, &layer->stored.volume, &ask);
+}
+
+static void note_tagged_tree(const struct partial_ask *ask, const struct partial_answer *answer)
+{
+    const struct replica_slice_snapshot *wanted = &ask->question.snapshot;
+    REPLICA_LIST_EACH (struct partial_layer, layer, &ask->quorum->partials.layers, link)
+        if (replica_id_equal(&layer->stored.volume, &ask->call.volume) &&
+            strcmp(layer->stored.snapshot.tag, wanted->tag) == 0 &&
+            (layer == ask->layer || replica_vector_covers(&wanted->vector, &layer->stored.snapshot.vector)))
+            layer->is_outdated = !replica_id_equal(&answer->snapshot.tree, &layer->stored.snapshot.tree);
 }
 
 static int take_snapshot(struct partial_ask *ask, struct attached_volume *attached,
@@ -153,6 +166,8 @@ static int take_snapshot(struct partial_ask *ask, struct attached_volume *attach
                               (!replica_vector_covers(&snapshot->vector, &wanted->vector) &&
                                !REPLICA_MUTANT(SNAPSHOT_BEFORE_JOIN))))
         return REPLICA_E_MALFORMED;
+    if (answer->code != REPLICA_E_REFUSED)
+        note_tagged_tree(ask, answer);
     if (ask->reload != NULL) {
         ask->reload->partial->has_answer = true;
         ask->reload->partial->code = (int)answer->code;
@@ -160,7 +175,7 @@ static int take_snapshot(struct partial_ask *ask, struct attached_volume *attach
         ask->reload->progress_at_ms = ask->quorum->time.now_ms;
     } else if (answer->code == 0 && snapshot->purges_n <= ask->layer->stored.snapshot.purges_n) {
         ask->layer->checked = snapshot->vector;
-    } else {
+    } else if (answer->code != REPLICA_E_NOTFOUND) {
         quorum_partial_wake(attached, update);
     }
     return 0;

@@ -175,26 +175,36 @@ static int open_snapshot(const struct reloading *r)
     return partial->layer == NULL ? use_map(r) : open_on_layer(r);
 }
 
-static int open_from_voter(const struct reloading *r, const char *tag)
+static int fail_without_tag(const struct reloading *r)
 {
     char reason[REPLICA_RESOLVE_REASON_MAX];
+    quorum_reader_end_describe_no_tag(r->quorum, &r->reload->options, reason, sizeof reason);
+    return fail_reload(r, REPLICA_E_NOTFOUND, reason);
+}
+
+static int open_from_voter(const struct reloading *r, const char *tag)
+{
     const int rv = await_snapshot(r, tag);
     if (rv != 0)
         return rv;
     if (r->reload->partial->code != REPLICA_E_NOTFOUND || tag[0] == '\0')
         return r->reload->partial->code == 0 ? open_snapshot(r) : use_map(r);
-    quorum_reader_end_describe_no_tag(r->quorum, &r->reload->options, reason, sizeof reason);
-    return fail_reload(r, REPLICA_E_NOTFOUND, reason);
+    return fail_without_tag(r);
 }
 
 /* The replica is current, and has the tag's pointer. Only a voter knows whether the volume is large, unless a layer shows it. */
 static int open_known_tag(const struct reloading *r, const char *tag)
 {
     struct partial_reload *partial = r->reload->partial;
+    if (r->state->is_lean &&
+        replica_slice_find_tree(replica_volume_map(r->attached->volume), r->state->applied_seq, tag,
+                                &partial->snapshot.tree) == REPLICA_E_NOTFOUND)
+        return fail_without_tag(r);
     const int rv = describe_tag(r, tag, r->state->applied_seq, &partial->snapshot);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? use_map(r) : rv;
-    if (quorum_partial_newest(r->quorum, &r->attached->id, tag) != NULL)
+    if (quorum_partial_newest(r->quorum, &r->attached->id, tag) != NULL ||
+        (r->state->is_lean && r->reload->mode == GOSSIP_RELOAD_LOCAL))
         return open_snapshot(r);
     return r->reload->mode == GOSSIP_RELOAD_LOCAL ? use_map(r) : open_from_voter(r, tag);
 }
@@ -294,6 +304,8 @@ static int continue_reloading(const struct reloading *r)
     if (layer == NULL)
         return use_map(r);
     const struct replica_view_options *options = &replica_view_info(view)->options;
+    if (reload->mode == GOSSIP_RELOAD_LOCAL && layer->is_outdated)
+        quorum_partial_wake(r->attached, r->update);
     if (reload->mode == GOSSIP_RELOAD_LOCAL &&
         !replica_vector_covers(reload->has_target ? &reload->target.vector : &r->state->applied,
                                &options->vector))

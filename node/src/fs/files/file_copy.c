@@ -3,6 +3,7 @@
 
 #include "daemon/shell/node.h"
 #include "gossip/group.h"
+#include "gossip/partial.h"
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
@@ -44,8 +45,9 @@ bool node_file_copy_is_worthwhile(struct node *node, const struct replica_id *vo
     if (gossip_group_size(member) < 2 || replica == NULL)
         return false;
     limit = node_space_measure(node).limit;
-    return replica_volume_state(replica)->totals.bytes > limit && content->length <= limit / CACHE_SHARE &&
-           is_divided(member, content) && has_disk_space(node_get_config(node), content->length);
+    return gossip_partial_totals(node_get_peer(node), volume).bytes > limit &&
+           content->length <= limit / CACHE_SHARE && is_divided(member, content) &&
+           has_disk_space(node_get_config(node), content->length);
 }
 
 static int fill(struct node_file *file, uint64_t size, int fd)

@@ -177,7 +177,9 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
         .identity = identity,
         .xattrs = hash_xattrs(&mount->origin.volume, &entry),
         .object_id = version->object,
-        .apply_seq = version->apply_seq,
+        .apply_seq = version->apply_seq == 0 && mount->options.version.kind == REPLICA_VIEW_TAG
+                         ? MOUNT_SEQ_OF_LAYER
+                         : version->apply_seq,
         .commit_ms = version->time_ms,
         .has_acl = mount_xattr_has_acl(&entry),
         .gives_acl = entry.kind == REPLICA_KIND_DIRECTORY && mount_xattr_gives_acl(&entry),

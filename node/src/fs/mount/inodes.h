@@ -134,6 +134,9 @@ struct mount_inode {
 #define MOUNT_RETAINED_MAX 4096 /* inodes, of some 300 bytes each */
 #define MOUNT_RELOADS_MAX  256  /* whose times are remembered; older ones are merged */
 
+/* The apply_seq of a version in the partial layer of a tag. It counts as written by the latest reload. */
+#define MOUNT_SEQ_OF_LAYER UINT64_MAX
+
 /* Commits up to apply_seq became visible in the mount at that time, or before. */
 struct mount_reloaded {
     uint64_t apply_seq;

@@ -81,7 +81,7 @@ void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_i
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
 {
     const int64_t edited_ns = atomic_load(&inodes->edited_ns);
-    int64_t reloaded_ns = 0, now_ns;
+    int64_t reloaded_ns = found->apply_seq == MOUNT_SEQ_OF_LAYER ? last_reload_ns(inodes) : 0, now_ns;
     /* Directories and files with hard links also change without getting a new version. */
     if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
         return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);

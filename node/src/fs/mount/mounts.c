@@ -18,6 +18,7 @@
 #include "fs/mountd/client.h"
 #include "gossip/answer.h"
 #include "gossip/control.h"
+#include "gossip/partial.h"
 #include "platform/config/config.h"
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
@@ -268,11 +269,10 @@ void mounts_count_space(struct node_mount *mount)
     const struct gossip_peer *peer = node_get_peer(mount->node);
     const struct replica_volume *volume = gossip_peer_volume(peer, &mount->origin.volume);
     struct node_capacity capacity = node_space_measure(mount->node);
-    struct replica_totals totals = {0};
+    struct replica_totals totals = gossip_partial_totals(peer, &mount->origin.volume);
     struct statvfs figures = {.f_bsize = BLOCK, .f_frsize = BLOCK, .f_namemax = REPLICA_NAME_MAX};
-    if (volume != NULL)
-        totals = replica_volume_state(volume)->totals;
-    if (volume != NULL && has_bucket(peer, &mount->origin.volume))
+    if (volume != NULL && replica_volume_state(volume)->applied_seq > 0 &&
+        has_bucket(peer, &mount->origin.volume))
         totals.inodes = replica_bookkeeping_inodes_without(volume);
     /* A voter evicts the data of a volume with a bucket as a cache does. */
     if (has_bucket(peer, &mount->origin.volume) && capacity.limit > capacity.uncommitted + capacity.writable)

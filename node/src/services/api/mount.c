@@ -2,6 +2,7 @@
 #include "services/api/methods.h"
 
 #include "fs/mount/mount.h"
+#include "gossip/partial.h"
 #include "replica/tag.h"
 #include "replica/view_sub.h"
 #include "replica/view_unseen.h"
@@ -341,7 +342,9 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_pack_uint(out, "voters", volume == NULL ? 0 : volume->configuration.voters_n);
     api_pack_uint(out, "voters_alive",
                   volume == NULL ? 0 : node_alarm_alive_voters(api_node(call->api), &volume->configuration));
-    api_pack_bool(out, "tag_moved", has_tag_moved(&view->options, replica));
+    api_pack_bool(out, "tag_moved",
+                  has_tag_moved(&view->options, replica) ||
+                      gossip_partial_is_outdated(api_peer(call), mounted));
     api_pack_end(out);
 }
 

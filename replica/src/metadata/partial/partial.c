@@ -46,7 +46,7 @@ int replica_partial_next(struct replica_kv *log, struct replica_partial *layer)
 }
 
 int replica_partial_find_tree(struct replica_kv *log, const struct replica_map *map, uint64_t apply_seq,
-                              const struct replica_id *tree, struct replica_id *ret_layer)
+                              const char *tag, const struct replica_id *tree, struct replica_id *ret_layer)
 {
     struct replica_partial layer = {0};
     struct replica_slice_key gap;
@@ -54,7 +54,7 @@ int replica_partial_find_tree(struct replica_kv *log, const struct replica_map *
     int rv = replica_map_children(map, PURGE_RECORDS, apply_seq, &purges_n);
     while (rv == 0 && (rv = replica_partial_next(log, &layer)) == 0)
         if (replica_id_equal(&layer.volume, &map->volume) && replica_id_equal(&layer.snapshot.tree, tree) &&
-            layer.snapshot.purges_n >= purges_n &&
+            strcmp(layer.snapshot.tag, tag) == 0 && layer.snapshot.purges_n >= purges_n &&
             (rv = replica_partial_find_gap(log, &layer.id, &gap)) == REPLICA_E_NOTFOUND) {
             *ret_layer = layer.id;
             return 0;

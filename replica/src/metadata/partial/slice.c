@@ -50,6 +50,8 @@ void replica_slice_code_snapshot(struct replica_codec *c, struct replica_slice_s
     replica_codec_uint(c, &snapshot->purges_n, UINT64_MAX);
     replica_codec_text(c, snapshot->tag, sizeof snapshot->tag);
     replica_codec_id(c, &snapshot->tree);
+    replica_codec_uint(c, &snapshot->bytes, UINT64_MAX);
+    replica_codec_uint(c, &snapshot->inodes, UINT64_MAX);
     replica_codec_require(c, snapshot->tag[0] == '\0' ? replica_id_is_zero(&snapshot->tree)
                                                       : replica_tag_name_is_valid((struct replica_path){
                                                             snapshot->tag, strlen(snapshot->tag)}));
@@ -109,7 +111,9 @@ int replica_slice_describe(const struct replica_volume *volume, const char *tag,
     struct replica_slice_snapshot snapshot = {.vector = state->applied,
                                               .origin = volume->store,
                                               .origin_seq = state->applied_seq,
-                                              .floor = state->swept_floor};
+                                              .floor = state->swept_floor,
+                                              .bytes = state->totals.bytes,
+                                              .inodes = state->totals.inodes};
     struct replica_buffer record = {0};
     struct replica_delta delta;
     int rv = volume_places_read(volume, state->applied_seq, &record, &delta);

@@ -36,7 +36,7 @@ def old_commit(bench):
                 cache.wait_cluster()
                 with cache.api() as reader:
                     with work.yardstick("its first view of the volume", voter, cache):
-                        open_and_close(reader, "v")
+                        reader.call("volume.info", name="v")  # It waits for the whole map.
                     with work.ours(voter, cache):
                         open_and_close(reader, versions[0])
                 cache.stop()

@@ -155,6 +155,17 @@ class NewNode(unittest.TestCase):
             self.assertEqual(api.read(api.view(f"{volume}@t", read_only=True, local=True), LAST), data_of(LAST))
             self.assertEqual(api.call("volume.info", name=volume)["inodes"], inodes)
 
+    def test_a_tag_is_warmed_and_evicted_without_the_map(self) -> None:
+        cache = self.add_cache()
+        cache.cli("warm", "same@t", "/none", "--wait", check=1)
+        for paths in (["/latest"], []):
+            cache.cli("warm", "same@t", *paths, "--wait")
+            self.assertTrue(found(cache, WEIGHTS))
+            cache.cli("evict", "same@t" if paths else "same", *paths)
+            remora.wait_for("the data is gone", lambda: not found(cache, WEIGHTS))
+        self.assertFalse(has_map(cache, "same"))
+        cache.cli("evict", "same", "/model/weights")
+
     def test_sub_paths(self) -> None:
         with self.add_cache().api() as api:
             for version in ("same@t", "same"):

@@ -21,6 +21,10 @@ bool gossip_partial_is_dormant(const struct gossip_peer *peer, const struct repl
  * replica's. Its reads may fail with UNAVAILABLE. It is borrowed until the next step, and its kv is NULL if there is no replica. */
 struct replica_map gossip_partial_map_of(const struct gossip_peer *peer, const struct replica_id *volume,
                                          const struct replica_content_id *content);
+/* The map of a tag's most recently opened layer, borrowed likewise. If *tree is zero, it is set; otherwise only that tree counts.
+ * Its kv is NULL if there is no such layer. */
+struct replica_map gossip_partial_map_of_tag(const struct gossip_peer *peer, const struct replica_id *volume,
+                                             const char *tag, struct replica_id *tree);
 /* Finds a path of a content in that map. ret_text: REPLICA_PATH_MAX + 1 bytes. */
 bool gossip_partial_find_name(const struct gossip_peer *peer, const struct replica_id *volume,
                               const struct replica_content_id *content, char *ret_text);

@@ -59,3 +59,15 @@ bool gossip_partial_find_name(const struct gossip_peer *peer, const struct repli
     const struct replica_map map = gossip_partial_map_of(peer, volume, content);
     return map.kv != NULL && replica_map_reference_any_name(&map, content, ret_text) == 0;
 }
+
+struct replica_map gossip_partial_map_of_tag(const struct gossip_peer *peer, const struct replica_id *volume,
+                                             const char *tag, struct replica_id *tree)
+{
+    REPLICA_LIST_EACH (struct partial_layer, layer, &peer->quorum.partials.layers, link)
+        if (replica_id_equal(&layer->stored.volume, volume) && strcmp(layer->stored.snapshot.tag, tag) == 0 &&
+            (replica_id_is_zero(tree) || replica_id_equal(tree, &layer->stored.snapshot.tree))) {
+            *tree = layer->stored.snapshot.tree;
+            return quorum_partial_data_tree(&peer->quorum, layer);
+        }
+    return (struct replica_map){0};
+}

@@ -21,6 +21,7 @@
 #include "replica/pin_path.h"
 #include "replica/scan.h"
 #include "replica/view_files.h"
+#include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -90,11 +91,11 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 
 /* The array */
 
-/* A pin of a tag follows it in the map, also if the tag is deleted and created again. */
+/* A lasting pin of a tag follows it in the map, also if the tag is deleted and created again. */
 static void want_trees(const struct gossip_retention *retention, const struct retention_pin *pin)
 {
     struct attached_volume *attached = attached_volume_find(retention->table, &pin->volume);
-    if (attached != NULL && replica_tag_is_reserved(path_of(pin)) &&
+    if (attached != NULL && pin->token == 0 && replica_tag_is_reserved(path_of(pin)) &&
         !replica_pin_path_split(path_of(pin)).is_cut)
         attached->wants_trees = true;
 }
@@ -330,7 +331,7 @@ struct look {
     const struct replica_content_id *content;
     const struct replica_id *volume;
     const struct replica_map *map;
-    const struct retention_pin *pin; /* of a commit or a time */
+    const struct retention_pin *pin; /* of a commit, a time, or a tag in a layer */
     size_t names;
 };
 
@@ -380,7 +381,26 @@ static int is_name_in_cut(void *context, struct replica_path name)
              is_target(look->pin, name)));
 }
 
-static int is_pinned_in_cut(struct look *look, const struct retention_pin *pin)
+static int is_name_in_layer(void *context, struct replica_path name)
+{
+    const struct look *look = context;
+    struct replica_path below;
+    struct replica_id tree;
+    return is_target(look->pin, name) ||
+           (replica_tag_of_tree(name, &tree, &below) && is_name_in_cut(context, below));
+}
+
+/* Warming a tag does not need the map. */
+static int is_held_in_layer(struct look *look, const char *tag)
+{
+    struct partial_layer *layer = quorum_partial_newest(look->retention->quorum, look->volume, tag);
+    if (look->pin->token == 0 || layer == NULL || !layer->is_complete)
+        return 0;
+    const struct replica_map map = quorum_partial_data_tree(look->retention->quorum, layer);
+    return replica_map_reference_current_names(&map, look->content, is_name_in_layer, look);
+}
+
+static int is_pinned_in_version(struct look *look, const struct retention_pin *pin)
 {
     struct replica_pin_path parts;
     const struct replica_view *view;
@@ -390,6 +410,8 @@ static int is_pinned_in_cut(struct look *look, const struct retention_pin *pin)
     view = parts.is_cut ? replica_pin_path_view(look->retention->views, look->volume, &parts) : NULL;
     look->pin = pin;
     look->names = 0;
+    if (!parts.is_cut)
+        return is_held_in_layer(look, parts.version);
     return view == NULL ? 0 : replica_view_files_names(view, look->content, is_name_in_cut, look);
 }
 
@@ -409,7 +431,7 @@ static int is_pinned_in(void *context, const struct replica_id *volume)
     look->map = replica_volume_map(attached->volume);
     rv = replica_map_reference_current_names(look->map, look->content, is_name_pinned, look);
     for (; rv == 0 && i < pins->n; i++)
-        rv = is_pinned_in_cut(look, pins->items[i]);
+        rv = is_pinned_in_version(look, pins->items[i]);
     return rv;
 }
 

@@ -9,6 +9,7 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/layer.h"
 
 #include <assert.h>
 
@@ -117,6 +118,8 @@ static int look_at_next(struct gossip_retention *retention, const struct replica
     int rv = replica_id_is_zero(&release->volume)
                  ? 0
                  : replica_map_refers(retention->map, &release->volume, content, &refers);
+    if (rv == 0 && !refers)
+        rv = replica_layer_refers(retention->log, &release->volume, content, &refers);
     if (rv == 0 && refers)
         retention_orders_add(retention,
                              &(struct retention_order){release_one, .content = *content,

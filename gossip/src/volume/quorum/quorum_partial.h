@@ -70,6 +70,7 @@ struct partial_layer {
     struct replica_vector checked;           /* The voters had no further purge at this vector. */
     struct replica_partial_kv tree, catalog; /* quorum_partial_data.c */
     struct replica_slice_key missed;         /* by them */
+    size_t locatings;                        /* fetches that have had to wait for the catalog */
 };
 
 /* A reload's state, for as long as it may end on a layer. */

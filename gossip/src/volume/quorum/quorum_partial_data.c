@@ -7,7 +7,9 @@
 #include "replica/merkle.h"
 
 #define SIBLINGS_MAX 128
-#define LOCATE_SIZE  2048 /* of the first slice for a content's locations, whose neighbors are of no use */
+#define LOCATINGS_MAX                                                                                        \
+    2000 /* A reader of more files is faster with the whole catalog than with a round trip for each. */
+#define LOCATE_SIZE 2048 /* of the first slice for a content's locations, whose neighbors are of no use */
 
 struct replica_map quorum_partial_data_tree(const struct gossip_quorum *quorum, struct partial_layer *layer)
 {
@@ -131,6 +133,8 @@ int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_lay
                                                    quorum_partial_data_lacks_catalog(quorum, &volume->id)};
     layer->missed.size = 0;
     int rv = locate_content(&preparing, content);
+    if (preparing.has_missed && ++layer->locatings > LOCATINGS_MAX)
+        quorum_partial_wake(attached_volume_find(quorum->table, &layer->stored.volume), update);
     if (rv == 0 && content->length > GOSSIP_SWARM_SMALL_MAX &&
         (preparing.needs_catalog || !layer->is_complete) &&
         replica_contents_state(quorum->table->contents, content) == REPLICA_CONTENTS_ABSENT)

@@ -12,6 +12,7 @@
 #include "services/api/rescue.h"
 
 #include "gossip/group.h"
+#include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "replica/contents_files.h"
 #include "replica/plural.h"
@@ -300,7 +301,8 @@ static void look_at_required_encryption(struct api_call *call, struct doctor_rep
             continue;
         const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
         if ((self.features & GOSSIP_MEMBER_ENCRYPTED) == 0 && replica != NULL &&
-            replica_volume_state(replica)->ordered_seq > 0)
+            (replica_volume_state(replica)->ordered_seq > 0 ||
+             gossip_partial_totals(api_peer(call), &volume->id).inodes > 0))
             doctor_say(
                 report, "encryption", DOCTOR_WRONG,
                 "see docs/guides/encryption.md, \"Encrypting an existing node\"",

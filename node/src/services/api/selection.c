@@ -1,6 +1,7 @@
 /* The paths are walked one after the other, each from where its last page ended (position). */
 #include "services/api/selection.h"
 
+#include "gossip/partial.h"
 #include "replica/pin_path.h"
 #include "replica/view_files.h"
 #include "services/api/fs.h"
@@ -58,10 +59,35 @@ struct origin {
     struct replica_path root;      /* the path in that view, or else in the map */
 };
 
-static struct origin find_origin(const struct api_call *call, const struct replica_id *volume,
+static bool has_tree(const struct replica_map *map, const char *tag)
+{
+    struct replica_id tree;
+    return map != NULL && replica_tag_find(map, UINT64_MAX, tag, &tree) == 0;
+}
+
+/* The layer goes once the map has its tree. */
+static struct origin find_in_layer(const struct api_call *call, struct api_selection *selection,
+                                   const struct replica_pin_path *pin)
+{
+    const struct replica_tag_path root = replica_tag_tree_path(&selection->layer_tree);
+    const struct replica_map *map = map_of(call, &selection->volume);
+    struct origin origin = {0};
+    selection->layer =
+        gossip_partial_map_of_tag(api_peer(call), &selection->volume, pin->version, &selection->layer_tree);
+    if (replica_path_join(replica_tag_path_of(&root), pin->path, selection->layer_root, &origin.root) == 0)
+        origin.map = selection->layer.kv != NULL   ? &selection->layer
+                     : has_tree(map, pin->version) ? map
+                                                   : NULL;
+    return origin;
+}
+
+static struct origin find_origin(const struct api_call *call, struct api_selection *selection,
                                  struct replica_path path)
 {
+    const struct replica_id *volume = &selection->volume;
     const struct replica_pin_path pin = replica_pin_path_split(path);
+    if (!replica_id_is_zero(&selection->layer_tree))
+        return find_in_layer(call, selection, &pin);
     struct replica_view *view =
         pin.is_cut ? replica_pin_path_view(gossip_peer_views(api_peer(call)), volume, &pin) : NULL;
     return (struct origin){.map = pin.is_cut && view == NULL ? NULL : map_of(call, volume),
@@ -82,10 +108,9 @@ static int resolve_now(const struct origin *origin, struct replica_path path,
     return code;
 }
 
-static int check_exists(struct api_call *call, const struct api_selection *selection,
-                        struct replica_path path)
+static int check_exists(struct api_call *call, struct api_selection *selection, struct replica_path path)
 {
-    const struct origin origin = find_origin(call, &selection->volume, path);
+    const struct origin origin = find_origin(call, selection, path);
     struct replica_resolved resolved = {.links = 0};
     struct replica_path below;
     struct replica_id tree;
@@ -97,7 +122,7 @@ static int check_exists(struct api_call *call, const struct api_selection *selec
         return 0;
     if (replica_tag_of_tree(resolved.path, &tree, &below)) { /* The tag's pointer is no link of the user's. */
         resolved.path = below;
-        resolved.links--;
+        resolved.links -= replica_id_is_zero(&selection->layer_tree);
     }
     api_fs_fail_resolve(call, replica_pin_path_split(path).path, &resolved, code);
     return code;
@@ -167,6 +192,8 @@ int api_selection_read(struct api_call *call, const struct replica_id *volume,
     code = begin_selection(ret_selection, volume, n);
     if (code != 0)
         api_call_fail(call, code, NULL);
+    if (version->kind == REPLICA_VIEW_TAG && !has_tree(map_of(call, volume), version->text))
+        (void)gossip_partial_map_of_tag(api_peer(call), volume, version->text, &ret_selection->layer_tree);
     for (size_t i = 0; i < n && code == 0; i++) {
         code = check_exists(call, ret_selection, paths[i].path);
         if (code == 0)
@@ -297,7 +324,7 @@ int api_selection_step(const struct api_call *call, struct api_selection *select
     while (selection->at < selection->n && entries < API_SELECTION_PAGE) {
         size_t reads = 0;
         int rv;
-        visiting.origin = find_origin(call, &selection->volume, selection->paths[selection->at].path);
+        visiting.origin = find_origin(call, selection, selection->paths[selection->at].path);
         rv = visiting.origin.map == NULL ? REPLICA_E_NOTFOUND
                                          : walk_tree(&visiting, API_SELECTION_PAGE - entries, &reads);
         if (rv != 0)

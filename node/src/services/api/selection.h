@@ -27,6 +27,9 @@ struct api_selection {
     char first_broken[REPLICA_RESOLVE_REASON_MAX]; /* the reason for the first of them */
 
     /* private */
+    struct replica_id layer_tree; /* of a tag that is read in a partial layer; otherwise zero */
+    struct replica_map layer;
+    char layer_root[REPLICA_PATH_MAX + 1];
     size_t at;   /* the path in hand */
     size_t tree; /* 0: that path itself is being walked; otherwise its target at position tree - 1 */
     struct replica_buffer position;

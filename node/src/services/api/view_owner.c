@@ -28,7 +28,7 @@ void api_view_owner_set(struct api_call *call, const struct replica_id *view)
         session->views[session->views_n++] = *view;
 }
 
-/* Only tags and purges ask the voters here, and both edit the trees of tags. */
+/* Unless the view is lazy, only tags and purges ask the voters here, and both edit the trees of tags. */
 void api_view_owner_open(struct api_call *call, struct replica_view_options options,
                          enum gossip_reload_mode mode, struct replica_id *ret_view)
 {
@@ -39,11 +39,12 @@ void api_view_owner_open(struct api_call *call, struct replica_view_options opti
     options.uid = call->uid;
     if (options.sub.text == NULL)
         options.sub.text = "";
-    api_request_await(call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_OPEN,
-                                                          .volume = options.volume,
-                                                          .mode = mode,
-                                                          .needs_trees = mode != GOSSIP_RELOAD_LOCAL,
-                                                          .view_options = options});
+    api_request_await(
+        call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_OPEN,
+                                            .volume = options.volume,
+                                            .mode = mode,
+                                            .needs_trees = mode != GOSSIP_RELOAD_LOCAL && !options.is_lazy,
+                                            .view_options = options});
 }
 
 void api_view_owner_drop(struct api_call *call, const struct replica_id *view)

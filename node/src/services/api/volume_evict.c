@@ -1,5 +1,6 @@
 /* volume.evict: lets go of contents of some paths, or of a whole volume, that this node keeps only as a
  * cache. */
+#include "gossip/partial.h"
 #include "services/api/fs.h"
 #include "services/api/selection.h"
 
@@ -65,14 +66,25 @@ static int check_voters(struct api_call *call, const struct gossip_volume *volum
         volume->name);
 }
 
+/* A new cache may have the data of files that its map does not have yet. */
+static bool lacks_map(const struct api_call *call)
+{
+    return call->version.kind == REPLICA_VIEW_LATEST &&
+           (gossip_partial_exists(api_peer(call), &call->volume_id, "") ||
+            gossip_partial_is_dormant(api_peer(call), &call->volume_id));
+}
+
 void api_volume_evict(struct api_call *call)
 {
     struct evicting *evicting = api_call_state(call, sizeof *evicting, free_evicting);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELEASE, .volume = call->volume_id};
     API_TASK (call) {
-        if (check_voters(call, api_call_volume(call)) != 0 ||
-            (api_params_has(call, "paths") &&
-             api_selection_read(call, &call->volume_id, &call->version, &evicting->selection) != 0))
+        if (check_voters(call, api_call_volume(call)) != 0)
+            return;
+        if (api_params_has(call, "paths") && lacks_map(call))
+            API_AWAIT(call, api_volume_refresh_newest(call));
+        if (api_params_has(call, "paths") &&
+            api_selection_read(call, &call->volume_id, &call->version, &evicting->selection) != 0)
             return;
         while (!evicting->walked) {
             evicting->batch_n = 0;

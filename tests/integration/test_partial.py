@@ -161,7 +161,7 @@ class NewNode(unittest.TestCase):
         for paths in (["/latest"], []):
             cache.cli("warm", "same@t", *paths, "--wait")
             self.assertTrue(found(cache, WEIGHTS))
-            cache.cli("evict", "same@t" if paths else "same", *paths)
+            cache.cli("evict", "same")
             remora.wait_for("the data is gone", lambda: not found(cache, WEIGHTS))
         self.assertFalse(has_map(cache, "same"))
         cache.cli("evict", "same", "/model/weights")

@@ -38,8 +38,12 @@ void quorum_partial_wait_fail(struct gossip_quorum *quorum, int code, const char
     REPLICA_LIST_EACH (struct partial_waiter, waiter, &quorum->partials.waiters, link)
         quorum_answer_code(update, waiter->request.token, code, reason, false);
     quorum_partial_wait_cancel(quorum, 0);
-    REPLICA_LIST_EACH (struct partial_layer, layer, &quorum->partials.layers, link)
+    REPLICA_LIST_EACH (struct partial_layer, layer, &quorum->partials.layers, link) {
+        struct replica_slice_key gap; /* The write that has failed may be that of its last slice. */
+        layer->is_complete =
+            replica_partial_find_gap(quorum->table->log, &layer->stored.id, &gap) == REPLICA_E_NOTFOUND;
         quorum_partial_ask_cancel(quorum, layer);
+    }
 }
 
 /* Errors: UNAVAILABLE (the request has to wait), and those of the store. */

@@ -69,9 +69,8 @@ static int check_voters(struct api_call *call, const struct gossip_volume *volum
 /* A new cache may have the data of files that its map does not have yet. */
 static bool lacks_map(const struct api_call *call)
 {
-    return call->version.kind == REPLICA_VIEW_LATEST &&
-           (gossip_partial_exists(api_peer(call), &call->volume_id, "") ||
-            gossip_partial_is_dormant(api_peer(call), &call->volume_id));
+    return gossip_partial_exists(api_peer(call), &call->volume_id, "") ||
+           gossip_partial_is_dormant(api_peer(call), &call->volume_id);
 }
 
 void api_volume_evict(struct api_call *call)

@@ -1,5 +1,6 @@
 /* Bringing this node's copy of a volume up to what a majority holds. For that a private view that nobody owns
  * is opened at the newest state; if the call ends first, the next sweep (background.c) closes it. */
+#include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "replica/pin_path.h"
 #include "services/api/members.h"
@@ -67,7 +68,13 @@ void api_volume_refresh_fail(struct api_call *call)
     const struct gossip_member *member = gossip_peer_member(api_peer(call));
     struct gossip_member_record self;
     gossip_member_self(member, &self);
-    if (code == REPLICA_E_UNAVAILABLE)
+    if (code == REPLICA_E_UNAVAILABLE && api_call_replica(call) != NULL &&
+        replica_volume_state(api_call_replica(call))->applied_seq == 0 &&
+        gossip_partial_totals(api_peer(call), &call->volume_id).inodes > 0)
+        api_call_fail(call, code,
+                      "this node has only a part of the volume's metadata, and no majority of its voters "
+                      "answered in time");
+    else if (code == REPLICA_E_UNAVAILABLE)
         api_call_fail(call, code,
                       "no majority of the volume's voters answered in time; `local` (--local) reads this "
                       "node's state, which may be stale");

@@ -129,10 +129,12 @@ static void tell_missing_sub(struct node_mount *mount)
     char word[VERSION_WORD_MAX + 1];
     mount->message[0] = '\0';
     if (view != NULL && replica_view_lookup_sub(view) == REPLICA_E_NOTFOUND)
-        snprintf(mount->message, sizeof mount->message,
-                 "%s: volume %s has no \"%.*s\" yet, so the mount is empty until a file is written there",
-                 mount->path, version_word_format(mount->volume_name, &mount->options.version, word),
-                 (int)mount->options.sub.size, mount->options.sub.text);
+        snprintf(mount->message, sizeof mount->message, "%s: volume %s has no \"%.*s\"%s", mount->path,
+                 version_word_format(mount->volume_name, &mount->options.version, word),
+                 (int)mount->options.sub.size, mount->options.sub.text,
+                 mount->options.version.kind == REPLICA_VIEW_LATEST
+                     ? " yet, so the mount is empty until a file is written there"
+                     : ", so the mount is empty; check the path with `remora ls`");
 }
 
 static void begun(struct node_job *job)

@@ -511,8 +511,10 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
             rv = quorum_tag_check(attached, delta, has_stamp, update);
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
-        if (rv == 0)
+        if (rv == 0) {
+            quorum_tag_note_proposal(attached, delta, update);
             rv = keep_proposal(quorum, attached, delta, record, n, role, update);
+        }
         if (rv == 0)
             rv = ingest_carried(quorum, delta, update);
         if (rv == 0 && delta->ops == NULL &&

@@ -94,9 +94,11 @@ static bool is_at_or_below(struct replica_path path, struct replica_path dir)
 /* A lasting pin of a tag follows it in the map, also if the tag is deleted and created again. */
 static void want_trees(const struct gossip_retention *retention, const struct retention_pin *pin)
 {
+    if (pin->token != 0 || !replica_tag_is_reserved(path_of(pin)) ||
+        replica_pin_path_split(path_of(pin)).is_cut)
+        return;
     struct attached_volume *attached = attached_volume_find(retention->table, &pin->volume);
-    if (attached != NULL && pin->token == 0 && replica_tag_is_reserved(path_of(pin)) &&
-        !replica_pin_path_split(path_of(pin)).is_cut)
+    if (attached != NULL)
         attached->wants_trees = true;
 }
 

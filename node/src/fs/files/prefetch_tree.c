@@ -30,6 +30,7 @@
 /* Visiting an entry costs about as much CPU time as receiving this many bytes. */
 #define VISIT_BYTES 2048
 #define IDLE_MS     5000  /* without a miss; then the work pauses */
+#define SLICE_MS    10    /* between attempts, while a partial layer lacks the next names */
 #define REST_MS     60000 /* before a tree is tried again */
 /* A larger tree does not count as fitting, because measuring it would take too long. */
 #define MEASURED_FILES_MAX (1u << 24)
@@ -189,7 +190,9 @@ static void walk_page(struct tree *tree)
         rv = tree->state == TREE_MEASURING ? measure_page(tree, &map) : fetch_page(tree, &map);
     if (rv == REPLICA_E_AGAIN)
         wake(tree->trees);
-    else if (rv != WALK_PAUSES && rv != REPLICA_E_UNAVAILABLE) /* The slice is on its way. */
+    else if (rv == REPLICA_E_UNAVAILABLE)
+        node_loop_timer_set(tree->trees->timer, node_now_ms() + SLICE_MS);
+    else if (rv != WALK_PAUSES)
         rest(tree);
 }
 

@@ -9,6 +9,7 @@
 #include "sim/purge.h"
 #include "volume/quorum/quorum_partial.h"
 
+#define LAGGARD   2
 #define READER    3
 #define SECRET    "no other file has these bytes"
 #define SETTLE_MS 20000
@@ -21,7 +22,7 @@ struct scene {
     struct world *world;
     struct replica_id view;
     bool forgets_soon;
-    int map, slices; /* what happens to these on their way to the reader */
+    int map, slices, snapshots; /* what happens to these on their way to the reader */
 };
 
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
@@ -39,16 +40,18 @@ static int filter(void *context, size_t from, size_t to, enum gossip_module modu
     const struct scene *scene = context;
     if (from == READER && module == GOSSIP_MODULE_REPLICATION)
         return scene->map;
+    if (from != LAGGARD && module == GOSSIP_MODULE_QUORUM && type == QUORUM_SNAPSHOT)
+        return scene->snapshots;
     return to == READER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_SLICE ? scene->slices : PASS;
 }
 
-static void begin(struct scene *scene, uint64_t seed)
+static void begin(struct scene *scene)
 {
     static const char *const PATHS[] = {"a", "d/a", "d/b", "d/c", "e/a", "z"};
     struct test_three *three = &scene->three;
     struct world_options options;
     world_options_default(&options);
-    options.seed = seed;
+    options.commit_timeout_ms = 30000;
     options.nodes = READER + 1;
     options.configure = configure;
     options.context = scene;
@@ -122,7 +125,7 @@ static void a_missing_slice_is_never_an_empty_one(void **state)
 {
     struct scene scene = {.map = DROP};
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, NULL);
     expect_file(&scene, "d/a", "first");
     scene.slices = DROP;
@@ -135,23 +138,25 @@ static void a_missing_slice_is_never_an_empty_one(void **state)
     end_scene(&scene);
 }
 
-/* A voter with a slow disk holds the commit, but has not applied it. */
+/* At first, only the voter that has missed the commit can describe a snapshot. */
 static void the_snapshot_has_every_commit_that_has_returned(void **state)
 {
+    struct scene scene = {.map = DROP};
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++) {
-        struct scene scene = {.map = DROP};
-        begin(&scene, seed);
-        open_on_layer(&scene, NULL);
-        world_link_isolate(scene.world, 2);
-        test_publish(&scene.three, 0, "z", "second");
-        world_node_crash(scene.world, 0, true);
-        world_disk_set(scene.world, 2, &(struct world_disk){.sync = {.min_ms = 150, .max_ms = 150}});
-        world_link_rejoin(scene.world, 2);
-        open_on_layer(&scene, NULL);
-        expect_file(&scene, "z", "second");
-        test_three_end(&scene.three);
-    }
+    begin(&scene);
+    open_on_layer(&scene, NULL); /* An isolated voter serves only readers that it has recorded. */
+    world_run_for(scene.world, SETTLE_MS);
+    scene.snapshots = DROP;
+    world_link_cut(scene.world, 0, LAGGARD);
+    world_link_cut(scene.world, 1, LAGGARD);
+    test_publish(&scene.three, 0, "z", "second");
+    struct world_call *call = world_partial_open_start(scene.world, READER, &scene.three.volume, NULL);
+    world_run_for(scene.world, 4000);
+    scene.snapshots = PASS;
+    assert_int_equal(world_call_wait(scene.world, call), 0);
+    scene.view = world_view_opened(call);
+    expect_file(&scene, "z", "second");
+    test_three_end(&scene.three);
 }
 
 static void another_voter_continues_the_snapshot(void **state)
@@ -159,7 +164,7 @@ static void another_voter_continues_the_snapshot(void **state)
     struct scene scene = {.map = DROP};
     size_t origin = 0;
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, NULL);
     for (struct replica_id store = world_store(scene.world, 0);
          !replica_id_equal(&store, &layer_of(&scene)->voter);)
@@ -178,7 +183,7 @@ static void a_write_waits_and_the_view_keeps_its_snapshot(void **state)
 {
     struct scene scene = {.map = DROP};
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, NULL);
     change_files(&scene, 0);
     struct world_call *rename = world_edit_rename_start(scene.world, READER, &scene.view, "d", "moved");
@@ -196,7 +201,7 @@ static void an_expired_snapshot_fails_until_the_reload(void **state)
 {
     struct scene scene = {.map = DROP, .forgets_soon = true};
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, NULL);
     change_files(&scene, 0);
     world_run_for(scene.world, EXPIRY_MS);
@@ -215,7 +220,7 @@ static void an_open_file_outlives_its_tag(void **state)
     struct scene scene = {.forgets_soon = true};
     struct replica_content_id content;
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     replica_merkle_content(bytes, sizeof bytes, &content);
     assert_int_equal(world_edit_put(scene.world, 0, &scene.three.views[0], "large", bytes, sizeof bytes), 0);
     change_files(&scene, 0);
@@ -240,7 +245,7 @@ static void the_reader_of_a_tag_notices_a_purge(void **state)
 {
     struct scene scene = {0};
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, "t");
     expect_file(&scene, WORLD_SECRET, SECRET);
     world_link_cut(scene.world, 0, READER);
@@ -256,7 +261,7 @@ static void a_late_slice_does_not_undo_a_purge(void **state)
 {
     struct scene scene = {0};
     (void)state;
-    begin(&scene, 1);
+    begin(&scene);
     open_on_layer(&scene, "t");
     scene.slices = HOLD;
     (void)world_partial_await_start(scene.world, READER, &scene.view, WORLD_SECRET);

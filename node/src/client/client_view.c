@@ -132,7 +132,8 @@ static int commit_view(struct remora *remora, const struct remora_view *view, bo
     if (code != 0 && remora->unanswered) /* nobody knows whether it has happened or will */
         code = client_fail(remora, REPLICA_E_INDETERMINATE,
                            "view.commit: no answer from the node at %s, so the outcome is not known; the "
-                           "node continues the commit when it runs again",
+                           "node may complete the commit when it runs again: check `remora log`, and repeat "
+                           "the change if it is missing",
                            remora->path);
     if (code == 0)
         code = client_view_read_commit(remora, &result, ret_commit);

@@ -188,7 +188,7 @@ endif()
 add_executable(remora-next ../node/src/main_node.c integration/next.c)
 target_compile_options(remora-next PRIVATE -Wno-missing-prototypes)
 target_link_options(remora-next PRIVATE LINKER:--wrap=node_transport_start LINKER:--wrap=node_transport_send
-                                        LINKER:--wrap=gossip_swarm_options_default)
+                                        LINKER:--wrap=gossip_peer_new)
 target_link_libraries(remora-next PRIVATE remora_node remora_client)
 
 # A node with something wrong about its bulk channel.

@@ -6,7 +6,7 @@
 #include "backends/transport/transport.h"
 #include "daemon/revocation/revoker.h"
 #include "daemon/shell/node.h"
-#include "gossip/swarm.h"
+#include "gossip/peer.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,8 +17,7 @@
 #define FRAME_HEADER 2                   /* room, type */
 #define FIELD        "\x92\x01\xa5later" /* [1, "later"] */
 
-void __real_gossip_swarm_options_default(struct gossip_swarm_options *options);
-void __wrap_gossip_swarm_options_default(struct gossip_swarm_options *options);
+__typeof__(gossip_peer_new) __real_gossip_peer_new, __wrap_gossip_peer_new;
 int __real_node_transport_start(struct node_transport *transport, const struct node_transport_self *self,
                                 char **ret_message);
 int __real_node_transport_send(struct node_transport *transport, enum node_channel channel,
@@ -28,11 +27,17 @@ int __wrap_node_transport_start(struct node_transport *transport, const struct n
 int __wrap_node_transport_send(struct node_transport *transport, enum node_channel channel,
                                const struct replica_id *to, const char *endpoint, void *bytes, size_t n);
 
-void __wrap_gossip_swarm_options_default(struct gossip_swarm_options *options)
+int __wrap_gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv *log,
+                           struct replica_kv *map, struct replica_contents *contents,
+                           struct gossip_peer **ret_peer)
 {
     const char *turns = getenv("REMORA_TURNS");
-    __real_gossip_swarm_options_default(options);
-    options->turns = turns == NULL || strcmp(turns, "0") != 0;
+    struct gossip_peer_options next = *options;
+    if (turns != NULL && strcmp(turns, "0") == 0) {
+        next.swarm.turns = false;
+        next.self.features &= ~GOSSIP_FEATURE_BATCHES;
+    }
+    return __real_gossip_peer_new(&next, log, map, contents, ret_peer);
 }
 
 int __wrap_node_transport_start(struct node_transport *transport, const struct node_transport_self *self,
@@ -65,21 +70,27 @@ static void record(const uint8_t *frame, size_t n)
         close(fd);
 }
 
-/* ASK and CANCEL are lists without an array around them that could take further fields. */
+/* ASK, CANCEL and BATCH are lists without an array around them that could take further fields. */
 static bool may_grow(const uint8_t *frame)
 {
-    return frame[0] != GOSSIP_MODULE_SWARM || (frame[1] != 4 && frame[1] != 6);
+    return frame[0] != GOSSIP_MODULE_SWARM || (frame[1] != 4 && frame[1] != 6 && frame[1] != 10);
 }
 
-/* The head of an array of one item more, at `to`. Returns its size; *ret_before: that of the old one. 0: not
+/* A WISH omits the position 0, which must be there before a field can follow it. */
+static bool lacks_position(const uint8_t *frame, size_t n)
+{
+    return n > FRAME_HEADER && frame[0] == GOSSIP_MODULE_SWARM && frame[1] == 7 && frame[2] == 0x95;
+}
+
+/* The head of an array with `more` further items, at `to`. Returns its size; *ret_before: that of the old one. 0: not
  * an array. */
-static size_t grow_head(const uint8_t *array, uint8_t to[3], size_t *ret_before)
+static size_t grow_head(const uint8_t *array, unsigned more, uint8_t to[3], size_t *ret_before)
 {
     unsigned n = array[0] == 0xdc ? (unsigned)array[1] << 8 | array[2] : array[0] & 0x0fu;
     if (array[0] != 0xdc && (array[0] & 0xf0) != 0x90)
         return 0;
     *ret_before = array[0] == 0xdc ? 3 : 1;
-    n++;
+    n += more;
     if (n < 16) {
         to[0] = (uint8_t)(0x90 | n);
         return 1;
@@ -94,8 +105,9 @@ int __wrap_node_transport_send(struct node_transport *transport, enum node_chann
                                const struct replica_id *to, const char *endpoint, void *bytes, size_t n)
 {
     uint8_t *frame = bytes, head[3], *next;
+    const unsigned zeros = lacks_position(frame, n);
     size_t before = 0, size = channel == NODE_CHANNEL_CONTROL && n > FRAME_HEADER + 3 && may_grow(frame)
-                                  ? grow_head(frame + FRAME_HEADER, head, &before)
+                                  ? grow_head(frame + FRAME_HEADER, zeros + 1, head, &before)
                                   : 0;
     const char *without = getenv("REMORA_WITHOUT");
     if (channel == NODE_CHANNEL_CONTROL && without != NULL && frame[0] == atoi(without)) {
@@ -104,14 +116,14 @@ int __wrap_node_transport_send(struct node_transport *transport, enum node_chann
     }
     if (channel == NODE_CHANNEL_CONTROL)
         record(frame, n);
-    next = size == 0 ? NULL : malloc(n + size + sizeof FIELD);
+    next = size == 0 ? NULL : calloc(1, n + size + zeros + sizeof FIELD);
     if (next == NULL)
         return __real_node_transport_send(transport, channel, to, endpoint, bytes, n);
     memcpy(next, frame, FRAME_HEADER);
     memcpy(next + FRAME_HEADER, head, size);
     memcpy(next + FRAME_HEADER + size, frame + FRAME_HEADER + before, n - FRAME_HEADER - before);
-    memcpy(next + n + size - before, FIELD, sizeof FIELD - 1);
+    memcpy(next + n + size - before + zeros, FIELD, sizeof FIELD - 1);
     free(bytes);
     return __real_node_transport_send(transport, channel, to, endpoint, next,
-                                      n + size - before + sizeof FIELD - 1);
+                                      n + size - before + zeros + sizeof FIELD - 1);
 }

@@ -22,7 +22,7 @@ STORE_4 = os.path.join(HERE, "store-4.tar.xz")
 MOUNT_3 = "/tmp/remora-store-3"  # the view's label in STORE_3 has this path
 BASE_3 = 3 << 20  # several chunks, so that a draft stores only those that it changes
 PROTOCOL = os.path.join(HERE, "protocol-1.json")
-LISTS = (b"\4\4", b"\4\6")  # ASK and CANCEL are lists without fields
+LISTS = (b"\4\4", b"\4\6", b"\4\x0a")  # ASK, CANCEL and BATCH are lists without fields
 FILES = {"tiny": 100, "packed": 5000, "whole": 200_000}
 
 

@@ -21,7 +21,7 @@ from .show import CommitChange, CommitDetails
 from .trees import Difference
 from .volume import Volume
 
-__version__ = "0.2.0"
+__version__ = "0.3.0"
 __all__ = [
     "BucketStatus",
     "Change",

@@ -89,7 +89,7 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
         system = SYSTEMS[name](stack, hosts, model)
         loaders = [Loader(stack, options.python, mode, i + 1) for i in range(options.readers)]
         note = f"; from a local directory {load_locally_s(loaders, model):.1f} s" if options.model else ""
-        for host in hosts:
+        for host in hosts[1:] if options.fast_bucket else hosts:
             host.shape(options.rate)
             stack.callback(host.shape, 0)
         stack.enter_context(contextlib.closing(WarmMemory(options.readers * size, tempfile.gettempdir())))
@@ -97,7 +97,7 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
         seconds, memory = race(system, loaders, mode, options.rates)
         sent = (hosts[0].sent() - before) / size
     ratio = 1.0
-    if name == "remora" and not options.model:
+    if name == "remora" and not (options.model or options.fast_bucket or options.no_prediction):
         ratio = predict_s(options, mode) / max(seconds)
         note = f"; simulated {ratio:.2f} of that time"
     print(f"{name:9} {mode:10} last {max(seconds):.1f} s = {max(seconds) / link_s:.2f} T, median {statistics.median(seconds) / link_s:.2f} T; "
@@ -112,6 +112,8 @@ def main() -> int:
     parser.add_argument("rate", type=int, metavar="RATE", help="of each link, in Mbit/s, each way")
     parser.add_argument("--shards", type=int, default=8)
     parser.add_argument("--shard-size", type=int, default=64, metavar="MIB")
+    parser.add_argument("--fast-bucket", action="store_true", help="do not limit the bucket's link")
+    parser.add_argument("--no-prediction", action="store_true", help="do not compare with the simulator")
     parser.add_argument("--systems", nargs="+", choices=systems, default=systems)
     parser.add_argument("--modes", nargs="+", choices=list(MODES), default=list(MODES), help="how the generated shards are read")
     parser.add_argument("--model", metavar="DIRECTORY", help="load this result of save_pretrained with from_pretrained instead")

@@ -157,8 +157,9 @@ void readers_table_update(struct gossip_readers *readers, struct readers_node *n
     if (old->offline_ms == reader->offline_ms && old->is_ephemeral == reader->is_ephemeral &&
         old->is_forgotten == reader->is_forgotten && strcmp(old->name, reader->name) == 0)
         return;
+    if (!old->is_forgotten)
+        node->forgotten_ms = readers->running->time.now_ms;
     node->reader = *reader;
-    node->forgotten_ms = readers->running->time.now_ms;
     write_node(readers, node);
 }
 

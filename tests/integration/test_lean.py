@@ -68,6 +68,9 @@ class Lean(unittest.TestCase):
             self.assertEqual([info(cache.node)["log_commits"] for cache in (first, second)], [1, 0])
             self.assertGreater(second.received("contents"), 1 << 20)
             self.assertEqual(info(second.node)["state_hash"], info(cluster[1])["state_hash"])
+            for words, status in (("log", "v", "/config"), 0), (("log", "v", "--lost"), 0), (("restore", "v", "/config"), 1):
+                warned = [b"only a part of the history" in node.cli(*words, check=status).stderr for node in (cluster[1], first.node, second.node)]
+                self.assertEqual(warned, [False, False, True], words)
 
 
 if __name__ == "__main__":

@@ -30,5 +30,7 @@ struct replica_horizon replica_volume_horizon(const struct replica_volume *volum
 /* Whether a version that a walk of the history has returned can still be restored. Errors: CORRUPT, IO, NOMEM. */
 int replica_volume_horizon_keeps(const struct replica_volume *volume, const struct replica_version *version,
                                  bool *ret_keeps);
+/* Whether an image has skipped commits that have not expired yet. A walk of the history then misses their versions. */
+bool replica_volume_horizon_lacks_versions(const struct replica_volume *volume);
 
 #endif

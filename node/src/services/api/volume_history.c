@@ -200,6 +200,15 @@ static int visit_version(void *context, const struct replica_version *version)
     return visit_lost(context, ((struct history *)context)->path, version);
 }
 
+/* Whether a voter may list more versions than this node. */
+static bool is_partial(const struct api_call *call)
+{
+    struct gossip_member_record self;
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    return replica_volume_horizon_lacks_versions(api_call_replica(call)) &&
+           !gossip_control_has_seat(gossip_peer_control(api_peer(call)), &call->volume_id, &self.store);
+}
+
 void api_volume_history(struct api_call *call)
 {
     struct history history = {.call = call, .volume = api_call_replica(call), .limit = VERSIONS_MAX};
@@ -220,6 +229,8 @@ void api_volume_history(struct api_call *call)
         call->code = has_path ? replica_map_history(history.map, path.path, visit_version, &history)
                               : replica_map_history_lost(history.map, visit_lost, &history);
         replica_buffer_close(&history.bytes);
+        if (is_partial(call))
+            api_pack_bool(&call->result, "partial", true);
         if (call->code < 0)
             api_call_fail(call, call->code, "%s: the history cannot be read: %s", has_path ? path.text : "/",
                           replica_error_text(call->code));

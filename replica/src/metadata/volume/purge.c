@@ -11,8 +11,7 @@ bool replica_purge_has_path(struct replica_path path)
 
 bool replica_purge_has_history(const struct replica_volume *volume)
 {
-    return volume_places_are_known(volume) && volume->places.start_seq <= volume->swept_contents_seq &&
-           !volume->state.is_lean &&
+    return !replica_volume_horizon_lacks_versions(volume) && !volume->state.is_lean &&
            (!volume->has_missed_trees || volume->fill_seq <= volume->swept_contents_seq);
 }
 

@@ -140,3 +140,8 @@ int replica_volume_horizon_keeps(const struct replica_volume *volume, const stru
                  version->replaced_hlc > (version->lost ? horizon.expired_hlc : horizon.freed_hlc);
     return *ret_keeps ? 0 : map_reference_is_current(&volume->map, &version->entry.blob.content, ret_keeps);
 }
+
+bool replica_volume_horizon_lacks_versions(const struct replica_volume *volume)
+{
+    return !volume_places_are_known(volume) || volume->places.start_seq > volume->swept_contents_seq;
+}

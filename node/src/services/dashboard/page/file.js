@@ -52,7 +52,8 @@ export function file(store, volume, path, entry, placeOf) {
   const get = h("a.button", { download: "" }, "Download");
   const looked = h("div.looked");
   const versions = table("Versions", [["Time"], ["Size", "number"], ["From"], ["Status"], ["Actions", "number"]]);
-  const history = h("section", { hidden: true }, h("h3", null, "Versions"), h("div.wide", null, versions.element));
+  const partial = h("p.quiet", { hidden: true }, "This node has only a part of the history. A voter may list more versions.");
+  const history = h("section", { hidden: true }, h("h3", null, "Versions"), partial, h("div.wide", null, versions.element));
   let pictureUrl = "";
   let seen = statusOf(store, volume)?.last_commit_seq ?? -1;
   let lookedAt = Date.now();
@@ -134,7 +135,8 @@ export function file(store, volume, path, entry, placeOf) {
       },
       () => {},
     );
-    history.hidden = answer.versions.length === 0;
+    partial.hidden = !answer.partial;
+    history.hidden = answer.versions.length === 0 && !answer.partial;
     return answer.versions;
   }
 

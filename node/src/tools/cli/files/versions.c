@@ -16,11 +16,17 @@
 static int call_history(struct cli *cli, const char *volume, const struct cli_path *path, uint64_t limit,
                         struct cli_value **answer)
 {
-    return cli_call_method(cli, "volume.history",
-                           FIELDS(CLI_VOLUME(cli, volume),
-                                  field_if(limit < VERSIONS_MAX, field_uint("limit", limit)),
-                                  field_text("path", path != NULL ? path->text : NULL)),
-                           answer);
+    const int code = cli_call_method(cli, "volume.history",
+                                     FIELDS(CLI_VOLUME(cli, volume),
+                                            field_if(limit < VERSIONS_MAX, field_uint("limit", limit)),
+                                            field_text("path", path != NULL ? path->text : NULL)),
+                                     answer);
+    if (code == 0 && cli_value_bool(*answer, "partial"))
+        cli_warn("this node has only a part of the history of volume %s, so it may miss versions; its "
+                 "voters, which "
+                 "`remora volume voters %s` lists, have more",
+                 volume, volume);
+    return code;
 }
 
 static void print_version(const struct cli_value *version, bool tell_lost)

@@ -97,8 +97,11 @@ class BadInput(unittest.TestCase):
         """Another cluster's."""
         key = os.path.join(self.cluster.directory, "another")
         remora.run("keygen", key, check=True)
-        self.wire("forge", key=key)
-        self.assertIn("without the cluster's key was refused", self.node.tail())
+
+        def is_refused():
+            self.wire("forge", key=key)  # On a busy machine, its second can end before it has connected.
+            return "without the cluster's key was refused" in self.node.tail()
+        remora.wait_for("the node has refused the key", is_refused)
 
     def test_socket_cli(self):
         self.cli(3, "no such socket", "ls", "v", "--timeout", "0.2", "--socket", os.path.join(self.cluster.directory, "none"))

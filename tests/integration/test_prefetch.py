@@ -39,6 +39,7 @@ class Prefetching(unittest.TestCase):
         voter.cli("volume", "create", "v")
         for name in os.listdir(source):
             voter.cli("put", "v", os.path.join(source, name), f"/{name}")
+        voter.cli("put", "v", os.path.join(source, "weights"), "/best")  # These shards have two names.
         cls.source = source
 
     def start_cache(self, *arguments):

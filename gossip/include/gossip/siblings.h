@@ -4,10 +4,10 @@
 
 #include "replica/map.h"
 
-/* Writes the content's current path to `text`, and returns it. It is empty if there is none, or if there are several,
- * which do not tell what the program reads. A copy in a tag is used only if the content has no other name. */
+/* Writes the content's current path to `text`, and returns it. It is empty if there is none, or if there are several and
+ * is_unique is set. A copy in a tag is used only if the content has no other name. */
 struct replica_path gossip_siblings_name(const struct replica_map *map,
-                                         const struct replica_content_id *content,
+                                         const struct replica_content_id *content, bool is_unique,
                                          char text[REPLICA_PATH_MAX + 1]);
 
 #endif

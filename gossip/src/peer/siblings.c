@@ -11,6 +11,7 @@
 
 struct name {
     char *text;
+    bool is_unique;
     size_t size;    /* 0: there is none, or there are several */
     size_t in_tags; /* names in the trees of tags so far */
     bool is_in_tag; /* `text` is one of them */
@@ -23,7 +24,7 @@ static int keep_only_name(void *context, struct replica_path path)
     if (is_in_tag && (name->in_tags++ > 0 || name->size > 0))
         return name->in_tags == TAG_NAMES_MAX;
     if (name->size > 0 && !name->is_in_tag) {
-        name->size = 0;
+        name->size = name->is_unique ? 0 : name->size;
         return 1;
     }
     name->is_in_tag = is_in_tag;
@@ -33,10 +34,10 @@ static int keep_only_name(void *context, struct replica_path path)
 }
 
 struct replica_path gossip_siblings_name(const struct replica_map *map,
-                                         const struct replica_content_id *content,
+                                         const struct replica_content_id *content, bool is_unique,
                                          char text[REPLICA_PATH_MAX + 1])
 {
-    struct name name = {.text = text};
+    struct name name = {.text = text, .is_unique = is_unique};
     text[0] = '\0';
     if (map->kv == NULL || replica_map_reference_current_names(map, content, keep_only_name, &name) < 0)
         name.size = 0;
@@ -80,7 +81,8 @@ static bool list(const struct replica_map *map, struct replica_path directory, s
                             listing) >= 0;
 }
 
-/* A long directory is listed from the content on. */
+/* Any of several names will do, because nothing is prefetched until a second file of its directory is read. A long directory
+ * is listed from the content on. */
 size_t peer_siblings_of(void *context, const struct replica_id *volume,
                         const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
                         size_t max)
@@ -89,7 +91,7 @@ size_t peer_siblings_of(void *context, const struct replica_id *volume,
     struct listing listing = {.content = content, .siblings = ret, .max = max};
     struct replica_path path, directory, name;
     char text[REPLICA_PATH_MAX + 1];
-    if ((path = gossip_siblings_name(&map, content, text)).size == 0)
+    if ((path = gossip_siblings_name(&map, content, false, text)).size == 0)
         return 0;
     replica_path_split(path, &directory, &name);
     if (!list(&map, directory, (struct replica_path){"", 0}, &listing))

@@ -202,6 +202,8 @@ static void add_candidates(struct plan *plan)
     REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range)
             add_range(plan, waiter->cursor, waiter->end);
+    if (large->prefetch != NULL && large->is_read_all_over) /* The rest of a tensor is read next. */
+        add_range(plan, large->last_read, large->chunks);
     /* The window moves by one chunk at a time, and each would become a request of its own. */
     if (ahead_to < large->chunks && ahead_to >= large->read_at + 2 * SWARM_IMPORT_CHUNKS)
         ahead_to -= ahead_to % SWARM_IMPORT_CHUNKS;

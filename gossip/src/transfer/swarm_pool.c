@@ -53,8 +53,7 @@ static uint32_t rank_of(struct gossip_swarm *swarm, const struct swarm_holder *o
     if (run.kind != REPLICA_PIECE_CHUNK)
         return 0;
     if (swarm_pick_count_copies(offer->fetch, run.index, &copies) &&
-        (swarm_pace_is_starved(swarm, offer->fetch) ||
-         (swarm_fetch_awaits(offer->fetch, run) && !swarm_reader_defers(swarm, offer->fetch))))
+        (swarm_pace_is_starved(swarm, offer->fetch) || swarm_fetch_is_urgent(offer->fetch)))
         return 0;
     return copies << 8 | (uint8_t)(copies <= 1 ? gossip_random_next(&swarm->random) : 0);
 }

@@ -30,7 +30,7 @@ void prefetch_note_miss(struct prefetch *prefetch, const struct replica_id *volu
     if (content->length > GOSSIP_SWARM_SMALL_MAX || offset > 0)
         return;
     map = gossip_partial_map_of(node_get_peer(prefetch->node), volume, content);
-    miss.path = gossip_siblings_name(&map, content, text);
+    miss.path = gossip_siblings_name(&map, content, true, text);
     if (miss.path.size > 0)
         prefetch_tree_note_miss(prefetch->trees, &miss);
 }

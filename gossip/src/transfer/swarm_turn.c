@@ -434,7 +434,9 @@ static struct swarm_wish *choose_content(struct gossip_swarm *swarm, struct swar
         uint64_t rank;
         if (wish->given > 0 || !is_for_complete(swarm, wish))
             continue;
-        line_up_as(swarm, wish, wish->silent); /* Many wishes bring no more turns than one. */
+        /* Many wishes bring no more turns than one, except to a node that imports them for its zone. */
+        if (wish == due || !wish->far)
+            line_up_as(swarm, wish, wish->silent);
         rank = rank_of(swarm, wish);
         if (rank < best_rank) {
             best = wish;

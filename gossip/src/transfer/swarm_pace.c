@@ -16,9 +16,11 @@
  * and a seed repeats more chunks before it has given each once. That pays for contents from this size on. */
 #define LONG_AT_ONCE 6
 #define LONG_SIZE    (512 * REPLICA_CHUNK_SIZE)
-/* In a shared job, ten keep real links 97 % full, and four 90 %. */
-#define JOB_AT_ONCE          10
-#define JOB_CHUNKS_PER_PLACE 32
+/* In a shared job, ten keep real links 97 % full, and four 90 %. They also lengthen each hop, so a new node
+ * adds them gradually, while the first chunks spread. */
+#define JOB_AT_ONCE            10
+#define JOB_CHUNKS_PER_PLACE   32
+#define TAKEN_CHUNKS_PER_PLACE 8
 /* Twice the time that one connection needs for a chunk. While connections limit the rate, their number thus doubles. */
 #define CHUNK_MS 4
 /* Differences are limited by cores and not by the link, so this many times as many runs are in flight. */
@@ -86,6 +88,12 @@ void swarm_pace_given(struct gossip_swarm *swarm, const struct swarm_upload *upl
                                            .has_differences = upload->has_differences});
 }
 
+static uint32_t count_job_places(const struct gossip_swarm *swarm)
+{
+    const uint64_t places = replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE);
+    return (uint32_t)replica_min(places, swarm->taking[0].delivered / TAKEN_CHUNKS_PER_PLACE);
+}
+
 /* The path to one peer may be much slower than the node's link, so each peer has a limit of its own. Runs that would
  * wait in memory are single chunks. */
 void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *request, bool is_buffered)
@@ -101,9 +109,7 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
     const uint64_t grown = replica_clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
     swarm->taking[0].job_places = swarm->giving[0].job_places =
-        swarm->is_job_shared && swarm_fetch_whole(request->holder->fetch)
-            ? (uint32_t)replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE)
-            : 0;
+        swarm->is_job_shared && swarm_fetch_whole(request->holder->fetch) ? count_job_places(swarm) : 0;
     peer->run = is_buffered ? 1 : (uint32_t)replica_clamp(in_time, 1, grown);
     swarm_pace_rescale(swarm, request->holder->fetch);
 }

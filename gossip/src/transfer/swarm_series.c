@@ -41,6 +41,7 @@ struct swarm_series {
     bool is_due; /* For some file, `wanted` may differ from `begun`. */
     /* In order */
     size_t current, passed; /* the file that is being read, and how many were read in a row before it */
+    bool has_company;       /* Other nodes have read one of these files at the same time. */
     /* Scattered */
     uint64_t jumps, covered; /* the bytes that were read of the entered files */
     uint64_t jumped_to;      /* the file and the chunk, as one number */
@@ -78,7 +79,7 @@ static void want_nothing(struct swarm_series *series)
     for (size_t i = 0; i < series->n; i++)
         want(series, i, WANTED_NOT);
     series->passed = 0;
-    series->is_scattered = false;
+    series->is_scattered = series->has_company = false;
 }
 
 /* Headers, and files in order */
@@ -94,11 +95,13 @@ static bool has_read_up_to(const struct gossip_swarm *swarm, const struct swarm_
     return series->current < at;
 }
 
-/* The files take at most half of the cache, so that they are not evicted before they are read. */
+/* The files take at most half of the cache, so that they are not evicted before they are read. Among other readers,
+ * the rarest chunks come first and the files are completed together, so the window has to grow faster. */
 static void want_ahead(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
 {
+    const size_t ahead = series->has_company ? 2 * series->passed : series->passed;
     uint64_t bytes = 0;
-    for (size_t i = at; i < series->n && i <= at + replica_min(series->passed, AHEAD_MAX); i++) {
+    for (size_t i = at; i < series->n && i <= at + replica_min(ahead, AHEAD_MAX); i++) {
         bytes += series->files[i].sibling.content.length;
         if (bytes <= capacity(swarm) / 2)
             want(series, i, WANTED_AHEAD);
@@ -120,6 +123,7 @@ static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series 
         fetch->large->present < replica_max(fetch->large->chunks / 2,
                                             replica_excess(fetch->large->chunks, swarm_lead(fetch->large))))
         return;
+    series->has_company = true;
     if (at + 1 < series->n && series->files[at + 1].wanted < WANTED_START &&
         series->files[at + 1].sibling.pattern == series->files[at].sibling.pattern)
         want(series, at + 1, WANTED_START);

@@ -117,11 +117,17 @@ static void drop_news(struct swarm_large *large, uint32_t first, uint32_t n)
             holder->news_told = holder->news_told > first + n ? holder->news_told - n : first;
 }
 
+/* Differences arrive in few, long runs, so waiting for a common round would save few messages. */
+static bool has_own_rounds(const struct gossip_swarm *swarm, const struct swarm_large *large)
+{
+    return !swarm->is_job_shared || large->gets_differences;
+}
+
 static void tell_later(struct gossip_swarm *swarm, struct swarm_large *large)
 {
     if (replica_list_is_linked(&large->telling))
         return;
-    if (!swarm->is_job_shared || swarm->round_at_ms <= swarm->now_ms)
+    if (has_own_rounds(swarm, large) || swarm->round_at_ms <= swarm->now_ms)
         swarm->round_at_ms = swarm->now_ms + round_ms(swarm);
     large->tell_at_ms = swarm->round_at_ms;
     replica_list_append(&swarm->telling, &large->telling);
@@ -157,7 +163,7 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
 
 static void tell_soon(struct gossip_swarm *swarm, struct swarm_large *large, struct gossip_update *update)
 {
-    if (is_full(large) || (!swarm->is_job_shared && swarm->now_ms >= large->told_ms + round_ms(swarm)))
+    if (is_full(large) || (has_own_rounds(swarm, large) && swarm->now_ms >= large->told_ms + round_ms(swarm)))
         tell_round(swarm, large, update);
     else
         tell_later(swarm, large);

@@ -166,8 +166,7 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
     if (seen->ops == NULL)
         oracle_mark(world, WORLD_MARK_COMMIT_OF_MANY);
     /* A former sequencer that has missed the cut may mint what its successor has refused. Nobody applies that dot. */
-    if (hash_table_get(&world->oracle->refused, &seen->stamp.commit) != NULL &&
-        !(seen->lost && seen->conditions != NULL))
+    if (ledger_is_refused(world->oracle, &seen->stamp.commit) && !(seen->lost && seen->conditions != NULL))
         world_fail(world, "node %zu stored a commit that had been given up, its drafts thawed", node);
     name_commit(world, node, seen);
     commit_minted(world, node, seen);
@@ -226,6 +225,17 @@ static bool went_with_its_stamp(struct world *world, size_t node, const struct d
     return !seen->revealed && replica_id_equal(&seen->dot.actor.store, &world->nodes[node].disk.store) &&
            (replica == NULL || replica_volume_find(replica, &seen->stamp.commit,
                                                    &replica_volume_state(replica)->stored, &dot) != 0);
+}
+
+bool ledger_is_refused(const struct oracle *oracle, const struct replica_id *commit)
+{
+    const uint64_t *refused = hash_table_get(&oracle->refused, commit);
+    return refused != NULL && *refused != 0;
+}
+
+void ledger_resume(struct oracle *oracle, const struct replica_id *commit)
+{
+    *(uint64_t *)hash_table_put(&oracle->refused, commit) = 0;
 }
 
 void ledger_refuse(struct world *world, size_t node, const struct replica_id *commit)

@@ -222,6 +222,8 @@ void oracle_node_loaded(struct world *world, size_t node)
         reload_look_at_view(world, node, info);
         if (info->commit == REPLICA_COMMIT_STAMPED)
             oracle_mark(world, WORLD_MARK_COMMIT_ACROSS_LIVES);
+        if (info->commit == REPLICA_COMMIT_STAMPED && world->nodes[node].went_back)
+            ledger_resume(world->oracle, &info->commit_id);
         if (info->commit != REPLICA_COMMIT_FROZEN)
             continue;
         /* What has no stamp yet is thawed now, so it must never have been minted. */

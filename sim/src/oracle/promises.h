@@ -172,6 +172,9 @@ struct delta_seen *ledger_find(const struct oracle *oracle, size_t volume, const
 struct delta_seen *ledger_commit(const struct oracle *oracle, const struct replica_id *commit);
 /* That commit was given up: neither before nor later may it have a dot, but for those that a cut took back. */
 void ledger_refuse(struct world *world, size_t node, const struct replica_id *commit);
+bool ledger_is_refused(const struct oracle *oracle, const struct replica_id *commit);
+/* An older copy of its writer's disk has the commit in flight. Only the lost state knew whether it was given up. */
+void ledger_resume(struct oracle *oracle, const struct replica_id *commit);
 void ledger_minter_stopped(struct world *world, size_t node);
 /* Voters have changed: what their actors had beyond the cut never was, so it must not have been acknowledged. */
 void ledger_end(struct world *world, size_t volume, const struct gossip_configuration *configuration);

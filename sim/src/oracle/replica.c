@@ -125,7 +125,7 @@ static void check_causes(struct world *world, size_t node, size_t volume, const 
     const struct replica_volume_state *state = replica_volume_state(oracle_replica(world, node, volume));
     if (delta != NULL && !covers_causes(&state->applied, delta))
         world_fail(world, "node %zu applied a delta without what it depends on", node);
-    if (delta != NULL && hash_table_get(&world->oracle->refused, &delta->stamp.commit) != NULL)
+    if (delta != NULL && ledger_is_refused(world->oracle, &delta->stamp.commit))
         world_fail(world, "node %zu applied a commit that had been given up", node);
     if (delta != NULL)
         oracle_bucket_applied(world, node, delta);

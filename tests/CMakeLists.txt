@@ -270,8 +270,9 @@ set(LONG "^sim.(mutants|seeds|table_swim|test_world_bulk)$|^integration.test_(ca
 # largest simulations under ASan.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_world_scale)$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.test_(fanout|bucket_read_small|world_(bounds|bulk|forget|group_faults|image|mass_failure|restored))$"
-                          "|^unit.test_(swarm|swarm_runs|control_(begin|change|members|raft))$")
+  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_fanout|test_bucket_(collect|points|read|read_small))$"
+                          "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
+                          "|^unit.test_(swarm|swarm_group|swarm_runs|control_(begin|change|members|raft))$")
 endif()
 
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)

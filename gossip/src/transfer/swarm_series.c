@@ -17,8 +17,8 @@
 #define KEPT_MS    100 /* … but no sooner than this, which limits the rate of listings. */
 #define FILES_MAX  256
 #define AHEAD_MAX  7 /* files, or headers */
-#define START_PART                                                                                           \
-    4 /* At most this part of a file is prefetched for a reader that has read only the one before. */
+/* At most this part of a file is prefetched for a reader that has read only the one before. */
+#define START_PART 4
 /* Reads through a descriptor are not seen, so the files ahead of a reader are given up late. */
 #define IDLE_MS 30000
 /* Scattered reads must have entered so many files, or one less after their headers, and have covered one part in so many of the data. */

@@ -19,9 +19,9 @@
 #define EARLY_BYTES (128 * 1024) /* … except for so much of a tag. */
 #define REVIEW_MS   250
 #define UNUSED_MAX  16 /* layers of one volume that no view has */
-#define TREES_MAX                                                                                            \
-    2 /* of those, for one tag. The previous tree serves a rollback, and has the bases of differences. */
-#define DORMANT UINT64_MAX
+/* of those, for one tag. The previous tree serves a rollback, and has the bases of differences. */
+#define TREES_MAX 2
+#define DORMANT   UINT64_MAX
 
 /* Finding layers */
 

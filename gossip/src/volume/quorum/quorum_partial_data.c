@@ -7,9 +7,9 @@
 #include "replica/merkle.h"
 
 #define SIBLINGS_MAX 128
-#define LOCATINGS_MAX                                                                                        \
-    2000 /* A reader of more files is faster with the whole catalog than with a round trip for each. */
-#define LOCATE_SIZE 2048 /* of the first slice for a content's locations, whose neighbors are of no use */
+/* A reader of more files is faster with the whole catalog than with a round trip for each. */
+#define LOCATINGS_MAX 2000
+#define LOCATE_SIZE   2048 /* of the first slice for a content's locations, whose neighbors are of no use */
 
 struct replica_map quorum_partial_data_tree(const struct gossip_quorum *quorum, struct partial_layer *layer)
 {

@@ -13,8 +13,8 @@
 
 #define SEGMENTS_AT_ONCE 4
 #define CHECK_MS         250
-#define DOUBT_MS                                                                                             \
-    1000 /* After so long without progress, the voter is asked whether it still has the bundle. */
+/* After so long without progress, the voter is asked whether it still has the bundle. */
+#define DOUBT_MS   1000
 #define PEERS_MS   2000 /* After so long without progress, the voters become sources too. */
 #define SILENCE_MS 3000
 #define STALL_MS   12000 /* Two attempts fit into the default timeout of a reload. */

@@ -147,7 +147,6 @@ static struct bundle *choose_bundle(struct gossip_replication *replication,
     struct bundle *found = NULL, *begun = NULL;
     bool is_purging;
     if (state->applied_seq == 0 || state->applied_seq < attached->loaded_seq ||
-
         !replica_vector_covers(&state->applied, &question->at_least) ||
         replica_purge_is_due(attached->volume, &is_purging) != 0 || is_purging)
         return NULL;

@@ -4,8 +4,8 @@
 #include "volume/replication/replication_wire.h"
 
 #define CROWD_MS 60000 /* The containers of one job start within this time of each other. */
-#define FAILURES_MAX                                                                                         \
-    2 /* The second attempt may reach another voter. After it, the voters send the metadata themselves. */
+/* The second attempt may reach another voter. After it, the voters send the metadata themselves. */
+#define FAILURES_MAX 2
 
 bool image_bundle_is_worthwhile(const struct gossip_replication *replication,
                                 const struct attached_volume *attached, const struct pull *pull)

@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
-#define REMEMBERED_BYTES_MAX                                                                                 \
-    ((size_t)1 << 20)            /* Beyond it, the oldest results go. A usual one has 500 bytes. */
-#define LIST_BYTES_PER_READ 4096 /* what an op list costs of a step's budget */
+/* Beyond it, the oldest results go. A usual one has 500 bytes. */
+#define REMEMBERED_BYTES_MAX ((size_t)1 << 20)
+#define LIST_BYTES_PER_READ  4096 /* what an op list costs of a step's budget */
 
 struct stripped_list {
     struct replica_link link;

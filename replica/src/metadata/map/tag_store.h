@@ -8,8 +8,8 @@
 
 #define TAG_STORE_PATH(text) ((struct replica_path){text, sizeof(text) - 1})
 #define TAG_STORE_KEY_HEAD   (1 + REPLICA_ID_SIZE + 1) /* of a version's key, before the parent of its path */
-#define TAG_STORE_KEY_TAIL                                                                                   \
-    (REPLICA_TAG_STORE_DIGITS + MAP_VERSION_SIZE) /* of a record's key, after its group */
+/* of a record's key, after its group */
+#define TAG_STORE_KEY_TAIL (REPLICA_TAG_STORE_DIGITS + MAP_VERSION_SIZE)
 
 /* The prefix of the versions of all paths whose parent begins with `parent`. */
 void tag_store_key_start(struct map_key *key, const struct replica_id *volume, struct replica_path parent);

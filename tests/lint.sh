@@ -11,6 +11,7 @@
 #   pages       references.py: is what names a page, a heading or a source right?
 #   manual      manual.py: is each guide short and listed, and does each guarantee name its tests?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
+#   figures     bench/report.py: do the README and the performance page show the saved results?
 #
 # usage: lint.sh [FILE.c …]   without files: all C sources
 set -eu
@@ -26,6 +27,7 @@ python3 tests/messages.py
 python3 tests/references.py
 python3 tests/manual.py
 python3 tests/terms.py
+python3 tests/bench/report.py --check
 sh tests/browser/lint.sh
 find . -path ./build -prune -o -name py.typed -printf '%h\n' | xargs mypy --strict --no-error-summary --cache-dir build/mypy
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the simulated fan-out cases of docs/reference/performance.md, and prints them as rows of its tables. The exit status is 1 if a case misses its
+"""Runs the simulated fan-out cases of docs/internals/profiles.md, and prints them as rows of its tables. The exit status is 1 if a case misses its
 goal. The cases with 1,000 nodes or more take minutes each."""
 import argparse
 import os

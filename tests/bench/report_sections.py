@@ -1,0 +1,138 @@
+"""What report.py measures. Each section runs existing benchmarks and returns a table. The text beside that table states the sizes that are set here."""
+import dataclasses
+import json
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+
+from fanout_rows import SIMULATOR
+
+HERE = pathlib.Path(__file__).resolve().parent
+NAMES = {"remora": "Remora", "juicefs": "JuiceFS", "dragonfly": "Dragonfly", "zstd": "zstd --patch-from"}
+NUMBER = r"(\d+\.?\d*)"
+Cell = tuple[str, str, float]  # The row, the column and the value. Values are seconds, unless the column's name ends with a unit in parentheses.
+
+
+class Missing(Exception):
+    """The section needs something that this machine lacks."""
+
+
+@dataclasses.dataclass
+class Runner:
+    scale: float
+    disk: str
+    weights: str | None
+
+    def scaled(self, size: int) -> int:
+        return max(1, round(size * self.scale))
+
+    def run(self, program: str, arguments: str, *paths: str) -> str:
+        command = [*{".sh": ["sh"], ".py": [sys.executable]}.get(pathlib.Path(program).suffix, []), str(HERE / program), *paths, *arguments.split()]
+        print("+", *command, file=sys.stderr, flush=True)
+        return subprocess.check_output(command, text=True)
+
+    def compare(self, row: str, scale: float, baseline: str, labels: dict[str, str], on_disk: bool = False) -> Iterator[Cell]:
+        """Runs a row of bench.py. `labels` maps a part of each result's name to the table's row."""
+        places = ["--disk", self.disk, *(["--directory", self.disk] if on_disk else [])]
+        results = json.loads(self.run("bench.py", f"--json --pairs 3 --scale {scale * self.scale:g} {row}", *places))["results"]
+        if not results:
+            raise Missing(f"bench.py has skipped {row}")
+        for part, label in labels.items():
+            [result] = [result for result in results if part in result["work"]]
+            yield label, "Remora", result["seconds"]
+            yield label, baseline, next(iter(result["yardsticks"].values()))
+
+
+def find(pattern: str, output: str) -> list[tuple[str, ...]]:
+    found = [match.groups() for match in re.finditer(pattern, output, re.MULTILINE)]
+    if not found:
+        raise ValueError(f"no line matches {pattern} in:\n{output}")
+    return found
+
+
+def cold_start(runner: Runner) -> Iterator[Cell]:
+    cases = {"1 node": "1 160 --modes in-turn", "8 nodes": "8 160 --modes in-turn", "8 nodes, unlimited bucket": "8 160 --modes in-turn --fast-bucket",
+             "8 nodes, unlimited bucket, mapped": "8 160 --modes mapped --fast-bucket"}
+    for label, case in cases.items():
+        output = runner.run("cold_start.sh", f"{case} --shard-size {runner.scaled(32)} --no-prediction")
+        for system, seconds, sent in find(rf"^(\w+) .* last {NUMBER} s .* the bucket sent {NUMBER}", output):
+            yield label, NAMES[system], float(seconds)
+            yield label, f"{NAMES[system]}: from the bucket (copies)", float(sent)
+
+
+def fan_out(runner: Runner) -> Iterator[Cell]:
+    answer = json.loads(runner.run("fanout.sh", f"16 {runner.scaled(128)} 100 --json"))
+    for result in answer["results"]:
+        label = NAMES.get(result["program"], result["program"])
+        if result["complete"] < 16:
+            raise ValueError(f"only {result['complete']} readers of {label} have finished")
+        yield label, "last node", result["last"] * answer["bound_s"]
+        yield label, "lower bound", answer["bound_s"]
+        yield label, "from the source (copies)", result["sent"]
+        yield label, "CPU time per GiB delivered", result["processor_s_per_gib"]
+
+
+def simulated(runner: Runner) -> Iterator[Cell]:
+    cases = {"31 nodes, 10 Gbit/s": "--rate 10000", "31 nodes, 25 Gbit/s": "--rate 25000", "31 nodes, 100 Gbit/s": "--rate 100000",
+             "127 nodes, 25 Gbit/s": "--rate 25000 --nodes 127", "31 nodes, 25 Gbit/s, a fifth of them crash": "--rate 25000 --crash 20",
+             "31 nodes, 25 Gbit/s, read in turn": "--rate 25000 --sequential", "31 nodes, 25 Gbit/s, mapped": "--rate 25000 --mapped"}
+    for label, case in cases.items():
+        output = runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {case}")
+        for line, column in {"elapsed": "simulated time", "last reader": "over the lower bound (ratio)", "the seed sent": "from the source (copies)"}.items():
+            yield label, column, float(find(rf"^{line} +{NUMBER}", output)[0][0])
+
+
+def weights(runner: Runner) -> Iterator[Cell]:
+    if not (runner.weights and shutil.which("rsync") and shutil.which("zstd")):
+        raise Missing("it needs --weights, rsync and zstd")
+    for rivals in "", "--programs zstd rsync":
+        output = runner.run("weights.sh", f"safetensors --rate {round(200 / runner.scale)} {rivals}", runner.weights)
+        for program, seconds, received in find(rf"^safetensors, (.+): {NUMBER} s .* at most {NUMBER}%", output):
+            label = NAMES.get(program, program) if rivals else "Remora"
+            yield label, "last server", float(seconds)
+            yield label, "traffic to one machine (% of the model)", float(received)
+
+
+def writing(runner: Runner) -> Iterator[Cell]:
+    labels = {"bucket": "Remora, to a bucket", "voters": "Remora, to three voters", "juicefs": "JuiceFS, to a bucket"}
+    size, rate = runner.scaled(512), 600
+    output = runner.run("writing.sh", f"{size} {rate}")
+    for system, pace, ratio, cpu in find(rf"^(bucket|voters|juicefs) +(at once|paced) +{NUMBER} T; CPU {NUMBER}", output):
+        yield labels[system], f"written {'at once' if pace == 'at once' else 'at the rate of the link'}", float(ratio) * (size << 23) / (rate * 1e6)
+        if pace == "paced":
+            yield labels[system], "CPU time per GiB", float(cpu)
+
+
+def juicefs(runner: Runner) -> Iterator[Cell]:
+    for row, scale, what in ("juicefs-large", 0.25, "256 MiB"), ("juicefs-small", 0.05, "500 files of 16 KiB"):
+        yield from runner.compare(row, scale, "JuiceFS", {"written": f"write {what}", "1 cold": f"read {what} on 1 new node", "4 cold": f"read {what} on 4 new nodes"})
+
+
+def shared(runner: Runner) -> Iterator[Cell]:
+    yield from runner.compare("juicefs-shared", 1, "JuiceFS", {
+        "elsewhere, 4 KiB": "close 4 KiB, and read it on another node", "elsewhere, 1 MiB": "close 1 MiB, and read it on another node",
+        "one thread": "create 200 files of 4 KiB", "directories": "create 640 files in 16 directories at once",
+        "stat": "200 × `stat` of `a/b/c/file`", "import": "import seven Python packages"})
+
+
+def s3(runner: Runner) -> Iterator[Cell]:
+    yield from runner.compare("bucket-write", 0.25, "s5cmd", {"put": "upload 256 MiB"})
+    yield from runner.compare("bucket-read", 0.25, "s5cmd", {"get": "download 256 MiB"})
+
+
+def local(runner: Runner) -> Iterator[Cell]:
+    for row, scale, labels in (
+            ("read-mounted", 1, {"read-only": "read 1 GiB, read-only mount", "warm": "read 1 GiB, writable mount"}),
+            ("commit-mounted", 0.25, {"commit": "write 512 MiB durably"}),
+            ("create-mounted", 0.3, {"made": "create 3,000 files of 4 KiB"}),
+            ("walk-mounted", 0.3, {"read": "read 3,000 files of 4 KiB", "ls -lR": "`ls -lR` of 3,000 files"}),
+            ("commit-small", 1, {"commit": "make a small change durable, on three voters"})):
+        yield from runner.compare(row, scale, "local disk", labels, on_disk=True)
+
+
+SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
+    "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
+    "fan-out": fan_out, "simulated": simulated}

@@ -22,7 +22,7 @@ def test_changes_after_the_staging_are_published(node: nodes.Node, volume: remor
         file.seek(0)
         file.write(bytes(MIB + 1))
         file.truncate(size)
-    assert not copies(node)
+    nodes.wait_for("the copy is used or removed", lambda: not copies(node))
     with volume.open("f", "rb") as file:
         is_equal = file.read() == (bytes(MIB + 1) + data[MIB + 1:] + bytes(MIB))[:size]
     assert is_equal

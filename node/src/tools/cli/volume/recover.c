@@ -58,11 +58,12 @@ static int print_drill(const struct cli *cli, const struct cli_value *result)
     cli_print_answer(cli, result);
     if (unreadable == 0 && missing == 0 && lost == 0)
         return 0;
-    return cli_fail(CLI_FAILED,
-                    "the recovery would be incomplete (missing or damaged objects: %llu, lost files and "
-                    "earlier versions: %llu); "
-                    "run `remora volume verify` on the volume",
-                    missing, lost);
+    return cli_fail(
+        CLI_FAILED,
+        "the recovery would be incomplete (missing or damaged objects: %llu, versions that were already "
+        "recorded as lost: %llu). Tags and earlier versions may be affected; `remora volume verify` "
+        "in the volume's own cluster names them, and repairs what it can",
+        missing, lost);
 }
 
 int cli_verb_volume_recover(struct cli *cli)

@@ -307,6 +307,9 @@ int quorum_writer_sequence_lose(struct gossip_quorum *quorum, struct commit *com
 /* quorum_writer_end.c: it certainly did not happen. */
 int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, int code, const char *reason,
                            struct gossip_update *update);
+/* The same, if changes are reverted. Those who wait for the next commit fail too, because they have also asked for them. */
+int quorum_writer_end_revert(struct gossip_quorum *quorum, struct commit *commit, int code,
+                             const char *reason, struct gossip_update *update);
 /* There was nothing to publish, and nothing is frozen. */
 void quorum_writer_end_empty(struct gossip_quorum *quorum, struct commit *commit,
                              struct gossip_update *update);

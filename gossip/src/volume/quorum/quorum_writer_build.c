@@ -83,10 +83,11 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
         return 0;
     if (event->code == REPLICA_E_NOTFOUND) { /* lost with the power before it was synced */
         size_t lost;
-        rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_IO,
-                                    "uncommitted writes to a file were lost in a power failure; the file was "
-                                    "reverted, and the other changes are kept: commit again",
-                                    update);
+        rv = quorum_writer_end_revert(
+            quorum, commit, REPLICA_E_IO,
+            "uncommitted writes to a file were lost in a power failure; the file was "
+            "reverted, and the other changes are kept: commit again",
+            update);
         return rv != 0 ? rv : replica_view_lost_forget_draft(view, event->draft, &update->log, &lost);
     }
     if (event->code != 0) {

@@ -34,6 +34,18 @@ int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, 
     return 0;
 }
 
+int quorum_writer_end_revert(struct gossip_quorum *quorum, struct commit *commit, int code,
+                             const char *reason, struct gossip_update *update)
+{
+    const int rv = quorum_writer_end_fail(quorum, commit, code, reason, update);
+    if (rv != 0)
+        return rv;
+    for (size_t i = 0; i < commit->later_n; i++)
+        quorum_answer_code(update, commit->later[i].token, code, reason, true);
+    commit->later_n = 0;
+    return 0;
+}
+
 struct lost_context {
     struct replica_buffer *paths;
     size_t n;

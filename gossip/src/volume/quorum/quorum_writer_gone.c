@@ -75,5 +75,5 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
              "too long ago; the changes that need it were reverted, and the other changes are kept: reload, "
              "then commit again",
              name, n > 1 ? ", nor that of other files" : "");
-    return quorum_writer_end_fail(quorum, commit, REPLICA_E_STALE, reason, update);
+    return quorum_writer_end_revert(quorum, commit, REPLICA_E_STALE, reason, update);
 }

@@ -417,6 +417,24 @@ static void a_model_leaves_its_bucket_once_in_every_read_order(void **state)
     }
 }
 
+/* The first reader gets all leases of a small shard, so the others must not all ask it for the same chunks. */
+static void readers_keep_up_with_the_first_at_a_fast_bucket(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct fanout_options options;
+        begin_model(&options, 0);
+        options.seed = seed;
+        options.size = 256 * MIB;
+        options.rate = 153 * GBIT / 1000;
+        options.join_over = 1;
+        options.bucket = options.fast_seed = true;
+        const struct fanout_summary summary = run_and_forget(&options);
+        assert_true(summary.last < 1.15);
+        assert_true(summary.seed < 1.05);
+    }
+}
+
 static void a_model_arrives_among_crashes_and_nodes_without_batches(void **state)
 {
     (void)state;
@@ -469,6 +487,7 @@ int main(void)
         cmocka_unit_test(warmed_shards_spread_whatever_order_they_are_read_in),
         cmocka_unit_test(a_long_link_between_zones_is_filled),
         cmocka_unit_test(a_model_leaves_its_bucket_once_in_every_read_order),
+        cmocka_unit_test(readers_keep_up_with_the_first_at_a_fast_bucket),
         cmocka_unit_test(a_model_arrives_among_crashes_and_nodes_without_batches),
         cmocka_unit_test(small_shards_cost_about_as_much_as_one_file),
     };

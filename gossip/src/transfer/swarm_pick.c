@@ -376,12 +376,19 @@ static uint32_t draw_equal(struct gossip_swarm *swarm, const struct swarm_holder
     return word * 64 + (uint32_t)__builtin_ctzll(chunks);
 }
 
+/* Whether the holder may be the only source of a chunk for long, although it names no chunks as a complete one does. */
+static bool needs_drawing(const struct swarm_holder *holder)
+{
+    return swarm_pool_has(holder) ||
+           (swarm_holder_is_neighbour(holder) && swarm_import_is_active(holder->fetch));
+}
+
 /* Readers that load a model together need the same chunk next. If few nodes have it, these would send it to everybody,
  * and nobody would have anything to pass on. */
 static bool is_contended(const struct swarm_holder *holder, struct swarm_run run)
 {
     uint32_t copies;
-    return swarm_pool_has(holder) && run.kind == REPLICA_PIECE_CHUNK &&
+    return needs_drawing(holder) && run.kind == REPLICA_PIECE_CHUNK &&
            swarm_reader_has_company(holder->fetch) &&
            !swarm_pick_count_copies(holder->fetch, run.index, &copies);
 }
@@ -431,7 +438,7 @@ static bool pick_whole(struct gossip_swarm *swarm, struct swarm_holder *holder, 
     if (!pick_for_other(swarm, holder, low, end, &chunk) &&
         !pick_rarest(swarm, holder, low, end, from, &chunk))
         return false;
-    if (swarm_pool_has(holder))
+    if (needs_drawing(holder))
         chunk = draw_equal(swarm, holder, chunk, low, end);
     *ret_run = useful_run(swarm, holder, chunk, chunk == named ? chunk : low, end, length);
     return true;

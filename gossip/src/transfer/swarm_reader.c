@@ -46,10 +46,12 @@ bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct s
     return swarm_fetch_is_urgent(fetch) || (is_present(swarm, fetch) && !fetch->large->is_read_all_over);
 }
 
+/* In a series, a neighbour may have connected when it wanted only the start of the file. Its further chunks show that it has gone on. */
 bool swarm_reader_has_company(const struct swarm_fetch *fetch)
 {
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (swarm_holder_is_neighbour(holder) && holder->fetches)
+        if (swarm_holder_is_neighbour(holder) &&
+            (holder->fetches || (fetch->large->position > 0 && holder->present > 1)))
             return true;
     return false;
 }

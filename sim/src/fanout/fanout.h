@@ -59,6 +59,7 @@ struct fanout_options {
     bool bucket; /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
     uint32_t unbatched;       /* Percent of the nodes that take no batches, as in release 0.2. */
     uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
+    bool fast_seed;           /* The seed's link is as fast as all others together. */
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
     uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */
     uint64_t window;          /* The largest TCP window of a connection, in bytes. */

@@ -41,6 +41,8 @@ void wire_init(struct fan *fan)
     for (size_t i = 0; i < fan->nodes_n; i++) {
         struct fan_node *node = &fan->nodes[i];
         double ns_per_byte = (fan->result->nodes[i].slow ? 10.0 : 1.0) * NS_PER_S / (double)options->rate;
+        if (i == 0 && options->fast_seed)
+            ns_per_byte /= (double)(fan->nodes_n - 1);
         node->up.ns_per_unit = node->down.ns_per_unit = ns_per_byte;
         node->queue_ns = (uint64_t)((QUEUE_SEGMENTS - 1) * ns_per_byte * wire_segment_size(ns_per_byte));
     }

@@ -157,6 +157,7 @@ int verb_fanout(int argc, char **argv)
          .number = &read_rate,
          .max = 1000000},
         {.name = "--bucket", .help = "the seed is a bucket", .flag = &options.bucket},
+        {.name = "--fast-seed", .help = "the seed can fill all links at once", .flag = &options.fast_seed},
         {.name = "--unbatched",
          .value = "PERCENT",
          .help = "share of nodes that take no batches, as in release 0.2",

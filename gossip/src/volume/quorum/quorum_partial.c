@@ -301,13 +301,29 @@ static int settle_views(struct gossip_quorum *quorum, struct partial_layer *laye
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* The write of the step in which the replica has reached the snapshot may still fail, and a failed node goes on serving its views. */
+static bool is_written(struct gossip_quorum *quorum, struct partial_layer *layer,
+                       struct gossip_update *update)
+{
+    if (layer->settle_at_ms == 0)
+        layer->settle_at_ms = quorum->time.now_ms + 1;
+    if (quorum->time.now_ms >= layer->settle_at_ms)
+        return true;
+    quorum->partials.review_at_ms = layer->settle_at_ms;
+    gossip_update_wake(update, layer->settle_at_ms);
+    return false;
+}
+
 static int follow_replica(struct gossip_quorum *quorum, struct partial_layer *layer,
                           const struct attached_volume *attached, struct gossip_update *update)
 {
     if (attached == NULL || partial_is_of_tag(layer))
         return 0;
     if (has_applied(attached, &layer->stored.snapshot.vector))
-        return layer->is_filling ? 0 : settle_views(quorum, layer, attached, update);
+        return layer->is_filling || !is_written(quorum, layer, update)
+                   ? 0
+                   : settle_views(quorum, layer, attached, update);
+    layer->settle_at_ms = 0;
     const uint64_t steps = replica_volume_state(attached->volume)->applied_seq + attached->partial_steps;
     if (steps != layer->steps)
         layer->progress_ms = quorum->time.now_ms;

@@ -62,6 +62,7 @@ struct partial_layer {
     uint64_t bytes, slices;  /* received in this life */
     uint64_t steps;          /* of the replica, when that was last checked */
     uint64_t progress_ms;    /* when a slice or one of those steps last came */
+    uint64_t settle_at_ms;   /* when its views may move to the map; 0: the replica is behind */
     uint64_t expired_ms;     /* Until then no voter is asked, because all have lacked the history. */
     struct replica_id voter; /* that has last answered */
     size_t asks_n;

@@ -41,6 +41,7 @@ struct stream {
     bool is_copy;
     struct replica_id salt;
     uint64_t bytes;   /* its part of store->streamed */
+    uint64_t awaited; /* of those, the bytes that have not arrived */
     unsigned writers; /* threads that are writing to the file */
 };
 

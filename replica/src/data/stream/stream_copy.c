@@ -45,10 +45,23 @@ static int add_expected(struct store *store, uint64_t number, const struct repli
     const bool is_added = span != NULL && stream_name_span(streams, span, &expected->id);
     if (is_added) {
         stream->bytes += expected->id.length;
+        stream->awaited += expected->id.length;
         store->streamed += expected->id.length;
     }
     stream_unlock(streams);
     return is_added ? 0 : REPLICA_E_REFUSED;
+}
+
+/* The disk still shows these bytes as free. */
+static uint64_t count_awaited(struct replica_contents *contents)
+{
+    struct streams *streams = stream_lock(contents);
+    uint64_t bytes = 0;
+    REPLICA_TABLE_EACH (const struct stream, stream, &streams->all, slot)
+        if (stream->status.state != REPLICA_STREAM_INHERITED)
+            bytes += stream->awaited;
+    stream_unlock(streams);
+    return bytes;
 }
 
 int stream_copy_expect(struct replica_contents *contents, uint64_t number, const struct replica_span *span,
@@ -57,7 +70,7 @@ int stream_copy_expect(struct replica_contents *contents, uint64_t number, const
     struct store *store = store_of(contents);
     assert(replica_span_is_sound(span));
     pthread_mutex_lock(&store->lock);
-    int rv = store_space_check_reservation(store, span->id.length, ret_lacking);
+    int rv = store_space_check_reservation(store, span->id.length, count_awaited(contents), ret_lacking);
     if (rv == 0)
         rv = add_expected(store, number, span);
     pthread_mutex_unlock(&store->lock);
@@ -188,7 +201,7 @@ static bool has_space_for_rest(struct store *store, const struct store_item *ite
 {
     const uint64_t rest = replica_excess(item->head.missing, stream->bytes + item->reserved);
     uint64_t lacking;
-    return rest == 0 || store_space_check_reservation(store, rest, &lacking) == 0;
+    return rest == 0 || store_space_check_reservation(store, rest, 0, &lacking) == 0;
 }
 
 /* If the disk fails or is full, the chunks are fetched again. */

@@ -3,6 +3,7 @@
 #include "data/stream/stream.h"
 
 #include "replica/contents_reader.h"
+#include "replica/number.h"
 #include "replica/stream_pieces.h"
 
 #include <assert.h>
@@ -182,6 +183,13 @@ static int span_reserve(struct replica_contents *contents, const struct replica_
     return span_begin(contents, id);
 }
 
+static void note_arrival(struct stream_span *span, uint32_t i)
+{
+    if ((span->present & stream_bit(i)) == 0)
+        span->stream->awaited = replica_excess(span->stream->awaited, REPLICA_CHUNK_SIZE);
+    span->present |= stream_bit(i);
+}
+
 static int learn_ids(struct stream_span *span, const struct replica_hash *ids)
 {
     const struct replica_span found = replica_span_make(&span->stream->salt, span->first, ids, span->n);
@@ -189,7 +197,8 @@ static int learn_ids(struct stream_span *span, const struct replica_hash *ids)
         return REPLICA_E_MISMATCH;
     for (uint32_t i = 0; i < span->n && !span->has_ids; i++) {
         span->chunks[i].id = ids[i];
-        span->present |= contents_tree_is_hole(&span->id, i, &ids[i]) ? stream_bit(i) : 0;
+        if (contents_tree_is_hole(&span->id, i, &ids[i]))
+            note_arrival(span, i);
     }
     span->has_ids = true;
     return 0;
@@ -236,7 +245,7 @@ static int end_write(struct streams *streams, const struct access *access, int c
     pthread_cond_broadcast(&streams->written);
     if (code == 0) {
         span->chunks[access->index - span->first] = access->chunk;
-        span->present |= stream_bit(access->index - span->first);
+        note_arrival(span, access->index - span->first);
     }
     return code;
 }

@@ -3,6 +3,7 @@
 #include "draft_support.h"
 
 #include "data/store/store.h"
+#include "replica/span.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -503,6 +504,36 @@ static void what_goes_on_needs_room_again(void **state)
     expect_bytes(fixture->contents, &id, fixture->bytes);
 }
 
+static int report_five_mib(struct replica_disk *disk, uint64_t *ret_bytes)
+{
+    (void)disk;
+    *ret_bytes = 5 * MIB;
+    return 0;
+}
+
+static void spans_in_flight_are_not_promised_the_same_space(void **state)
+{
+    struct replica_contents *contents = ((struct fixture *)*state)->contents;
+    struct replica_disk *disk = store_of(contents)->disk;
+    const struct replica_disk_ops *real = disk->ops;
+    struct replica_disk_ops small = *real;
+    const struct replica_id salt = {{1}};
+    const struct replica_hash ids[2] = {{{1}}, {{2}}};
+    uint64_t stream, lacking = 0;
+    int codes[3];
+    assert_int_equal(contents->ops->streams->open(contents, &salt, &stream), 0);
+    small.free_bytes = report_five_mib;
+    disk->ops = &small;
+    for (uint32_t i = 0; i < 3; i++) {
+        const struct replica_span span = replica_span_make(&salt, 2 * i, ids, 2);
+        codes[i] = contents->ops->streams->expect(contents, stream, &span, &lacking);
+    }
+    disk->ops = real;
+    assert_memory_equal(codes, ((int[]){0, 0, REPLICA_E_NOSPACE}), sizeof codes);
+    assert_int_equal(lacking, MIB);
+    contents->ops->streams->close(contents, stream);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -515,6 +546,7 @@ int main(void)
         FILES(a_change_fits_once_the_former_version_is_removed),
         FILES(the_capacity_of_a_cache_refuses_only_what_is_fetched),
         FILES(a_reservation_leaves_the_disk_space_that_a_copy_needs),
+        FILES(spans_in_flight_are_not_promised_the_same_space),
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),

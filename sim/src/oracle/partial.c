@@ -166,6 +166,14 @@ static bool find_tagged_voter(struct sight *sight)
     return false;
 }
 
+/* An image that replaces a lost map has no earlier states, so all older views show it. */
+static bool has_lost_snapshot(const struct world *world, size_t node, const struct replica_view_options *view)
+{
+    const struct replica_volume *replica = oracle_replica(world, node, oracle_index(world, &view->volume));
+    return world->nodes[node].disk.has_lost_map && !replica_view_is_partial(view) && replica != NULL &&
+           view->snapshot < replica_volume_state(replica)->swept_seq;
+}
+
 void world_partial_check(struct world *world, size_t node, const struct replica_id *view)
 {
     struct sight sight = {.world = world,
@@ -174,7 +182,8 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
                           .paths = {.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(struct path_seen)}};
     const struct replica_view_info *info = sight.view == NULL ? NULL : replica_view_info(sight.view);
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
-        oracle_is_deleted(world, node, &info->options.volume))
+        oracle_is_deleted(world, node, &info->options.volume) ||
+        has_lost_snapshot(world, node, &info->options))
         return;
     sight.options = &info->options;
     sight.volume = oracle_index(world, &info->options.volume);

@@ -55,6 +55,7 @@ static void free_disk(struct disk *disk)
 static void copy_disk(const struct disk *from, struct disk *ret_copy)
 {
     *ret_copy = (struct disk){.lies = from->lies,
+                              .has_lost_map = from->has_lost_map,
                               .store = from->store,
                               .generation = from->generation,
                               .boot = from->boot + 1,
@@ -233,6 +234,7 @@ bool disk_rebuild_map(struct world *world, size_t at)
     if (!replica_kv_memory_is_damaged(disk->map))
         return false;
     world_trace(world, "node %zu sets its map aside", at);
+    disk->has_lost_map = true;
     replica_kv_destroy(&disk->map);
     if (replica_kv_memory_new(&disk->map) != 0)
         abort();

@@ -123,6 +123,7 @@ struct draft {
 
 /* A store: what outlives its process, and can be copied. */
 struct disk {
+    bool has_lost_map;
     bool lies; /* contents, or the log with their records, were damaged there in silence */
     struct replica_id store;
     uint64_t generation;

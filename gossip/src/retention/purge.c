@@ -52,7 +52,7 @@ static int discard_in_view(const struct purge_step *step, struct replica_view *v
     if ((rv != 0 && rv != REPLICA_E_AGAIN) || !has_changed || commit == NULL || commit->again ||
         commit->phase == COMMIT_SETTLING)
         return rv;
-    rv = quorum_writer_end_fail(
+    rv = quorum_writer_end_revert(
         step->retention->quorum, commit, REPLICA_E_STALE,
         "a file that this commit renames, copies or changes has been purged, so that change is now "
         "a deletion; the other changes are kept: commit again",

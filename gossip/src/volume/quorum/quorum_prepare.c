@@ -512,7 +512,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
         if (rv == 0) {
-            quorum_tag_note_proposal(attached, delta, update);
+            quorum_tag_note_proposal(attached, delta, has_stamp, update);
             rv = keep_proposal(quorum, attached, delta, record, n, role, update);
         }
         if (rv == 0)

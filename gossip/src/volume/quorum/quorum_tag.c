@@ -108,14 +108,15 @@ int quorum_tag_check(const struct attached_volume *attached, const struct replic
                                                    : check_volume(attached, proposal, update);
 }
 
-/* Tags that race with a purge */
+/* Proposals that race with a purge */
 
 struct purge_search {
     const struct replica_volume *volume;
     const struct replica_vector *deps;
+    bool has_stamp;
 };
 
-/* A commit id that has been forgotten is older than any proposal. */
+/* A commit id that has been forgotten is older than any proposal without a stamp. */
 static int is_unseen_purge(void *context, struct replica_path name, const struct replica_version *record)
 {
     const struct purge_search *search = context;
@@ -124,24 +125,26 @@ static int is_unseen_purge(void *context, struct replica_path name, const struct
     (void)name;
     return replica_volume_find(search->volume, &record->stamp.commit, search->deps, &dot) ==
                REPLICA_E_NOTFOUND &&
-           replica_volume_find(search->volume, &record->stamp.commit, applied, &dot) == 0;
+           (search->has_stamp ||
+            replica_volume_find(search->volume, &record->stamp.commit, applied, &dot) == 0);
 }
 
 void quorum_tag_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
-                              struct gossip_update *update)
+                              bool has_stamp, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct replica_path records = {REPLICA_PURGE_RECORDS, strlen(REPLICA_PURGE_RECORDS)};
     size_t reads = 0;
     bool more;
-    if (proposal->tag.action == REPLICA_TAG_NONE || proposal->tag.action == REPLICA_TAG_CATALOG ||
+    if ((proposal->tag.action == REPLICA_TAG_NONE && !has_stamp) ||
+        proposal->tag.action == REPLICA_TAG_CATALOG ||
         replica_purge_state(attached->volume)->records_n == 0 ||
         replica_vector_covers(&proposal->deps, &state->applied) ||
         quorum_proposals_is_kept(attached->voting, &proposal->commit))
         return;
     if (replica_map_list(replica_volume_map(attached->volume), records, (struct replica_path){"", 0},
                          state->applied_seq, PURGES_MAX, &reads, &more, is_unseen_purge,
-                         &(struct purge_search){attached->volume, &proposal->deps}) > 0) {
+                         &(struct purge_search){attached->volume, &proposal->deps, has_stamp}) > 0) {
         replica_purge_repeat(attached->volume, &update->log);
         update->again = true;
     }

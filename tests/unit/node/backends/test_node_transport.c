@@ -267,22 +267,23 @@ static void what_waits_too_long_is_dropped(void **state)
     close_end(&a);
 }
 
+/* The messages are allocated first, because under a sanitizer that can take longer than a message may wait. */
 static void all_queues_together_have_a_limit(void **state)
 {
+    enum { FITTING = NODE_SEND_TOTAL_MAX / MIB, PER_PEER = 60 };
     struct end a;
     struct replica_id nobody = {{9}};
-    size_t taken = 0;
+    void *messages[FITTING + 1];
     char endpoint[64];
-    int code = 0;
     (void)state;
+    for (size_t i = 0; i <= FITTING; i++)
+        messages[i] = calloc(1, MIB);
     start(&a, key_file("key"));
-    for (unsigned port = 9; code == 0 && port < 9 + 20; port++) {
-        snprintf(endpoint, sizeof endpoint, "tcp://127.0.0.1:%u", port);
-        for (unsigned i = 0; i < 60 && (code = send_number(&a, endpoint, DATA, &nobody, 1, MIB)) == 0; i++)
-            taken++;
+    for (size_t i = 0; i <= FITTING; i++) {
+        snprintf(endpoint, sizeof endpoint, "tcp://127.0.0.1:%zu", 9 + i / PER_PEER);
+        assert_int_equal(node_transport_send(a.transport, DATA, &nobody, endpoint, messages[i], MIB),
+                         i < FITTING ? 0 : REPLICA_E_NOSPACE);
     }
-    assert_int_equal(code, REPLICA_E_NOSPACE);
-    assert_int_equal(taken, NODE_SEND_TOTAL_MAX / MIB);
     close_end(&a);
 }
 

@@ -11,7 +11,7 @@ ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 time
 ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles ecosystem"
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 log=build/tests.log # the output of all tests of this run
-jobs=$((4 * $(nproc))) # many tests wait more than they work
+jobs=$((3 * $(nproc))) # many tests wait more than they work
 
 configure() {
     cmake --preset "$1" -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold # each of the hundreds of test programs links most of the code

@@ -416,6 +416,26 @@ static void a_silent_node_counts_with_its_last_answer_until_it_is_dead(void **st
     end(&three);
 }
 
+/* Each run waits 20 s for the server, which has never answered. */
+static void waiting_requests_share_one_run(void **state)
+{
+    struct test_three three;
+    struct world_call *calls[8];
+    (void)state;
+    begin(&three, 8, NODES, VOTERS);
+    world_network_set_filter(three.world, drop_views_of_server, NULL);
+    rotate(&three, 0, 5);
+    const struct gossip_peer_request freeing = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = three.volume};
+    const uint64_t began_ms = world_now(three.world);
+    for (size_t i = 0; i < 8; i++)
+        calls[i] = world_call_request(three.world, WRITER, &freeing);
+    for (size_t i = 0; i < 8; i++)
+        assert_int_equal(world_call_wait(three.world, calls[i]), 0);
+    assert_in_range(world_now(three.world) - began_ms, 20000, 45000);
+    world_network_set_filter(three.world, NULL, NULL);
+    end(&three);
+}
+
 /* Their logs name data that no voter has any more. */
 static void nodes_that_were_away_catch_up(void **state)
 {
@@ -603,6 +623,7 @@ int main(void)
         cmocka_unit_test(own_commits_are_those_of_a_view_and_not_of_its_node),
         cmocka_unit_test(a_restarted_voter_waits_until_it_knows_the_live_nodes),
         cmocka_unit_test(a_silent_node_counts_with_its_last_answer_until_it_is_dead),
+        cmocka_unit_test(waiting_requests_share_one_run),
         cmocka_unit_test(nodes_that_were_away_catch_up),
         cmocka_unit_test(voters_lose_power_while_they_free_history),
         cmocka_unit_test(every_node_lists_exactly_what_the_voters_have),

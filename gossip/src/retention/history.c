@@ -175,17 +175,22 @@ static bool has_caught_up(const struct gossip_retention *retention, const struct
             replica_vector_covers(&attached->durable, &job->applied));
 }
 
+/* All waiting jobs of a volume share one run, because each run can wait for a silent node. */
 static void start_jobs(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
 {
+    struct replica_id started = {{0}};
     for (size_t i = 0; retention->history.jobs != NULL && i < HISTORY_JOBS_MAX; i++) {
         struct history_job *job = &retention->history.jobs[i];
         if (job->state != JOB_WAITING)
             continue;
         if ((has_caught_up(retention, job) || now_ms >= job->began_ms + CATCH_UP_MS) &&
-            retention_reclaim_volume(retention, &job->volume, update))
+            (replica_id_equal(&started, &job->volume) ||
+             retention_reclaim_volume(retention, &job->volume, update))) {
             job->state = JOB_RUNNING;
-        else
+            started = job->volume;
+        } else {
             gossip_update_wake(update, now_ms + JOB_POLL_MS);
+        }
     }
 }
 

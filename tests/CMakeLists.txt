@@ -84,6 +84,7 @@ foreach(source ${SIM_TESTS})
   add_test(NAME sim.${name} COMMAND ${name})
   set_tests_properties(sim.${name} PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
 endforeach()
+target_compile_definitions(test_saved_plans_object PRIVATE PLANS="${CMAKE_CURRENT_SOURCE_DIR}/sim/plans")
 
 # Optimising a test's own code takes longer than running it.
 if(REMORA_FUZZ)
@@ -120,13 +121,8 @@ const struct schedule_file SCHEDULES[] = {\n${rows}    {0},\n};\n")
   set_tests_properties(sim.mutants.missed PROPERTIES WILL_FAIL ON LABELS sim)
 endif()
 
-# Plans that once failed, and fresh seeds in each run.
-file(GLOB PLANS CONFIGURE_DEPENDS sim/plans/*.plan)
-foreach(plan ${PLANS})
-  get_filename_component(name ${plan} NAME_WE)
-  add_test(NAME sim.plan.${name} COMMAND remora-sim replay ${plan})
-  set_tests_properties(sim.plan.${name} PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
-endforeach()
+# The simulator's commands, with fresh seeds in each run.
+add_test(NAME sim.replay COMMAND remora-sim replay ${CMAKE_CURRENT_SOURCE_DIR}/sim/plans/writers-never-return.plan)
 add_test(NAME sim.table_demers COMMAND remora-sim table demers)
 add_test(NAME sim.fanout COMMAND remora-sim fanout --nodes 2 --size 4M)
 add_test(NAME sim.table_swim COMMAND remora-sim table swim --trials 20)
@@ -264,7 +260,7 @@ add_custom_target(threaded)
 add_dependencies(threaded remora hostile)
 
 # The longest tests start first, followed by those that mostly wait, so that no CPU is idle at the end.
-set(LONG "^sim.(mutants|seeds|table_swim|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$")
+set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$")
 
 # Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, and a second pass over the
 # largest simulations under ASan.

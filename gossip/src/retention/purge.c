@@ -244,7 +244,7 @@ static void end_purge_jobs(struct gossip_retention *retention, struct gossip_upd
 {
     REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link) {
         struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
-        if (attached != NULL && job->stage == PURGE_WIPED)
+        if (attached != NULL && job->stage == PURGE_WIPED && !replica_purge_pass_is_outdated(job->pass))
             replica_purge_note_wiped(attached->volume, &update->log);
         if (attached == NULL || !has_work(attached->volume) || replica_purge_pass_is_outdated(job->pass))
             remove_purge_job(retention, job);

@@ -27,6 +27,8 @@
     X(READY_WITHOUT_CLOSURE, "a voter is ready for a commit once it has all bytes")                          \
     X(ACK_WITHOUT_CLOSURE, "a voter acks a delta once it has all bytes, however the delta came")             \
     X(OUTCOME_BEFORE_SYNC, "an OUTCOME names only dots that are durable")                                    \
+    X(QUEUE_OUTLIVES_REVERT, "queued commits fail with a commit that reverts a change")                      \
+    X(FORGET_LATE_PROPOSAL, "a proposal that arrives after its delta keeps its lease")                       \
     X(STAY_PREPARED, "a voter forgets that a commit is prepared once it holds the delta")                    \
     X(ACK_BY_ID_ALONE, "that a proposal was complete says nothing of another delta under its id")            \
     X(ACK_WITHOUT_CAUSES, "a voter acks a delta once it holds what it depends on")                           \
@@ -286,6 +288,8 @@
     X(LOCK_TAKE_OLD_CLAIMS, "an arbiter ignores claims that it has seen replaced")                           \
     X(LOCK_OVERTAKE, "a request yields to an earlier one")
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
+    X(REPEAT_WITHOUT_WIPE, "a proposal that has missed a purge makes the voter remove all garbage again")    \
+    X(STAMP_PASSES_PURGE, "a stamped commit that has missed a purge repeats the pass")                       \
     X(FETCH_AFTER_PURGE, "a node does not fetch a version that it has purged")                               \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
@@ -312,6 +316,7 @@
     X(SLICE_WITHOUT_HISTORY, "a replica gives no slice whose history it lacks")                              \
     X(SETTLE_ON_LATER_STATE, "a view leaves its layer only for the same vector")                             \
     X(TAKE_UNPURGED_SLICE, "a node that knows of a purge takes no slice from before it")                     \
+    X(SETTLE_BEFORE_WRITE, "views leave a partial layer only after the map is written")                      \
     X(DORMANT_THROUGH_PURGE, "a node that reads only tags follows the volume after a purge")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \
     X(USE_ANY_BASE, "the base of a difference belongs to the volume of the request")                         \

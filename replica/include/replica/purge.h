@@ -45,6 +45,8 @@ int replica_purge_is_due(const struct replica_volume *volume, bool *ret_is);
 int replica_purge_check(struct replica_volume *volume, struct replica_kv_batch *log);
 /* Makes another pass due. */
 void replica_purge_repeat(struct replica_volume *volume, struct replica_kv_batch *log);
+/* The same, for data that no record may match any more: the pass removes all garbage, and the store is wiped after it. */
+void replica_purge_repeat_with_wipe(struct replica_volume *volume, struct replica_kv_batch *log);
 /* The store's files have been wiped since the last pass. */
 void replica_purge_note_wiped(struct replica_volume *volume, struct replica_kv_batch *log);
 

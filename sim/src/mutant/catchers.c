@@ -330,6 +330,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_early/a_purge_drops_early_data_and_keeps_a_stale_writer_out",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights_quorum/a_voters_word_needs_a_voters_credential",
+    [REPLICA_MUTANT_SETTLE_BEFORE_WRITE] = "test_saved_plans/settled-on-a-failed-write.plan",
+    [REPLICA_MUTANT_QUEUE_OUTLIVES_REVERT] = "test_saved_plans/queued-behind-a-reverted-change.plan",
+    [REPLICA_MUTANT_FORGET_LATE_PROPOSAL] = "test_saved_plans/proposal-after-its-delta.plan",
+    [REPLICA_MUTANT_STAMP_PASSES_PURGE] = "test_saved_plans/stamped-commit-carries-purged-data.plan",
+    [REPLICA_MUTANT_REPEAT_WITHOUT_WIPE] = "test_saved_plans/purge-expired-version-in-losing-tag.plan",
 };
 
 const char *mutant_catchers_test(enum replica_mutant mutant)

@@ -173,7 +173,8 @@ static int start_aheads(struct attached_volume *attached, struct gossip_update *
             if (rv != 0)
                 return rv;
             /* A proposal that came after its delta was applied is left to its lease, because nothing else removes it. */
-            if (!ahead->proposed || !replica_vector_covers_dot(&state->applied, &dot))
+            if (!ahead->proposed || !replica_vector_covers_dot(&state->applied, &dot) ||
+                REPLICA_MUTANT(FORGET_LATE_PROPOSAL))
                 quorum_proposals_minted(voting, &ahead->commit);
             voting->aheads_n++;
         }

@@ -307,7 +307,7 @@ static bool is_written(struct gossip_quorum *quorum, struct partial_layer *layer
 {
     if (layer->settle_at_ms == 0)
         layer->settle_at_ms = quorum->time.now_ms + 1;
-    if (quorum->time.now_ms >= layer->settle_at_ms)
+    if (quorum->time.now_ms >= layer->settle_at_ms || REPLICA_MUTANT(SETTLE_BEFORE_WRITE))
         return true;
     quorum->partials.review_at_ms = layer->settle_at_ms;
     gossip_update_wake(update, layer->settle_at_ms);

@@ -8,8 +8,8 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "replica/purge.h"
 #include "volume/quorum/quorum_admission.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -512,7 +512,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
         if (rv == 0) {
-            quorum_tag_note_proposal(attached, delta, has_stamp, update);
+            quorum_purge_note_proposal(attached, delta, has_stamp, update);
             rv = keep_proposal(quorum, attached, delta, record, n, role, update);
         }
         if (rv == 0)
@@ -600,14 +600,6 @@ static struct replica_id check_origin(const struct gossip_quorum *quorum,
                : volume->id;
 }
 
-/* The changes of a writer that has missed a purge may have the purged data, so they must not even be stored. The field is
- * nil if the commit cannot be changed any more, and earlier releases send none. */
-static bool misses_purge(const struct quorum_prepare *asked, const struct attached_volume *attached)
-{
-    return asked->has_purges && asked->purges_n < replica_purge_state(attached->volume)->records_n &&
-           !REPLICA_MUTANT(PURGE_WITHOUT_FENCE);
-}
-
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,
                            const struct gossip_volume *volume, struct gossip_update *update)
@@ -623,7 +615,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
         !replica_id_equal(&delta.node, &event->message.from->store) || delta.dot.seq != 0)
         return REPLICA_E_MALFORMED;
     rv = answer_at_once(quorum, event, attached, volume, &delta, asked.epoch, asked.phase, update, &verdict);
-    if (rv == REPLICA_E_NOTFOUND && misses_purge(&asked, attached)) {
+    if (rv == REPLICA_E_NOTFOUND && quorum_purge_is_fenced(attached, &asked)) {
         verdict = (struct verdict){.verdict = QUORUM_VERDICT_PENDING};
         deltas_push_records(quorum->replication, attached, &delta.node, &(struct replica_buffer){.size = 0},
                             0, update); /* It then pulls. */

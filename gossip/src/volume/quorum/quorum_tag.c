@@ -7,15 +7,12 @@
 #include "volume/quorum/quorum_proposals.h"
 
 #include "replica/error.h"
-#include "replica/purge.h"
 #include "replica/tag.h"
 
 #include <string.h>
 
 /* Deltas that are read for one check; with more, the writer waits for the voter to catch up. */
 #define UNAPPLIED_MAX 64
-/* Records of purges that are read for one proposal. Beyond them, only garbage collection removes the data of a lost race. */
-#define PURGES_MAX 128
 
 /* Results of visiting a delta. */
 enum { SCAN_COMPLETE = 1, SCAN_FOUND, SCAN_TOO_LONG };
@@ -106,47 +103,4 @@ int quorum_tag_check(const struct attached_volume *attached, const struct replic
         return keeps_rival(attached->voting, proposal) ? REPLICA_E_BUSY : 0;
     return keeps_rival(attached->voting, proposal) ? REPLICA_E_EXISTS
                                                    : check_volume(attached, proposal, update);
-}
-
-/* Proposals that race with a purge */
-
-struct purge_search {
-    const struct replica_volume *volume;
-    const struct replica_vector *deps;
-    bool has_stamp;
-};
-
-/* A commit id that has been forgotten is older than any proposal without a stamp. */
-static int is_unseen_purge(void *context, struct replica_path name, const struct replica_version *record)
-{
-    const struct purge_search *search = context;
-    const struct replica_vector *applied = &replica_volume_state(search->volume)->applied;
-    struct replica_dot dot;
-    (void)name;
-    return replica_volume_find(search->volume, &record->stamp.commit, search->deps, &dot) ==
-               REPLICA_E_NOTFOUND &&
-           (search->has_stamp ||
-            replica_volume_find(search->volume, &record->stamp.commit, applied, &dot) == 0);
-}
-
-void quorum_tag_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
-                              bool has_stamp, struct gossip_update *update)
-{
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const struct replica_path records = {REPLICA_PURGE_RECORDS, strlen(REPLICA_PURGE_RECORDS)};
-    size_t reads = 0;
-    bool more;
-    if ((proposal->tag.action == REPLICA_TAG_NONE && !has_stamp) ||
-        proposal->tag.action == REPLICA_TAG_CATALOG ||
-        replica_purge_state(attached->volume)->records_n == 0 ||
-        replica_vector_covers(&proposal->deps, &state->applied) ||
-        quorum_proposals_is_kept(attached->voting, &proposal->commit))
-        return;
-    if (replica_map_list(replica_volume_map(attached->volume), records, (struct replica_path){"", 0},
-                         state->applied_seq, PURGES_MAX, &reads, &more, is_unseen_purge,
-                         &(struct purge_search){attached->volume, &proposal->deps, has_stamp}) > 0) {
-        replica_purge_repeat(attached->volume, &update->log);
-        update->again = true;
-    }
-    update->reads += reads;
 }

@@ -194,10 +194,6 @@ int quorum_lease_scan(struct gossip_quorum *quorum, struct attached_volume *atta
  * CORRUPT, NOMEM. */
 int quorum_tag_check(const struct attached_volume *attached, const struct replica_delta *proposal,
                      bool has_stamp, struct gossip_update *update);
-/* Call it before a proposal is kept. The purge fence stops neither a tag nor a stamped commit, so one that has not seen a purge can bring its data
- * back, even if it is never committed. The node then repeats its pass. */
-void quorum_tag_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
-                              bool has_stamp, struct gossip_update *update);
 /* Errors: EXISTS (the map has a pointer above the creation's base, or with counts_removal a tombstone), IO, CORRUPT, NOMEM. */
 int quorum_tag_check_pointer(const struct replica_volume *volume, const struct replica_tag_change *creation,
                              bool counts_removal);

@@ -3,6 +3,7 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -38,7 +39,7 @@ int quorum_writer_end_revert(struct gossip_quorum *quorum, struct commit *commit
                              const char *reason, struct gossip_update *update)
 {
     const int rv = quorum_writer_end_fail(quorum, commit, code, reason, update);
-    if (rv != 0)
+    if (rv != 0 || REPLICA_MUTANT(QUEUE_OUTLIVES_REVERT))
         return rv;
     for (size_t i = 0; i < commit->later_n; i++)
         quorum_answer_code(update, commit->later[i].token, code, reason, true);

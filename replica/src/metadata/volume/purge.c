@@ -54,6 +54,12 @@ void replica_purge_repeat(struct replica_volume *volume, struct replica_kv_batch
     purge_save(volume, log);
 }
 
+void replica_purge_repeat_with_wipe(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    volume->purge.state.needs_wipe |= !REPLICA_MUTANT(REPEAT_WITHOUT_WIPE);
+    replica_purge_repeat(volume, log);
+}
+
 void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purge,
                        struct replica_kv_batch *log)
 {

@@ -88,7 +88,7 @@ static int read_next_proposal(struct replica_purge_pass *pass)
 }
 
 /* A proposal has no stamp, and its writer's clock may be wrong, so each counts as older than any purge. A later write to a
- * purged path only delays the pass until it is committed. */
+ * purged path only delays the pass until it is committed, and so does a proposal whose op list is still to arrive. */
 int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct replica_kv_batch *log,
                                         struct replica_id *ret_commit, struct replica_id *ret_writer)
 {
@@ -101,7 +101,7 @@ int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct 
         return rv;
     end_ops(ops);
     pass->proposal = ops->delta.commit;
-    if (rv != OPS_PURGED)
+    if (rv == 0)
         return REPLICA_E_AGAIN;
     *ret_commit = ops->delta.commit;
     *ret_writer = ops->delta.node;

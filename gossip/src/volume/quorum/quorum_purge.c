@@ -1,0 +1,62 @@
+/* Proposals that race with a purge (docs/internals/protocol-purge.md, "The fence").
+ *
+ * A writer that has missed a purge may propose the purged data. If it can still change its commit, the voter stores nothing.
+ * A tag or a stamped commit passes that fence, and brings the data back even if it never gets a dot. */
+#include "volume/quorum/quorum_purge.h"
+
+#include "replica/error.h"
+#include "replica/mutant.h"
+#include "replica/purge.h"
+#include "volume/quorum/quorum_proposals.h"
+
+#include <string.h>
+
+/* Records of purges that are read for one proposal. Beyond them, only garbage collection removes the data of a lost race. */
+#define PURGES_MAX 128
+
+bool quorum_purge_is_fenced(const struct attached_volume *attached, const struct quorum_prepare *asked)
+{
+    return asked->has_purges && asked->purges_n < replica_purge_state(attached->volume)->records_n &&
+           !REPLICA_MUTANT(PURGE_WITHOUT_FENCE);
+}
+
+struct purge_search {
+    const struct replica_volume *volume;
+    const struct replica_vector *deps;
+    bool has_stamp;
+};
+
+/* A commit id that has been forgotten is below the log's base, and older than any proposal without a stamp. */
+static int is_unseen_purge(void *context, struct replica_path name, const struct replica_version *record)
+{
+    const struct purge_search *search = context;
+    const struct replica_volume_state *state = replica_volume_state(search->volume);
+    struct replica_dot dot;
+    (void)name;
+    if (replica_volume_find(search->volume, &record->stamp.commit, search->deps, &dot) != REPLICA_E_NOTFOUND)
+        return false;
+    return replica_volume_find(search->volume, &record->stamp.commit, &state->applied, &dot) == 0 ||
+           (search->has_stamp && !replica_vector_covers(search->deps, &state->base));
+}
+
+void quorum_purge_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
+                                bool has_stamp, struct gossip_update *update)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    const struct replica_path records = {REPLICA_PURGE_RECORDS, strlen(REPLICA_PURGE_RECORDS)};
+    size_t reads = 0;
+    bool more;
+    if ((proposal->tag.action == REPLICA_TAG_NONE && (!has_stamp || REPLICA_MUTANT(STAMP_PASSES_PURGE))) ||
+        proposal->tag.action == REPLICA_TAG_CATALOG ||
+        replica_purge_state(attached->volume)->records_n == 0 ||
+        replica_vector_covers(&proposal->deps, &state->applied) ||
+        quorum_proposals_is_kept(attached->voting, &proposal->commit))
+        return;
+    if (replica_map_list(replica_volume_map(attached->volume), records, (struct replica_path){"", 0},
+                         state->applied_seq, PURGES_MAX, &reads, &more, is_unseen_purge,
+                         &(struct purge_search){attached->volume, &proposal->deps, has_stamp}) > 0) {
+        replica_purge_repeat_with_wipe(attached->volume, &update->log);
+        update->again = true;
+    }
+    update->reads += reads;
+}

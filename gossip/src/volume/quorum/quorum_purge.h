@@ -1,0 +1,13 @@
+/* quorum_purge: what a voter does with a proposal whose writer has missed a purge. Pure. */
+#ifndef GOSSIP_QUORUM_PURGE_H
+#define GOSSIP_QUORUM_PURGE_H
+
+#include "volume/quorum/quorum_voter.h"
+
+/* Whether the proposal must not be stored. The writer then applies the purge to its changes, and proposes them again. */
+bool quorum_purge_is_fenced(const struct attached_volume *attached, const struct quorum_prepare *asked);
+/* Call it before a proposal is kept. It repeats the pass and the wipe if the proposal may bring purged data back. */
+void quorum_purge_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
+                                bool has_stamp, struct gossip_update *update);
+
+#endif

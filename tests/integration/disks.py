@@ -1,5 +1,6 @@
 """Real file systems of a fixed size, to be filled by somebody else than the node on them. Mounting needs root."""
 import contextlib
+import itertools
 import os
 import pathlib
 import shutil
@@ -10,6 +11,7 @@ import unittest
 import remora
 
 MIB = 1 << 20
+RECORD_MIN = 100  # An eviction writes more bytes to the log.
 
 
 def may_mount():
@@ -99,6 +101,24 @@ class Disk:
             return "store_failed" in node.tail()
 
         remora.wait_for(node.tail, has_failed)
+
+    def fill_with_next_write_failing(self, node):
+        """Takes the reserve too. The log's last block is left so full that the node cannot even record an eviction."""
+        def pause_at_end_of_block():
+            remora.wait_for("the node is idle", lambda: pause_if_idle(node))
+            left = -max(pathlib.Path(node.data, "log").glob("*.log")).stat().st_size % os.statvfs(self.path).f_frsize
+            if left >= RECORD_MIN:
+                node.resume()
+            return left < RECORD_MIN
+
+        with node.api() as api:
+            view, names = api.view("v", label="padding"), itertools.count()
+            while not pause_at_end_of_block():
+                api.call("fs.mkdir", view=view, path=str(next(names)))
+            os.unlink(os.path.join(node.data, "RESERVE"))
+            self.fill()
+            node.resume()
+        remora.wait_for(node.tail, lambda: "store_failed" in node.tail())
 
     def leave(self, mib):
         """So much is free again, but for what the node takes meanwhile."""

@@ -484,6 +484,38 @@ class Full(unittest.TestCase):
         disk.fill()
         self.until(cache, "mkdir", "v", "/again")
 
+    def test_a_failed_cache_evicts_only_copies_and_recovers(self):
+        """The other program also takes the whole reserve, and never frees anything."""
+        disk = self.disk("disk", 64)
+        cluster = remora.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster.start()
+        cache = cluster.add("cache")
+        cache.data = os.path.join(disk.path, "data")
+        cache.start().wait_cluster()
+        cluster[1].cli("volume", "create", "v")
+        files = {name: self.rng.randbytes(3 * MIB) for name in ("pinned", "moved", *"abcdef")}
+        for name, data in files.items():  # The oldest files are evicted first.
+            cluster[1].cli("put", "v", "-", name, input=data)
+            self.until(cache, "cat", "v", name)
+        cache.cli("pin", "v", "/pinned")
+        with cache.api() as api:
+            view = api.view("v", label="work")
+            api.call("fs.rename", view=view, **{"from": "moved", "to": "uncommitted"})
+            api.call("fs.write", view=view, path="draft", offset=0, data=b"draft", create=True)
+        disk.fill_with_next_write_failing(cache)
+        self.until(cache, "mkdir", "v", "/again")
+        self.assertIn("store_evicts", cache.tail())
+        cluster[1].pause()
+        self.assertEqual(cache.cli("cat", "v", "/pinned", "--local").stdout, files["pinned"])
+        with cache.api() as api:
+            view = api.view("v", label="work", local=True)
+            self.assertEqual(api.read(view, "uncommitted"), files["moved"])
+            self.assertEqual(api.read(view, "draft"), b"draft")
+        cluster[1].resume()
+        self.assertEqual(self.until(cache, "cat", "v", "/a").stdout, files["a"])
+        self.assertNotIn("content_damaged", cache.tail())
+
     def test_a_cache_makes_room_for_what_is_read(self):
         disk = self.disk("disk", 96)
         cluster = remora.Cluster(3)

@@ -6,6 +6,7 @@
 #include "gossip/retention.h"
 
 struct gossip_peer;
+struct replica_kv_batch;
 
 /* Reports a read (borrowed). Report reads before the next step, which may evict. */
 void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_read *read, uint64_t now_ms);
@@ -21,5 +22,12 @@ struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
 
 /* Whether this node votes for a volume that references the content, and need not keep it because the bucket has it. */
 bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content);
+
+/* For a failed store (replica/contents_shed.h): whether the node caches any volume, and knows what it keeps as a voter. */
+bool gossip_cache_can_shed(const struct gossip_peer *peer);
+/* If so: whether no reason keeps the content from being evicted. lost_log and lost_map (borrowed) are the batches of the step in
+ * which the store failed, or empty. */
+bool gossip_cache_may_shed(struct gossip_peer *peer, const struct replica_content_id *content,
+                           struct replica_kv_batch *lost_log, struct replica_kv_batch *lost_map);
 
 #endif

@@ -31,3 +31,33 @@ bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct
 {
     return retention_heal_is_left_to_bucket(&peer->retention, content);
 }
+
+bool gossip_cache_can_shed(const struct gossip_peer *peer)
+{
+    bool is_caching = false;
+    for (size_t i = 0; i < peer->table.n && !is_caching; i++)
+        is_caching = !retention_kept_is_all_of(&peer->retention, &peer->table.items[i]->id);
+    return is_caching && peer->retention.evict.limit > 0 &&
+           retention_kept_is_known_of_seats(&peer->retention);
+}
+
+static bool has_no_reason(const struct gossip_peer *peer, const struct replica_content_id *content)
+{
+    struct retention_verdict verdict = {.caller = RETENTION_BY_EVICTION, .content = *content};
+    return retention_reasons_find(&peer->retention, &verdict) == 0 && verdict.reasons == 0;
+}
+
+/* The failed step may have replaced one reason by another, such as a need in the log by a version in the map. The databases alone
+ * may then show neither. */
+bool gossip_cache_may_shed(struct gossip_peer *peer, const struct replica_content_id *content,
+                           struct replica_kv_batch *lost_log, struct replica_kv_batch *lost_map)
+{
+    if (lost_log->failed || lost_map->failed || !has_no_reason(peer, content))
+        return false;
+    replica_transaction_begin(&peer->log_transaction, lost_log);
+    replica_transaction_begin(&peer->map_transaction, lost_map);
+    const bool may_shed = has_no_reason(peer, content);
+    replica_transaction_end(&peer->log_transaction);
+    replica_transaction_end(&peer->map_transaction);
+    return may_shed;
+}

@@ -42,6 +42,9 @@ uint64_t replica_kv_leveldb_memory(const struct replica_kv *kv);
  * light load. A call may rewrite the whole database, so call it only every few minutes. Any thread. */
 void replica_kv_leveldb_tidy(struct replica_kv *kv);
 
+/* Makes all that can be read durable, even after a write has failed. Any thread. Errors: those of this or an earlier sync. */
+int replica_kv_leveldb_sync_readable(struct replica_kv *kv);
+
 /* Whether a call on it has met damage since it was opened. Any thread. */
 bool replica_kv_leveldb_is_damaged(const struct replica_kv *kv);
 

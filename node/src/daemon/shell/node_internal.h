@@ -184,6 +184,12 @@ void node_full_check(struct node *node);
 /* Whether other nodes should show this store as full. */
 bool node_full_is_full(struct node *node, const struct node_capacity *capacity);
 
+struct node_shed {
+    struct replica_shed *files;                 /* NULL: no survey has begun */
+    uint64_t at_ms;                             /* of the next survey */
+    struct replica_kv_batch lost_log, lost_map; /* of the step in which the store failed */
+};
+
 struct node_space {
     enum replica_space_level level;
     uint64_t updated_ms; /* When node_space_update last ran. */
@@ -194,6 +200,7 @@ struct node_space {
     bool restoring; /* a job makes the reserve anew */
     bool no_files;  /* none can be opened: the process has as many open as it may */
     struct node_full full;
+    struct node_shed shed;
 };
 
 struct node_make_space {
@@ -530,6 +537,10 @@ void node_space_hasten_returns(struct node *node);
 uint64_t node_space_limit(const struct node_config *config, bool votes);
 /* After a failure: whether there is space to open the store again; then the loop ends. */
 void node_space_reopen(struct node *node);
+/* node_shed.c: one turn of evicting from a failed store, until `needed` bytes are free. */
+void node_shed(struct node *node, uint64_t needed);
+void node_shed_note_lost(struct node *node, const struct gossip_update *update);
+void node_shed_close(struct node *node);
 
 /* node_space_text.c */
 void node_space_text_warn_of_small_cache(const struct node *node);

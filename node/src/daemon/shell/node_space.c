@@ -4,7 +4,7 @@
  *   low       Whatever makes the store grow is refused on this node; the log goes on.
  *   critical  The reserve was released, and only what readers need is written.
  *   failed    A write or sync failed all the same. Nothing is written or voted on, but local data can be read
- *             (gossip/peer.h). Once there is space, the store is reopened and verified, as at a start.
+ *             (gossip/peer.h). Once there is space, the store is reopened and verified, as at a start. node_shed.c makes that space.
  *
  * Each state ends by itself when there is space again. */
 #include "daemon/shell/node_internal.h"
@@ -194,12 +194,18 @@ static uint64_t log_bytes(const struct node *node, const char *database)
     return node_space_sum_files(node, database, SIZE_MAX, measure_log);
 }
 
+/* Space that is freed here counts only at the next check: another program may still be filling the disk, and a closed store
+ * cannot evict. */
 void node_space_reopen(struct node *node)
 {
     if (node->failed != REPLICA_E_NOSPACE || node->stopping || node->reopens)
         return;
+    const uint64_t needed = log_bytes(node, "log") + log_bytes(node, "map") + REOPEN_SPACE;
+    const bool has_space = node_store_space(node->store) >= needed;
     node_store_reserve_release(node->store);
-    if (node_store_space(node->store) < log_bytes(node, "log") + log_bytes(node, "map") + REOPEN_SPACE)
+    if (node_store_space(node->store) < needed)
+        node_shed(node, needed);
+    if (!has_space)
         return;
     node->reopens = true;
     node_log(NODE_LOG_WARNING, "store_reopens", "data=\"%s\" text=\"disk space is available again\"",

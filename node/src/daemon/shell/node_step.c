@@ -77,6 +77,7 @@ void node_step_close(struct node *node)
     node_loop_timer_destroy(&node->wake);
     node_loop_timer_destroy(&node->quiet);
     gossip_update_close(&node->update);
+    node_shed_close(node);
 }
 
 /* Syncs */
@@ -162,6 +163,8 @@ void node_step_fail(struct node *node, const char *what, int code)
     if (node->failed != 0)
         return;
     node->failed = code;
+    if (node->stepping)
+        node_shed_note_lost(node, &node->update);
     node_log(NODE_LOG_ERROR, "store_failed", "what=%s error=%s data=\"%s\" text=\"%s\"", what,
              replica_error_symbol(code), node->config->data,
              code == REPLICA_E_NOSPACE

@@ -11,6 +11,7 @@
  *   store_unproven.c pages that get no such chunks until their sender has proven them
  *   store_space.c    the capacity, and reservations
  *   store_evict.c    eviction, removal, and holds
+ *   store_shed.c     eviction while the log cannot be written
  *   store_read.c     reading; reader.c adds a fast path for whole contents
  *   store_gather.c   reading through, and making whole
  *   store_fold.c     tail files, which the versions of a growing file share
@@ -22,7 +23,7 @@
  * Invariants:
  *   1. A recorded place has its bytes on the disk, unless it is flagged UNSYNCED. A content with such places, or with bytes
  *      in its own file that its record does not show, is *marked*, and the next start verifies it.
- *   2. Space is punched or unlinked only after the records that gave it up are durable.
+ *   2. Space is punched or unlinked only after the records that gave it up are durable, or the mark of a shed file is.
  *   3. Outside packs, chunk i always lies at offset i MiB. Only a file's owner writes to it, and an owner that gives up a
  *      chunk which others still use gives up the file. Nobody else therefore uses the slots of an owner's absent chunks.
  *   4. File numbers are never used twice. An exposed file is never written or punched.
@@ -175,6 +176,7 @@ struct store {
     struct replica_buffer value;            /* for one record at a time */
     int failed;                             /* the first error of a sync or of the log */
     bool has_lost_batch; /* Memory differs from the log for good, so nothing more is recorded. */
+    bool has_shed;       /* Files may be gone that the records still refer to. */
     struct store_totals totals;
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
@@ -381,6 +383,9 @@ void store_file_put(struct store *store, const struct store_file *file);
 int store_file_add_bytes(struct store *store, uint64_t number, uint64_t bytes);
 /* Counts the item's unsaved bytes in the record of its own file. */
 int store_file_account(struct store *store, struct store_item *item);
+/* For a failed store whose log is durable: carries out the releases that have records. They stay queued. The caller also holds
+ * reclaim_lock. Releases the lock in between. */
+int store_file_reclaim_recorded(struct store *store);
 /* Marks a file as handed out. */
 int store_file_expose(struct store *store, uint64_t number);
 bool store_file_may_punch(struct store *store, const struct store_file *file);
@@ -487,6 +492,11 @@ int store_evict_erase(struct replica_contents *contents, const struct replica_co
 /* Makes a PARTIAL or COMPLETE item ABSENT, whoever uses it. */
 int store_evict_item(struct store *store, struct store_item *item);
 
+/* store_shed.c */
+#define STORE_SHED_PREFIX "shed-" /* of the marks in tmp/ */
+/* At the start: durably removes the contents that used a shed file. */
+int store_shed_recover(struct store *store);
+
 /* store_read.c */
 /* Releases the lock in between. verifies: every chunk is hashed, even if it was verified before. Errors: those of replica_contents_read. */
 int store_read_range(struct store *store, struct store_item *item, uint64_t offset, uint8_t *data, size_t n,
@@ -511,7 +521,8 @@ int reader_open_base(struct replica_contents *contents, const struct replica_con
 int store_gather_trim_own(struct store *store, struct store_item *item);
 
 /* store_damage.c */
-/* Sets a content aside, because the bytes at that place are wrong. Releases the lock in between. Returns CORRUPT. */
+/* Sets a content aside, because the bytes at that place are wrong. Releases the lock in between. Returns CORRUPT, or the
+ * store's failure if it has shed files. */
 int store_damage_set_aside(struct store *store, struct store_item *item, struct store_place place);
 /* Checks that an item's files exist and are long enough. Errors: CORRUPT (at *ret_place), IO, NOMEM. */
 int store_damage_glance(struct store *store, struct store_item *item, struct store_place *ret_place);

@@ -56,6 +56,8 @@ int store_damage_remove(struct store *store, struct store_item *item)
 int store_damage_set_aside(struct store *store, struct store_item *item, struct store_place place)
 {
     char path[STORE_PATH_MAX], where[STORE_PATH_MAX + 16];
+    if (store->has_shed)
+        return store->failed;
     if (item->head.state == REPLICA_CONTENTS_FILLED)
         return REPLICA_E_CORRUPT;
     quarantine(store, item, &place);

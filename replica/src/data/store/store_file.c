@@ -405,6 +405,33 @@ static int reclaim(struct store *store)
     return rv != 0 ? rv : forget_releases(store, n);
 }
 
+/* A record at the same offset may be that of an earlier, shorter release. */
+static bool is_recorded(struct store *store, const struct store_release *release)
+{
+    const struct store_key key = release_key(release);
+    uint64_t bytes;
+    return store_record_get(store, &key) == 0 &&
+           store_record_read_numbers(store->value.data, store->value.size, &bytes, 1) == 0 &&
+           bytes == release->bytes;
+}
+
+int store_file_reclaim_recorded(struct store *store)
+{
+    struct store_release *copy = malloc((store->releases_n + 1) * sizeof *copy);
+    size_t n = 0;
+    assert(store->has_lost_batch);
+    if (copy == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; i < store->releases_n; i++)
+        if (is_recorded(store, &store->releases[i]))
+            copy[n++] = store->releases[i];
+    pthread_mutex_unlock(&store->lock);
+    const int rv = carry_out(store, copy, n, 0 /* All directories stay. */);
+    free(copy);
+    pthread_mutex_lock(&store->lock);
+    return rv;
+}
+
 int replica_contents_reclaim(struct replica_contents *contents)
 {
     struct store *store = store_of(contents);

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* Directories */
 
@@ -34,6 +35,14 @@ static int remove_name(void *context, const char *name)
     const int rv =
         join(listing, name, path) ? listing->store->disk->ops->remove(listing->store->disk, path) : 0;
     return rv == REPLICA_E_NOTEMPTY ? 0 : rv;
+}
+
+static int remove_temporary(void *context, const char *name)
+{
+    if (strncmp(name, STORE_SHED_PREFIX, strlen(STORE_SHED_PREFIX)) != 0)
+        return remove_name(context, name);
+    ((struct listing *)context)->store->has_shed = true;
+    return 0;
 }
 
 static int count_quarantined(void *context, const char *name)
@@ -93,7 +102,7 @@ static int prepare_directories(struct store *store)
     if (rv == 0)
         rv = store_file_sync_path(store, ".");
     if (rv == 0)
-        rv = list(store, "tmp", remove_name);
+        rv = list(store, "tmp", remove_temporary);
     if (rv == 0)
         rv = list(store, "quarantine", count_quarantined);
     if (rv == 0)
@@ -314,7 +323,7 @@ static int recover_marked(struct store *store)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* Directories are missing, so anything may be. This is the only time that all records are read. */
+/* Directories are missing, so anything may be, and all records are read. */
 static int check_all(struct store *store)
 {
     struct replica_content_id id, *after = NULL;
@@ -345,6 +354,9 @@ static int recover_contents(struct store *store)
         store->totals.next_file; /* The names of older files are synced as their contents are recovered. */
     if (rv == 0)
         rv = store_write_close_pack(store); /* Its end may be torn. */
+    if (rv == 0 && store->has_shed && (rv = store_shed_recover(store)) == 0)
+        rv = list(store, "tmp", remove_name);
+    store->has_shed = false;
     if (rv == 0)
         rv = recover_marked(store);
     if (rv == 0)

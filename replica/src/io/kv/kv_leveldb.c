@@ -167,6 +167,11 @@ static int level_sync(struct replica_kv *kv)
     return remember_failure(level, remember_damage(level, leveldb_sync_all(&level->sync)));
 }
 
+int replica_kv_leveldb_sync_readable(struct replica_kv *kv)
+{
+    return leveldb_sync_all(&((struct level *)kv)->sync);
+}
+
 static uint64_t size_of_all(const struct level *level)
 {
     const char *start[] = {""}, *limit[] = {"\xff\xff"};

@@ -232,7 +232,7 @@ int leveldb_sync_all(struct leveldb_sync *sync)
     int rv;
     assert(sync->synced >= 0); /* claimed */
     pthread_mutex_lock(&sync->lock);
-    rv = leveldb_sync_each_log(sync->directory, open_log, &opening);
+    rv = sync->failed != 0 ? sync->failed : leveldb_sync_each_log(sync->directory, open_log, &opening);
     if (rv == 0)
         rv = sync_logs(sync);
     if (rv == 0 && opening.found && fsync(sync->directory) != 0)
@@ -242,6 +242,7 @@ int leveldb_sync_all(struct leveldb_sync *sync)
         rv = check_names(sync);
     if (rv == 0)
         rv = write_synced(sync);
+    sync->failed = rv;
     pthread_mutex_unlock(&sync->lock);
     return rv;
 }

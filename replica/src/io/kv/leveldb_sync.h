@@ -32,6 +32,7 @@ struct leveldb_synced {
 };
 
 struct leveldb_sync {
+    int failed; /* The first error of a sync. The kernel reports a lost write only once, so it is final. */
     pthread_mutex_t lock; /* one sync at a time */
     int directory;        /* the database's; owned */
     int synced;           /* SYNCED, and the lock on it; owned */

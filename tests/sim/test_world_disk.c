@@ -1,6 +1,7 @@
 /* What disks do to stores. */
 #include "world_support.h"
 
+#include "gossip/peer_failed.h"
 #include "replica/merkle.h"
 #include "world/inside.h"
 
@@ -318,9 +319,38 @@ static void a_slow_disk_is_waited_for(void **state)
     test_three_end(&three);
 }
 
+/* A reload ends in the step that completes its commit. Each write of the reader fails in turn. */
+static void a_view_that_moved_in_a_lost_step_is_refused(void **state)
+{
+    size_t refused = 0;
+    bool has_failed = true;
+    (void)state;
+    for (uint64_t write = 1; has_failed; write++) {
+        struct test_three three;
+        test_three_default(&three, 1, 4 /* nodes */);
+        test_publish(&three, 0, "f", "first");
+        test_see(&three, 3, "f", "first");
+        test_converge(three.world, ROOMY);
+        three.world->nodes[3].disk_is.sync =
+            (struct world_delay){200, 200, 0}; /* The reload has to wait for the commit. */
+        world_disk_fail_at_write(three.world, 3, write);
+        test_publish(&three, 0, "f", "second");
+        (void)world_view_reload(three.world, 3, &three.views[3]);
+        has_failed = world_disk_has_failed(three.world, 3);
+        struct gossip_peer *peer = world_peer(three.world, 3);
+        const int rv =
+            gossip_peer_failed_check_view(peer, replica_view_find(gossip_peer_views(peer), &three.views[3]));
+        assert_true(has_failed || rv == 0);
+        refused += rv != 0;
+        world_destroy(&three.world);
+    }
+    assert_true(refused > 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_view_that_moved_in_a_lost_step_is_refused),
         cmocka_unit_test(a_flipped_bit_is_found_and_healed),
         cmocka_unit_test(a_misdirected_write_is_found_and_healed),
         cmocka_unit_test(a_damaged_map_is_rebuilt),

@@ -4,7 +4,9 @@
  * before. */
 #include "peer/peer.h"
 
+#include "gossip/peer_failed.h"
 #include "replica/error.h"
+#include "replica/volume_mark.h"
 #include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
@@ -89,4 +91,14 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
         return true;
     refuse_request(peer, request->token, update);
     return false;
+}
+
+int gossip_peer_failed_check_view(const struct gossip_peer *peer, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct attached_volume *attached =
+        peer->running.failed == 0 ? NULL : attached_volume_find(&peer->table, &options->volume);
+    if (attached == NULL || options->snapshot > replica_volume_state(attached->volume)->applied_seq)
+        return 0;
+    return replica_volume_mark_covers(attached->volume, options->snapshot) ? 0 : peer->running.failed;
 }

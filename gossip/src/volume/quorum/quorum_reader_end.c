@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/resolve.h"
 #include "replica/view_sub.h"
+#include "replica/volume_mark.h"
 #include "volume/quorum/quorum_partial.h"
 
 #include <assert.h>
@@ -185,12 +186,31 @@ static int resolve_version(const struct gossip_quorum *quorum, const struct repl
     return REPLICA_E_INVALID;
 }
 
+/* The batch that would have completed the newest commit was lost, so the view shows the state before that batch. */
+static int open_before_failure(struct gossip_quorum *quorum, struct reload *reload,
+                               const struct attached_volume *attached, struct gossip_update *update)
+{
+    if (reload->cut != NULL || attached->before.batch == 0 ||
+        !replica_volume_mark_covers(attached->volume, attached->before.seq)) {
+        quorum_reader_end_fail(quorum, reload, quorum->failed,
+                               "this node's store failed while it applied a commit; free disk space, or "
+                               "repair the disk and restart the node",
+                               update);
+        return 0;
+    }
+    reload->options.snapshot = attached->before.seq;
+    reload->options.vector = attached->before.vector;
+    return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
+}
+
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
                            const struct attached_volume *attached, struct gossip_update *update)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     assert(reload->phase == RELOAD_APPLYING);
     assert(reload->open);
+    if (quorum->failed != 0 && !replica_volume_mark_covers(attached->volume, state->applied_seq))
+        return open_before_failure(quorum, reload, attached, update);
     if (reload->cut != NULL) {
         quorum_cut_begin(reload, attached, update);
         return 0;

@@ -28,6 +28,11 @@ static int apply_some(struct attached_volume *attached, const struct gossip_repl
         return rv;
     if (ordered > 0)
         attached_volume_mark(attached, event->batch, update);
+    if (attached->before.batch != event->batch) {
+        attached->before.batch = event->batch;
+        attached->before.seq = before;
+        attached->before.vector = replica_volume_state(attached->volume)->applied;
+    }
     rv = replica_volume_apply(attached->volume, &update->reads, &update->log, &update->map, &wanted);
     attached->partial_steps += rv == REPLICA_E_AGAIN;
     attached->applying = rv == REPLICA_E_AGAIN || ordered == ORDER_MAX;

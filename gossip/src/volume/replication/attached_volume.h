@@ -83,7 +83,12 @@ struct attached_volume {
     struct replica_vector durable; /* held, as of the last sync: what this voter counts of itself */
     uint64_t synced;               /* batches up to this are durable */
     bool applying;                 /* more could be ordered or applied at once */
-    uint64_t gone_ms;              /* since when the registry does not have it any more; 0: it does */
+    /* What was applied before the last batch that continued to apply. Readers get it if that batch is lost. */
+    struct {
+        uint64_t batch, seq;
+        struct replica_vector vector;
+    } before;
+    uint64_t gone_ms; /* since when the registry does not have it any more; 0: it does */
     /* places that the order had at the start. Until they are applied again the map names too little, and no
      * content may be collected or evicted */
     uint64_t loaded_seq;

@@ -7,6 +7,7 @@
 #include "fs/mount/versions.h"
 
 #include "fs/mount/partial.h"
+#include "gossip/peer_failed.h"
 #include "replica/error.h"
 #include "replica/view_shared.h"
 
@@ -82,6 +83,9 @@ int mount_picture_publish(struct node_mount *mount)
     assert(mounts_is_on_loop(mount));
     if (view == NULL)
         return REPLICA_E_NOTFOUND;
+    const int rv = gossip_peer_failed_check_view(node_get_peer(mount->node), view);
+    if (rv != 0) /* The last picture stays. */
+        return rv;
     if (replica_view_shared_is_tentative(view) && mount->picture != NULL) /* The change may be undone. */
         return 0;
     picture = new_picture(mount, view, mount->pictures + 1);

@@ -3,6 +3,7 @@
 #include "services/api/call.h"
 
 #include "daemon/revocation/exclusion.h"
+#include "gossip/peer_failed.h"
 #include "gossip/scope.h"
 #include "services/api/fs.h"
 #include "services/api/rescue.h"
@@ -104,6 +105,17 @@ static int refuse_write_to_version(struct api_call *call, const char *volume,
                          version_word_format(volume, version, word), volume);
 }
 
+static int need_whole_snapshot(struct api_call *call, const struct replica_view *view)
+{
+    const int code = gossip_peer_failed_check_view(api_peer(call), view);
+    if (code == 0 || strcmp(call->method->name, "view.close") == 0)
+        return 0;
+    return api_call_fail(call, code,
+                         "this node's store failed (%s) before it had applied all of this view's newest "
+                         "commit; a new `local` view shows the state before that commit",
+                         replica_error_text(code));
+}
+
 /* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
  * still use its views. */
 static int need_of_view(struct api_call *call, struct replica_view *view, enum node_right right,
@@ -117,6 +129,8 @@ static int need_of_view(struct api_call *call, struct replica_view *view, enum n
                                        &replica_view_info(view)->options.version);
     if (code == 0)
         code = api_need_map(call, &replica_view_info(view)->options.volume);
+    if (code == 0)
+        code = need_whole_snapshot(call, view);
     if (code == 0)
         *ret_view = view;
     return code;

@@ -5,6 +5,7 @@
 #include "metadata/map/map_filter.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/volume_mark.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -114,6 +115,12 @@ static int read_mark(const struct replica_volume *volume, uint64_t *ret_applied_
         rv = REPLICA_E_CORRUPT;
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+bool replica_volume_mark_covers(const struct replica_volume *volume, uint64_t apply_seq)
+{
+    uint64_t mark;
+    return read_mark(volume, &mark) == 0 && mark >= apply_seq;
 }
 
 /* Whether the map goes with the log. If it has less than the checkpoint says, or an image was to take its

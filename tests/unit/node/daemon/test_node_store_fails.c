@@ -15,6 +15,7 @@ static struct fault {
     atomic_bool arrives;                 /* the write that is said to have failed is there all the same */
     _Atomic(struct replica_kv *) failed; /* as it is from then on */
     atomic_bool loses_log, loses_map;    /* The first write into that batch of a step fails. */
+    atomic_int map_batches_left;         /* until the one that is lost; 0: none is */
 } * fault;
 
 int __real_replica_kv_write(struct replica_kv *kv, const struct replica_kv_batch *batch);
@@ -50,6 +51,9 @@ int __wrap_gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_e
     if (update->log.count > 0 && atomic_load(&fault->loses_log))
         lose_batch(&update->log);
     if (update->map.count > 0 && atomic_load(&fault->loses_map))
+        lose_batch(&update->map);
+    if (update->map.count > 0 && atomic_load(&fault->map_batches_left) > 0 &&
+        atomic_fetch_sub(&fault->map_batches_left, 1) == 1)
         lose_batch(&update->map);
     return rv;
 }
@@ -165,9 +169,34 @@ static void a_failed_map_batch_fails_the_store(void **state)
     assert_memory_equal(found, "text", n);
 }
 
+#define LARGE_COMMIT 300 /* entries, which take two steps to apply */
+
+static void a_failed_store_shows_no_part_of_a_commit(void **state)
+{
+    struct fixture *fixture = *state;
+    struct remora_view view = new_volume(fixture, "v");
+    struct remora_commit done;
+    write_text(fixture, &view, "earlier", "text");
+    commit(fixture, &view);
+    for (int i = 0; i < LARGE_COMMIT; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%03d", i);
+        OK(fixture, remora_mkdir(fixture->remora, &view, name, 0755, false));
+    }
+    atomic_store(&fault->map_batches_left, 2);
+    if (remora_commit(fixture->remora, &view, &done) == 0)
+        remora_commit_free(&done);
+    view = open_view(fixture, "v", NULL, REMORA_LOCAL | REMORA_READ_ONLY);
+    assert_true(has_logged(fixture, "store_failed"));
+    expect_missing(fixture, &view, "000");
+    expect_text(fixture, &view, "earlier", "text");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_failed_store_shows_no_part_of_a_commit, fixture_setup,
+                                        fixture_teardown),
         cmocka_unit_test_setup_teardown(a_commit_ends_as_was_told, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_failed_log_batch_fails_the_store, fixture_setup, fixture_teardown),
         cmocka_unit_test_setup_teardown(a_failed_map_batch_fails_the_store, fixture_setup, fixture_teardown)};

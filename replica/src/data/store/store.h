@@ -181,6 +181,7 @@ struct store {
     uint64_t reserved, unsaved; /* of all items; the latter includes what is being written */
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
     uint64_t streamed;          /* bytes of the spans that other nodes send early (replica/span.h) */
+    _Atomic uint64_t awaited;   /* of those, the bytes that have not arrived. It falls without the lock. */
     struct replica_table items;
     uint64_t loaded_chunks;
     struct replica_list filled;
@@ -466,9 +467,7 @@ int store_share_plan(struct store *store, const struct replica_content_id *base,
 /* store_space.c. Errors: NOSPACE, IO. */
 int store_space_reserve(struct replica_contents *contents, const struct replica_content_id *id,
                         uint64_t bytes, uint64_t *ret_lacking);
-/* promised: bytes that count as stored, but are not on the disk yet. */
-int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t promised,
-                                  uint64_t *ret_lacking);
+int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t *ret_lacking);
 void store_space_set_reserved(struct store *store, struct store_item *item, uint64_t bytes);
 int store_space_check_capacity(struct store *store, uint64_t bytes); /* for an ingest */
 bool store_space_is_exceeded(const struct store *store);

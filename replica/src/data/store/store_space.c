@@ -19,11 +19,13 @@ static struct replica_space read_limits(const struct store *store)
 static struct replica_space read_ledger(const struct store *store)
 {
     struct replica_space space = read_limits(store);
+    const uint64_t awaited =
+        atomic_load(&store->awaited); /* They count as stored, but the disk shows them as free. */
     space.contents = store->totals.count;
     space.stored = store->totals.bytes + store->unsaved + store->streamed;
-    space.writing = store->writing;
+    space.writing = store->writing + awaited;
     space.reserved = store->reserved;
-    space.copying = store->copying;
+    space.copying = store->copying + awaited;
     return space;
 }
 
@@ -124,14 +126,12 @@ static uint64_t still_needed(const struct store_item *item)
     return excess(head->missing, item->writing) + (uint64_t)(share * (double)head->unknown);
 }
 
-int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t promised,
-                                  uint64_t *ret_lacking)
+int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t *ret_lacking)
 {
     struct replica_space space = read_ledger(store);
     const int rv = store->disk->ops->free_bytes(store->disk, &space.available);
     if (rv != 0)
         return rv;
-    space.copying += promised; /* It counts against the disk, but not against the capacity. */
     *ret_lacking = replica_space_lacking_to_reserve(&space, bytes);
     return *ret_lacking > 0 ? REPLICA_E_NOSPACE : 0;
 }
@@ -139,7 +139,7 @@ int store_space_check_reservation(struct store *store, uint64_t bytes, uint64_t 
 static int reserve(struct store *store, struct store_item *item, uint64_t bytes, uint64_t *ret_lacking)
 {
     const uint64_t more = excess(bytes, item->reserved);
-    const int rv = more > 0 ? store_space_check_reservation(store, more, 0, ret_lacking) : 0;
+    const int rv = more > 0 ? store_space_check_reservation(store, more, ret_lacking) : 0;
     if (rv == 0)
         store_space_set_reserved(store, item, bytes);
     return rv;

@@ -39,6 +39,7 @@ struct stream {
     size_t spans_n, spans_capacity;
     /* A copy: */
     bool is_copy;
+    struct store *store;
     struct replica_id salt;
     uint64_t bytes;   /* its part of store->streamed */
     uint64_t awaited; /* of those, the bytes that have not arrived */

@@ -23,6 +23,7 @@ int stream_copy_open(struct replica_contents *contents, const struct replica_id 
     struct stream *stream = stream_new(streams, path);
     if (stream != NULL) {
         stream->is_copy = true;
+        stream->store = &files->store;
         stream->salt = *salt;
         *ret_stream = stream->slot.hash;
     }
@@ -47,21 +48,19 @@ static int add_expected(struct store *store, uint64_t number, const struct repli
         stream->bytes += expected->id.length;
         stream->awaited += expected->id.length;
         store->streamed += expected->id.length;
+        atomic_fetch_add(&store->awaited, expected->id.length);
     }
     stream_unlock(streams);
     return is_added ? 0 : REPLICA_E_REFUSED;
 }
 
-/* The disk still shows these bytes as free. */
-static uint64_t count_awaited(struct replica_contents *contents)
+/* No more chunks will arrive. */
+static void stop_awaiting(struct store *store, struct stream *stream)
 {
-    struct streams *streams = stream_lock(contents);
-    uint64_t bytes = 0;
-    REPLICA_TABLE_EACH (const struct stream, stream, &streams->all, slot)
-        if (stream->status.state != REPLICA_STREAM_INHERITED)
-            bytes += stream->awaited;
-    stream_unlock(streams);
-    return bytes;
+    atomic_fetch_sub(&store->awaited, stream->awaited);
+    store->streamed -= stream->awaited;
+    stream->bytes -= stream->awaited;
+    stream->awaited = 0;
 }
 
 int stream_copy_expect(struct replica_contents *contents, uint64_t number, const struct replica_span *span,
@@ -70,7 +69,7 @@ int stream_copy_expect(struct replica_contents *contents, uint64_t number, const
     struct store *store = store_of(contents);
     assert(replica_span_is_sound(span));
     pthread_mutex_lock(&store->lock);
-    int rv = store_space_check_reservation(store, span->id.length, count_awaited(contents), ret_lacking);
+    int rv = store_space_check_reservation(store, span->id.length, ret_lacking);
     if (rv == 0)
         rv = add_expected(store, number, span);
     pthread_mutex_unlock(&store->lock);
@@ -80,6 +79,7 @@ int stream_copy_expect(struct replica_contents *contents, uint64_t number, const
 /* Unlinking a large file takes long, so the file is released like a data file. */
 void stream_copy_discard(struct store *store, struct stream *stream)
 {
+    stop_awaiting(store, stream);
     struct store_file file = {.bytes = stream->bytes};
     store->streamed -= stream->bytes;
     if (file.bytes > 0 && store->failed == 0 &&
@@ -201,13 +201,15 @@ static bool has_space_for_rest(struct store *store, const struct store_item *ite
 {
     const uint64_t rest = replica_excess(item->head.missing, stream->bytes + item->reserved);
     uint64_t lacking;
-    return rest == 0 || store_space_check_reservation(store, rest, 0, &lacking) == 0;
+    return rest == 0 || store_space_check_reservation(store, rest, &lacking) == 0;
 }
 
 /* If the disk fails or is full, the chunks are fetched again. */
 static int hand_over(struct store *store, struct store_item *item, struct stream *stream)
 {
-    if (!has_space_for_rest(store, item, stream) || trim_file(store, item, stream) != 0)
+    const bool has_space = has_space_for_rest(store, item, stream);
+    stop_awaiting(store, stream);
+    if (!has_space || trim_file(store, item, stream) != 0)
         return 0;
     const int rv = store_map_disown(store, item);
     if (rv != 0 || store_file_create(store, 0, stream->path, &item->head.own) != 0)

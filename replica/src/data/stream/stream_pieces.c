@@ -185,8 +185,12 @@ static int span_reserve(struct replica_contents *contents, const struct replica_
 
 static void note_arrival(struct stream_span *span, uint32_t i)
 {
-    if ((span->present & stream_bit(i)) == 0)
-        span->stream->awaited = replica_excess(span->stream->awaited, REPLICA_CHUNK_SIZE);
+    struct stream *stream = span->stream;
+    const uint64_t bytes =
+        span->present & stream_bit(i) ? 0 : replica_min(stream->awaited, REPLICA_CHUNK_SIZE);
+    assert(stream->is_copy);
+    stream->awaited -= bytes;
+    atomic_fetch_sub(&stream->store->awaited, bytes);
     span->present |= stream_bit(i);
 }
 

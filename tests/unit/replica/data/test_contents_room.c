@@ -534,6 +534,31 @@ static void spans_in_flight_are_not_promised_the_same_space(void **state)
     contents->ops->streams->close(contents, stream);
 }
 
+static void a_fetch_is_not_promised_the_space_of_a_span(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_contents *contents = fixture->contents;
+    struct replica_disk *disk = store_of(contents)->disk;
+    const struct replica_disk_ops *real = disk->ops;
+    struct replica_disk_ops small = *real;
+    const struct replica_content_id id = ingest(fixture->source, fixture->bytes, 2 * MIB);
+    const struct replica_id salt = {{1}};
+    const struct replica_hash ids[4] = {{{1}}, {{2}}, {{3}}, {{4}}};
+    const struct replica_span span = replica_span_make(&salt, 0, ids, 4);
+    uint64_t stream, lacking;
+    assert_int_equal(contents->ops->streams->open(contents, &salt, &stream), 0);
+    assert_int_equal(contents->ops->streams->expect(contents, stream, &span, &lacking), 0);
+    small.free_bytes = report_five_mib;
+    disk->ops = &small;
+    const int beside = begin_with_ids(fixture->source, contents, &id);
+    contents->ops->streams->close(contents, stream);
+    const int after = begin_with_ids(fixture->source, contents, &id);
+    disk->ops = real;
+    assert_int_equal(beside, REPLICA_E_NOSPACE);
+    assert_int_equal(after, 0);
+    assert_int_equal(replica_contents_space(contents).releasing, 0); /* Nothing had arrived. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -547,6 +572,7 @@ int main(void)
         FILES(the_capacity_of_a_cache_refuses_only_what_is_fetched),
         FILES(a_reservation_leaves_the_disk_space_that_a_copy_needs),
         FILES(spans_in_flight_are_not_promised_the_same_space),
+        FILES(a_fetch_is_not_promised_the_space_of_a_span),
         FILES(the_floor_of_free_space_is_kept),
         FILES(what_goes_on_needs_room_again),
         FILES(a_record_without_room_is_written_later),

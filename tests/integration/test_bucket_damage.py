@@ -65,6 +65,26 @@ class Damage(unittest.TestCase):
         self.node.cli("volume", "gc", "drill")
         remora.wait_for("the repair", lambda: self.rehearse("drill", check=None).returncode == 0)
 
+    def test_a_drill_names_files_that_only_tags_have(self):
+        self.create("tagged", os.urandom(len(DATA)))
+        self.node.cli("put", "tagged", "-", "/dir/b", input=os.urandom(len(DATA)))
+        for tag in ("one", "two", "deleted"):
+            self.node.cli("tag", "tagged", tag)
+        self.node.cli("tag", "tagged", "deleted", "--delete")
+        self.node.cli("rm", "-r", "tagged", "/dir")
+        with self.node.api() as api:
+            view = api.view("tagged")
+            api.call("fs.link", view=view, **{"from": "a", "to": "link"})
+            api.commit(view)
+        self.node.cli("tag", "tagged", "linked")
+        self.node.cli("rm", "tagged", "/a", "/link")
+        self.node.cli("volume", "bucket", "tagged", "--wait")
+        self.assertEqual(json.loads(self.rehearse("tagged").stdout).get("unreadable_tagged", []), [])
+        self.damage("tagged/data/")
+        drill = self.drill.cli("volume", "recover", "v", "--from", "s3://bucket/tagged", "--dry-run", check=1)
+        self.assertCountEqual([line.partition(": ")[0] for line in drill.stdout.decode().splitlines()],
+                              ["v@one:/a", "v@one:/dir/b", "v@two:/a", "v@two:/dir/b", "v@linked:/a", "v@linked:/link"])
+
     def lose_and_rewrite(self, name, notice, write):
         def lost_files():
             return json.loads(self.node.cli("volume", "bucket", name, "--wait", "--json").stdout)["lost_files"]

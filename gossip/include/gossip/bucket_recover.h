@@ -28,7 +28,8 @@ struct gossip_bucket_recovery {
     bool needs_encryption; /* Anybody who may write to the bucket can forge an unencrypted point. */
 };
 
-/* A drill's answer continues with the paths of the first unreadable files, as MessagePack strings. */
+/* A drill's answer continues with the paths of the first unreadable files, as MessagePack strings. An array
+ * [tag, path] follows for each of the first unreadable files whose data only tags have. The limit applies to each kind. */
 #define GOSSIP_BUCKET_DRILL_PATHS_MAX 1000
 struct gossip_bucket_recovered {
     struct replica_id id;
@@ -36,6 +37,7 @@ struct gossip_bucket_recovered {
     uint64_t missing_objects;                    /* data objects that are missing or have the wrong size */
     uint64_t lost_files;                         /* that the former owner could not repair */
     uint64_t unreadable_files, unreadable_bytes; /* Only a drill counts the current files that lack data. */
+    bool has_more_tagged;                        /* The answer omits some unreadable files of tags. */
     bool is_fork, is_listed; /* The former owner was alive; all data objects could be listed. */
 };
 

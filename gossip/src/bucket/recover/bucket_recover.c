@@ -157,6 +157,7 @@ static int succeed(struct gossip_bucket *bucket, struct recovery *recovery)
                                              .missing_objects = recovery->missing_objects,
                                              .unreadable_files = recovery->drill.files,
                                              .unreadable_bytes = recovery->drill.bytes,
+                                             .has_more_tagged = recovery->drill.has_more_tagged,
                                              .is_fork = recovery->is_fork,
                                              .is_listed = recovery->is_listed};
     const int rv =

@@ -28,8 +28,10 @@ struct bucket_drill {
     uint64_t files, bytes;        /* that are unreadable */
     struct replica_buffer paths;  /* as in gossip/bucket_recover.h */
     struct replica_buffer position;
+    size_t tagged_n; /* the files of tags in `paths` */
+    bool is_in_tags, has_more_tagged;
 };
-/* Continues a walk over the replica's files. Errors: AGAIN, CORRUPT, IO, NOMEM. */
+/* Continues a walk over the replica's files, and then those of its tags. Errors: AGAIN, CORRUPT, IO, NOMEM. */
 int bucket_recover_drill_walk(struct bucket_drill *drill, const struct replica_volume *replica,
                               size_t *reads);
 void bucket_recover_drill_close(struct bucket_drill *drill);

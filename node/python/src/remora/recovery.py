@@ -21,6 +21,7 @@ class Drill:
     lost_files: int  # files and earlier versions that the owner could not repair
     unreadable_files: int  # current files whose data would not be recovered
     unreadable: tuple[str, ...]  # the paths of up to 1,000 of them
+    unreadable_tagged: tuple[tuple[str, str], ...] = ()  # (tag, path) of up to 1,000 such files that only tags have
 
 
 def recover_drill(
@@ -28,15 +29,16 @@ def recover_drill(
 ) -> Drill:
     """Runs a [restore drill](../guides/backup.md#a-restore-drill), which only reads the bucket. Returns what `recover` would
     get: `complete`, `recovery_point`, `files`, `size`, `missing_objects`, `lost_files`, `unreadable_files`, and the first
-    paths of those in `unreadable`.
+    paths of those in `unreadable`. `unreadable_tagged` has `(tag, path)` for files whose data only tags have.
 
         remora.Volume.recover_drill("s3://models/weights").complete
     """
     time = format_time(at) if isinstance(at, datetime) else at
     source = {"from": bucket, "allow_unencrypted": allow_unencrypted}
     answer = call(socket or default_socket(), "volume.recover_drill", name="drill", at=time, **source)
+    tagged = tuple((file["tag"], file["path"]) for file in answer.get("unreadable_tagged", ()))
     return Drill(
-        complete=not (answer["missing_objects"] or answer["lost_files"] or answer["unreadable_files"]),
+        complete=not (answer["missing_objects"] or answer["lost_files"] or answer["unreadable_files"] or tagged),
         recovery_point=datetime.fromtimestamp(answer["point_ms"] / 1000, timezone.utc),
         files=answer["files"],
         size=answer["bytes"],
@@ -44,6 +46,7 @@ def recover_drill(
         lost_files=answer["lost_files"],
         unreadable_files=answer["unreadable_files"],
         unreadable=tuple(answer["unreadable"]),
+        unreadable_tagged=tagged,
     )
 
 

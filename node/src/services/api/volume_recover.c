@@ -32,6 +32,22 @@ static int read_time(struct api_call *call, struct gossip_bucket_recovery *recov
     return 0;
 }
 
+static void pack_tagged(struct api_call *call, struct replica_pack_reader *files)
+{
+    struct replica_path tag, path;
+    size_t n;
+    api_pack_list(&call->result, "unreadable_tagged");
+    while (replica_pack_read_array(files, 2, &n) == 0 &&
+           replica_pack_read_str(files, REPLICA_TAG_NAME_MAX, &tag.text, &tag.size) == 0 &&
+           replica_pack_read_str(files, REPLICA_PATH_MAX, &path.text, &path.size) == 0) {
+        api_pack_map(&call->result, NULL);
+        api_pack_str(&call->result, "tag", tag.text, tag.size);
+        api_pack_str(&call->result, "path", path.text, path.size);
+        api_pack_end(&call->result);
+    }
+    api_pack_end(&call->result);
+}
+
 static void pack_unreadable(struct api_call *call, const struct gossip_bucket_recovered *result)
 {
     struct replica_pack_reader paths =
@@ -41,9 +57,12 @@ static void pack_unreadable(struct api_call *call, const struct gossip_bucket_re
     api_pack_uint(&call->result, "unreadable_files", result->unreadable_files);
     api_pack_uint(&call->result, "unreadable_bytes", result->unreadable_bytes);
     api_pack_list(&call->result, "unreadable");
-    while (replica_pack_read_str(&paths, REPLICA_PATH_MAX, &path, &n) == 0)
+    while (replica_pack_peek(&paths) == REPLICA_PACK_STR &&
+           replica_pack_read_str(&paths, REPLICA_PATH_MAX, &path, &n) == 0)
         api_pack_str(&call->result, NULL, path, n);
     api_pack_end(&call->result);
+    pack_tagged(call, &paths);
+    api_pack_bool(&call->result, "more_tagged", result->has_more_tagged);
 }
 
 static void reply_recovered(struct api_call *call)

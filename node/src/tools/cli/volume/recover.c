@@ -41,6 +41,11 @@ static void print_unreadable(const struct cli *cli, const struct cli_value *resu
         printf("/%s: its data would not be recovered\n", cli_value_label(path, NULL));
     if (more > 0)
         printf("and %llu more\n", more);
+    CLI_EACH (file, result, "unreadable_tagged")
+        printf("%s@%s:/%s: its data would not be recovered\n", cli->args.words[0],
+               cli_value_label(file, "tag"), cli_value_label(file, "path"));
+    if (cli_value_bool(result, "more_tagged"))
+        printf("and more in tags\n");
     fflush(stdout);
 }
 
@@ -56,12 +61,12 @@ static int print_drill(const struct cli *cli, const struct cli_value *result)
             CLI_SIZE(cli_value_number(result, "bytes")), files > unreadable ? files - unreadable : 0);
     print_unreadable(cli, result);
     cli_print_answer(cli, result);
-    if (unreadable == 0 && missing == 0 && lost == 0)
+    if (unreadable == 0 && missing == 0 && lost == 0 && cli_value_count(result, "unreadable_tagged") == 0)
         return 0;
     return cli_fail(
         CLI_FAILED,
         "the recovery would be incomplete (missing or damaged objects: %llu, versions that were already "
-        "recorded as lost: %llu). Tags and earlier versions may be affected; `remora volume verify` "
+        "recorded as lost: %llu). Earlier versions may be affected too; `remora volume verify` "
         "in the volume's own cluster names them, and repairs what it can",
         missing, lost);
 }

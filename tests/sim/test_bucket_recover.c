@@ -3,6 +3,7 @@
 #include "point_support.h"
 #include "replica/error.h"
 #include "trials.h"
+#include "world/inside.h"
 
 #include <stdio.h>
 
@@ -457,9 +458,43 @@ static void a_point_omits_the_feature_of_the_sequencer(void **state)
     test_bucket_end(&test);
 }
 
+static bool is_registered(void *context)
+{
+    return find(context, 0) != NULL;
+}
+
+/* The large file has only its writer's claim. Simulated steps take no time, so no read could overtake the seeding of a large
+ * volume's backlog. The test therefore stores the first reader's data itself. */
+static void early_reads_upload_nothing_again(void **state)
+{
+    static uint8_t bytes[LARGE];
+    struct replica_content_id content;
+    struct test_bucket test;
+    (void)state;
+    begin(&test, 1);
+    const size_t objects = world_bucket_count(test.bucket, TEST_BUCKET_DATA);
+    lose_cluster(&test, 2);
+    struct world *world = test.three.world;
+    struct world_call *call = start_recovery(world, 0, 0, false);
+    assert_true(world_run_until(world, is_registered, world, WAIT_MS));
+    test_fill(bytes, sizeof bytes, 2);
+    assert_int_equal(replica_contents_ingest(world->nodes[0].disk.contents, bytes, sizeof bytes, &content),
+                     0);
+    expect(world, call, 0, "");
+    open_views(&test);
+    for (size_t node = 0; node < 3; node++)
+        test_bucket_see(&test, node, "large", LARGE, 2);
+    assert_true(world_run_until(test.three.world, has_three_voters, test.three.world, WAIT_MS));
+    world_run_for(test.three.world, 8 * TEST_BUCKET_ARCHIVE_MS);
+    flush(&test);
+    assert_int_equal(world_bucket_count(test.bucket, TEST_BUCKET_DATA), objects);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(early_reads_upload_nothing_again),
         cmocka_unit_test(a_point_omits_the_feature_of_the_sequencer),
         cmocka_unit_test(a_volume_comes_back_twice),
         cmocka_unit_test(a_time_selects_an_earlier_state),

@@ -84,8 +84,9 @@ static int seed_content(void *context, const struct replica_content_id *content)
     int rv = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
     seeding->bucket->update->reads += 3;
     if (rv == 0)
-        rv = retention_kept_is_in_bucket(bucket->retention, &replica_volume_state(seeding->replica)->id,
-                                         content, &is_in_bucket);
+        rv = replica_catalog_covers(replica_volume_map(seeding->replica),
+                                    replica_volume_state(seeding->replica)->applied_seq, content,
+                                    &(size_t){0}, replica_catalog_is_usable, NULL, &is_in_bucket);
     if (rv == 0 && !is_in_bucket)
         rv = replica_map_reference_current_names(replica_volume_map(seeding->replica), content, stop_at_name,
                                                  NULL);
@@ -94,20 +95,26 @@ static int seed_content(void *context, const struct replica_content_id *content)
     return rv > 0 ? 0 : rv;
 }
 
+int bucket_backlog_seed(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                        struct replica_buffer *position)
+{
+    const int rv = replica_backlog_walk_kept(replica, position, SEED_RECORDS, &bucket->update->reads,
+                                             seed_content, &(struct seeding){bucket, replica});
+    if (rv == 0)
+        replica_backlog_set_seeded(replica, &bucket->update->log);
+    return rv;
+}
+
 static int seed(struct gossip_bucket *bucket, struct bucket_backlog *backlog,
                 const struct replica_volume *replica)
 {
-    struct seeding seeding = {bucket, replica};
     int rv = replica_backlog_is_seeded(replica, &backlog->is_seeded);
     bucket->update->again = true;
     if (rv != 0 || backlog->is_seeded)
         return rv;
-    rv = replica_backlog_walk_kept(replica, &backlog->seed_position, SEED_RECORDS, &bucket->update->reads,
-                                   seed_content, &seeding);
-    if (rv == 0) {
-        replica_backlog_set_seeded(replica, &bucket->update->log);
+    rv = bucket_backlog_seed(bucket, replica, &backlog->seed_position);
+    if (rv == 0)
         retention_usage_rescan(bucket->retention);
-    }
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 

@@ -7,6 +7,9 @@
 
 #include "bucket/bucket.h"
 
+/* One step of seeding, from a trustworthy map. position is empty at first. Errors: AGAIN, CORRUPT, IO, NOMEM. */
+int bucket_backlog_seed(struct gossip_bucket *bucket, const struct replica_volume *replica,
+                        struct replica_buffer *position);
 /* The voter has come to hold commits without examining their contents, so it seeds its backlog again. */
 void bucket_backlog_reseed(struct gossip_bucket *bucket, struct bucket_volume *volume);
 

@@ -1,9 +1,12 @@
 /* Builds the replica of a recovered volume: downloads the parts of a point, a few at a time, and imports them in order. The
  * module replication applies the imported commits.
  *
- *   READING ──▶ RETIRING ──▶ SEALING ──▶ CHECKPOINTING ──▶ SYNCING */
+ *   READING ──▶ RETIRING ──▶ SEALING ──▶ CHECKPOINTING ──▶ SYNCING
+ *
+ * CHECKPOINTING also seeds the backlog. Later, seeding would take data that readers have downloaded for data to upload. */
 #include "bucket/recover/bucket_recover.h"
 
+#include "bucket/backlog/bucket_backlog.h"
 #include "replica/archive_import.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
@@ -42,6 +45,7 @@ struct bucket_recover_replica {
     struct replica_id commit;
     struct replica_op_list list;
     size_t announced_offset;
+    struct replica_buffer seed_position;
 };
 
 int bucket_recover_replica_new(struct gossip_bucket *bucket, const struct gossip_volume *entry,
@@ -82,6 +86,7 @@ void bucket_recover_replica_destroy(struct gossip_bucket *bucket, struct bucket_
     }
     replica_archive_import_destroy(&(*replica)->import);
     replica_op_list_close(&(*replica)->list);
+    replica_buffer_close(&(*replica)->seed_position);
     bucket_record_close_point(&(*replica)->point);
     free(*replica);
     *replica = NULL;
@@ -305,6 +310,9 @@ static int checkpoint(struct gossip_bucket *bucket, struct bucket_recover_replic
         rv = apply_checkpoint(bucket->replication, attached, bucket->update);
         return rv != 0 ? rv : wait_for_store(bucket);
     }
+    rv = bucket_backlog_seed(bucket, attached->volume, &replica->seed_position);
+    if (rv != 0)
+        return rv == REPLICA_E_AGAIN ? go_on(bucket) : rv;
     rv = replica_archive_import_finish(replica->import, attached->volume, &bucket->update->log);
     replica->batch = bucket->running->batch;
     attached_volume_mark(attached, replica->batch, bucket->update);

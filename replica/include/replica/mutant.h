@@ -29,6 +29,7 @@
     X(OUTCOME_BEFORE_SYNC, "an OUTCOME names only dots that are durable")                                    \
     X(QUEUE_OUTLIVES_REVERT, "queued commits fail with a commit that reverts a change")                      \
     X(FORGET_LATE_PROPOSAL, "a proposal that arrives after its delta keeps its lease")                       \
+    X(ALONE_WITHOUT_MAP, "a node with a lost map does not become the only voter")                            \
     X(STAY_PREPARED, "a voter forgets that a commit is prepared once it holds the delta")                    \
     X(ACK_BY_ID_ALONE, "that a proposal was complete says nothing of another delta under its id")            \
     X(ACK_WITHOUT_CAUSES, "a voter acks a delta once it holds what it depends on")                           \
@@ -290,6 +291,7 @@
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
     X(REPEAT_WITHOUT_WIPE, "a proposal that has missed a purge makes the voter remove all garbage again")    \
     X(STAMP_PASSES_PURGE, "a stamped commit that has missed a purge repeats the pass")                       \
+    X(IMAGE_HIDES_PURGED, "an image that skips stored deltas repeats the wipe of a purge")                   \
     X(FETCH_AFTER_PURGE, "a node does not fetch a version that it has purged")                               \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \

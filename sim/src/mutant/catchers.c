@@ -335,6 +335,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_FORGET_LATE_PROPOSAL] = "test_saved_plans/proposal-after-its-delta.plan",
     [REPLICA_MUTANT_STAMP_PASSES_PURGE] = "test_saved_plans/stamped-commit-carries-purged-data.plan",
     [REPLICA_MUTANT_REPEAT_WITHOUT_WIPE] = "test_saved_plans/purge-expired-version-in-losing-tag.plan",
+    [REPLICA_MUTANT_ALONE_WITHOUT_MAP] = "test_saved_plans/sole-voter-without-map.plan",
+    [REPLICA_MUTANT_IMAGE_HIDES_PURGED] = "test_saved_plans/purge-delta-skipped-by-image.plan",
 };
 
 const char *mutant_catchers_test(enum replica_mutant mutant)

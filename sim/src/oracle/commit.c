@@ -59,15 +59,24 @@ static void name(struct world *world, struct world_call *call, const struct repl
                 (unsigned long long)call->token, id->bytes[0], id->bytes[1], id->bytes[2], id->bytes[3]);
 }
 
-/* Whether the call waits for the view's next commit. The commit before it can take several ids meanwhile: one for each
- * part, and a new one when it starts again. */
-static bool is_queued(const struct world *world, const struct world_call *call)
+static bool is_among(const struct commit_caller *callers, size_t n, const struct world_call *call)
 {
-    const struct commit *commit = quorum_writer_find(&world->nodes[call->node].peer->quorum, &call->view);
-    for (size_t i = 0; commit != NULL && i < commit->later_n; i++)
-        if (commit->later[i].token == call->token)
+    for (size_t i = 0; i < n; i++)
+        if (callers[i].token == call->token)
             return true;
     return false;
+}
+
+/* Whether the call waits for the view's next commit, or has failed in that queue and awaits its answer. The commit before it can
+ * take several ids meanwhile: one for each part, and a new one when it starts again. */
+static bool is_queued(const struct world *world, struct world_call *call)
+{
+    const struct commit *commit = quorum_writer_find(&world->nodes[call->node].peer->quorum, &call->view);
+    if (commit != NULL && is_among(commit->later, commit->later_n, call))
+        call->oracle.is_queued = true;
+    else if (commit != NULL && is_among(commit->callers, commit->callers_n, call))
+        call->oracle.is_queued = false;
+    return call->oracle.is_queued;
 }
 
 /* Of changes that are too many for one commit the view commits one part after the other. */
@@ -75,11 +84,11 @@ static void look_at_view(struct world *world, struct world_call *call)
 {
     const struct replica_id id = id_in_flight(world, call->node, &call->view);
     struct replica_id *before;
+    if (is_queued(world, call))
+        call->oracle.in_flight = id;
     if (replica_id_is_zero(&id) || replica_id_equal(&id, &call->oracle.in_flight))
         return;
-    if (is_queued(world, call)) {
-        call->oracle.in_flight = id;
-    } else if (replica_id_is_zero(&call->oracle.commit)) {
+    if (replica_id_is_zero(&call->oracle.commit)) {
         name(world, call, &id);
     } else if (!replica_id_equal(&id, &call->oracle.part)) {
         before = hash_table_put(&world->oracle->parts, &id);
@@ -231,12 +240,19 @@ static void succeeded(struct world *world, struct world_call *call)
         commit_note_acknowledged(world, call, &token.dot);
 }
 
-/* Some of what was moved is where it was; which is the node's to say. */
-static void forget_moves(struct world *world, const struct world_call *commit)
+/* The answer reports that changes without data were reverted: moves, or puts whose data has rotted on the writer's disk. */
+static void forget_reverted(struct world *world, const struct world_call *commit)
 {
-    for (size_t i = 0; i < world->calls_n; i++)
-        if (world->calls[i]->edit == EDIT_RENAME && replica_id_equal(&world->calls[i]->view, &commit->view))
-            world->calls[i]->oracle.superseded = true;
+    const struct disk *disk = &world->nodes[commit->node].disk;
+    for (size_t i = 0; i < world->calls_n; i++) {
+        struct world_call *edit = world->calls[i];
+        if (edit->kind != CALL_EDIT || !replica_id_equal(&edit->view, &commit->view))
+            continue;
+        if (edit->edit == EDIT_RENAME ||
+            (edit->edit == EDIT_PUT && replica_kv_memory_is_damaged(disk->log) &&
+             replica_contents_state(disk->contents, &edit->content) < REPLICA_CONTENTS_FILLED))
+            edit->oracle.superseded = true;
+    }
 }
 
 void commit_answered(struct world *world, struct world_call *call)
@@ -253,7 +269,7 @@ void commit_answered(struct world *world, struct world_call *call)
             condition_failed(world, call);
         if (call->code == REPLICA_E_STALE) {
             oracle_mark(world, WORLD_MARK_COMMIT_PAST);
-            forget_moves(world, call);
+            forget_reverted(world, call);
         }
         ledger_refuse(world, call->node, &call->oracle.commit);
     }

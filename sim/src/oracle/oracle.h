@@ -23,6 +23,7 @@ struct oracle_call {
     uint64_t hlc_before;         /* the highest of an acknowledged commit */
     struct replica_vector floor; /* what a reload that begins now must show */
     struct replica_id in_flight; /* the view's commit when this call came, which is not its own; zero: none */
+    bool is_queued;              /* It has waited behind another commit, and its own has not begun. */
     struct replica_id commit;    /* its own, once seen; of one in several parts the first … */
     struct replica_id part;      /* … and the newest */
     size_t calls_at_answer;      /* how many calls had begun when it was answered */

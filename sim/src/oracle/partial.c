@@ -3,6 +3,7 @@
 #include "sim/partial.h"
 
 #include "gossip/partial.h"
+#include "gossip/peer_failed.h"
 #include "oracle/promises.h"
 #include "replica/view_partial.h"
 
@@ -183,7 +184,8 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
     const struct replica_view_info *info = sight.view == NULL ? NULL : replica_view_info(sight.view);
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
         oracle_is_deleted(world, node, &info->options.volume) ||
-        has_lost_snapshot(world, node, &info->options))
+        has_lost_snapshot(world, node, &info->options) ||
+        gossip_peer_failed_check_view(world_peer(world, node), sight.view) != 0 /* The shell refuses it. */)
         return;
     sight.options = &info->options;
     sight.volume = oracle_index(world, &info->options.volume);

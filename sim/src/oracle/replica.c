@@ -73,6 +73,18 @@ static bool is_replaced_by_replay(const struct check_bytes *check, struct replic
     return false;
 }
 
+/* The second dot of a commit promises nothing new, so a voter may hold it while it heals the data of the first. */
+static bool is_held_twice(const struct check_bytes *check)
+{
+    const struct volume_watched *watched = &check->world->oracle->volumes[check->volume];
+    size_t n = 0;
+    for (size_t i = 0; i < watched->deltas_n; i++)
+        n += !watched->deltas[i]->lost &&
+             replica_stamp_compare(&watched->deltas[i]->stamp, check->stamp) == 0 &&
+             replica_vector_covers_dot(&replica_volume_state(check->replica)->held, &watched->deltas[i]->dot);
+    return n > 1;
+}
+
 /* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
 static bool lacks_bytes(const struct disk *disk, const struct replica_content_id *content)
 {
@@ -87,6 +99,9 @@ static int check_bytes(void *context, const struct replica_op *op)
     if (content == NULL)
         return 0;
     oracle_bucket_held(check->world, check->node, check->volume, content);
+    if (replica_contents_is_damaged(check->world->nodes[check->node].disk.contents, content) &&
+        is_held_twice(check))
+        return 0;
     if (lacks_bytes(&check->world->nodes[check->node].disk, content) && !is_replaced(check, op) &&
         !is_replaced_by_replay(check, *op) && !oracle_bucket_covers(check->replica, content))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
@@ -240,6 +255,23 @@ static void follow_lean(struct world *world, size_t node, const struct replica_v
         world_fail(world, "node %zu holds commits, but omits the trees of tags", node);
 }
 
+/* After two changes of voters at once, `stored` may still list the dots that `held` has summed up as a cut. */
+static bool has_stored_all_held(const struct volume_watched *watched, const struct replica_volume *replica)
+{
+    const struct replica_vector *held = &replica_volume_state(replica)->held;
+    struct replica_vector stored;
+    replica_volume_stored(replica, &stored);
+    if (stored.since >= held->since)
+        return replica_vector_covers(&stored, held);
+    for (size_t i = 0; i < watched->deltas_n; i++) {
+        const struct delta_seen *delta = watched->deltas[i];
+        if (!delta->lost && replica_vector_covers_dot(held, &delta->dot) &&
+            !replica_vector_covers_dot(&stored, &delta->dot))
+            return false;
+    }
+    return true;
+}
+
 void oracle_replica_look(struct world *world, size_t node, size_t volume)
 {
     const struct replica_volume *replica = oracle_replica(world, node, volume);
@@ -259,9 +291,7 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
             oracle_mark(world, WORLD_MARK_DELTA_WAITS);
     }
     if (!replica_vector_equal(&state->held, &seen->held)) {
-        struct replica_vector stored;
-        replica_volume_stored(replica, &stored);
-        if (!replica_vector_covers(&stored, &state->held))
+        if (!has_stored_all_held(&world->oracle->volumes[volume], replica))
             world_fail(world, "node %zu holds what it has not stored", node);
         each_new(world, node, volume, &state->held, &seen->held, check_held);
         seen->held = state->held;

@@ -2,6 +2,8 @@
  * can go on to its next phase. */
 #include "volume/quorum/quorum_voter.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 
 /* Between reports, if nothing is new; while the voters stay who they are, nobody needs any */
@@ -14,6 +16,15 @@ static bool is_news(const struct attached_voting *voting, const struct gossip_re
     const struct gossip_report *last = &voting->reported;
     return last->epoch != report->epoch || last->phase != report->phase || last->current != report->current ||
            (report->phase == GOSSIP_PHASE_SEALED && !replica_vector_equal(&last->held, &report->held));
+}
+
+/* Only another voter can replace a lost map, so this node must not become the only one before it has an image. */
+static bool needs_former_voters(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                                const struct gossip_configuration *configuration)
+{
+    return replica_volume_state(attached->volume)->map_lost && configuration->next_n == 1 &&
+           replica_id_equal(&configuration->next[0], &quorum->table->self) &&
+           !REPLICA_MUTANT(ALONE_WITHOUT_MAP);
 }
 
 void quorum_report(struct gossip_quorum *quorum, struct attached_volume *attached,
@@ -31,6 +42,10 @@ void quorum_report(struct gossip_quorum *quorum, struct attached_volume *attache
     assert(!voting->is_checking); /* reports make the cut of the next voters: it must not hold too little */
     if (report.phase == GOSSIP_PHASE_FINAL)
         return;
+    if (needs_former_voters(quorum, attached, &volume->configuration)) {
+        gossip_update_wake(update, time.now_ms + REPORT_MS);
+        return;
+    }
     if (report.phase == GOSSIP_PHASE_LEARNING && attached->trim.handover_epoch != report.epoch &&
         !gossip_configuration_is_voter(&volume->configuration, &quorum->table->self)) {
         report.current = false;

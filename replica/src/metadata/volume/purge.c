@@ -69,11 +69,14 @@ void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purg
         volume->purge.lowest_hlc = hlc;
 }
 
-/* The tombstone of a link object has its last entry, which the image's source may not have erased yet. */
-void purge_note_image(struct replica_volume *volume, struct replica_kv_batch *log)
+/* The tombstone of a link object has its last entry, which the image's source may not have erased yet. A skipped delta
+ * may have brought purged data that no version names. */
+void purge_note_image(struct replica_volume *volume, bool skips_deltas, struct replica_kv_batch *log)
 {
     volume->purge.is_checked = REPLICA_MUTANT(PURGE_BY_LOG_ONLY);
-    if (volume->purge.state.records_n > 0 || volume->purge.state.is_due)
+    if (volume->purge.state.records_n > 0 && skips_deltas && !REPLICA_MUTANT(IMAGE_HIDES_PURGED))
+        replica_purge_repeat_with_wipe(volume, log);
+    else if (volume->purge.state.records_n > 0 || volume->purge.state.is_due)
         replica_purge_repeat(volume, log);
 }
 

@@ -98,7 +98,8 @@ int purge_load(struct replica_volume *volume, const struct replica_buffer *value
 /* A commit has been applied, or an image adopted. */
 void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purge,
                        struct replica_kv_batch *log);
-void purge_note_image(struct replica_volume *volume, struct replica_kv_batch *log);
+/* skips_deltas: the store had deltas that it had not applied. */
+void purge_note_image(struct replica_volume *volume, bool skips_deltas, struct replica_kv_batch *log);
 
 /* lean.c */
 int lean_load(struct replica_volume *volume, const struct replica_buffer *value);

@@ -177,7 +177,7 @@ static int adopt_snapshot(struct step *step)
     state->base_seq = state->ordered_seq = state->applied_seq = volume->order_synced = import->seq;
     state->totals = import->snapshot.totals;
     state->last_commit_ms = import->last_commit_ms;
-    purge_note_image(volume, step->log);
+    purge_note_image(volume, false, step->log);
     replica_volume_write_head(volume, step->log);
     replica_volume_checkpoint_take(volume);
     return replica_volume_checkpoint_write(volume, step->log);

@@ -5,8 +5,8 @@
  * function of the set of ops applied, whatever their order, repetition or batching.
  *
  * Raw reads give winners and tombstones as merged. Shown reads give what users see:
- *   - a directory's tombstone is shown as that directory while anything below it is live (writers write an
- *     entry for every directory above what they make: one that never had any is found, but not listed);
+ *   - a directory's tombstone is shown as that directory while anything below it is live; without any
+ *     version, it has default metadata (the reserved directory is found, but not listed);
  *   - where a name is a live non-directory and live paths exist below it, the directory is shown under the
  *     name (with default metadata, 0755) and the other as NAME.remora-<8 hex of its stamp's commit id>, NAME
  *     cut so that the whole is ≤ 255 bytes; operations on the alias mean the non-directory;

@@ -158,6 +158,11 @@ int map_below_search(const struct replica_map *map, struct replica_path path, ui
  * has names; at first of size 0. Most paths come before it, and cost no read. */
 int map_below_has_next(const struct replica_map *map, struct replica_kv_cursor *cursor,
                        struct replica_path path, uint64_t seq, struct map_key *count, bool *ret_has);
+/* Finds the lowest name above `after` in dir that has or had names below it, whether or not it has a version. The reserved
+ * directory does not count. Returns the name's size, or 0; the cursor keeps any error. */
+size_t map_below_next_parent(const struct replica_map *map, struct replica_kv_cursor *cursor,
+                             struct replica_path dir, struct replica_path after,
+                             char ret_name[REPLICA_NAME_MAX]);
 
 /* Whether there is a record whose key begins with the prefix, the content and the volume (NULL: any). One
  * seek. */

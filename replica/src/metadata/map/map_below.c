@@ -3,6 +3,7 @@
 #include "metadata/map/map.h"
 
 #include "replica/error.h"
+#include "replica/tag.h"
 
 #include <string.h>
 
@@ -234,4 +235,51 @@ int map_below_has_next(const struct replica_map *map, struct replica_kv_cursor *
     if (replica_bytes_compare(count->bytes, count->size, key.bytes, key.size) >= 0)
         return 0;
     return map_below_has(map, cursor, path, seq, ret_has);
+}
+
+/* The name that follows the directory's prefix in the first count from `name` and `suffix` on; empty if there is none. It is
+ * borrowed from the cursor. */
+static struct replica_path seek_parent(struct replica_kv_cursor *cursor, const struct map_key *prefix,
+                                       struct replica_path name, char suffix)
+{
+    struct map_key from;
+    const uint8_t *key;
+    size_t n, end = prefix->size;
+    map_key_set(&from, prefix->bytes, prefix->size);
+    map_key_append(&from, name.text, name.size);
+    map_key_append(&from, &suffix, 1);
+    replica_kv_cursor_seek(cursor, from.bytes, from.size);
+    if (!replica_kv_cursor_within(cursor, prefix->bytes, prefix->size, MAP_VERSION_SIZE, &key, &n))
+        return (struct replica_path){"", 0};
+    while (end < n - MAP_VERSION_SIZE && key[end] != '/')
+        end++;
+    n = end - prefix->size;
+    return (struct replica_path){(const char *)key + prefix->size,
+                                 n <= REPLICA_NAME_MAX && end < sizeof from.bytes ? n : 0};
+}
+
+/* Keys are not in the order of names: the counts below "a" follow those of "a.b", because '.' is lower than '/'. */
+size_t map_below_next_parent(const struct replica_map *map, struct replica_kv_cursor *cursor,
+                             struct replica_path dir, struct replica_path after,
+                             char ret_name[REPLICA_NAME_MAX])
+{
+    struct map_key prefix = begin_deeper(map, dir);
+    if (replica_tag_is_reserved(dir) || dir.size + after.size > REPLICA_PATH_MAX)
+        return 0;
+    prefix.size -= dir.size == 0;
+    struct replica_path name = seek_parent(cursor, &prefix, after, '\x01');
+    while (name.size > 0 && (replica_bytes_compare(name.text, name.size, after.text, after.size) <= 0 ||
+                             (dir.size == 0 && replica_tag_is_reserved(name))))
+        name = seek_parent(cursor, &prefix, name, '/' + 1);
+    memcpy(ret_name, name.text, name.size);
+    for (size_t n = 1; n < name.size; n++) {
+        if ((uint8_t)ret_name[n] > '/' || replica_bytes_compare(ret_name, n, after.text, after.size) <= 0)
+            continue;
+        const struct replica_path shorter =
+            seek_parent(cursor, &prefix, (struct replica_path){ret_name, n}, '/');
+        if (replica_bytes_compare(shorter.text, shorter.size, ret_name, n) == 0 &&
+            (dir.size > 0 || !replica_tag_is_reserved(shorter)))
+            return n;
+    }
+    return name.size;
 }

@@ -336,6 +336,8 @@ struct listing {
     void *context;
     struct replica_kv_cursor *inner; /* for shown reads, beside the scan */
     struct map_key count;            /* of the next directory that has names: see map_below_has_next */
+    char parent[REPLICA_NAME_MAX];   /* the next name that has names below it */
+    size_t parent_n;                 /* 0: there is none */
 };
 
 static int list_alias(struct listing *listing, struct replica_path name,
@@ -388,6 +390,34 @@ static void set_place(struct listing *listing, struct replica_path name, int rv)
     listing->alias_seen = false;
 }
 
+/* Shows the next name, if the page has room for it. */
+static int list_next(struct listing *listing, struct replica_path name)
+{
+    listing->more |= listing->shown >= listing->max || listing->looks == 0;
+    if (listing->more)
+        return 0;
+    listing->looks--;
+    const int rv = list_name(listing, name, false);
+    set_place(listing, name, rv);
+    if (rv == 0 && replica_bytes_compare(name.text, name.size, listing->parent, listing->parent_n) == 0)
+        listing->parent_n =
+            map_below_next_parent(listing->map, listing->inner, listing->dir,
+                                  (struct replica_path){listing->place->name, name.size}, listing->parent);
+    return rv;
+}
+
+/* A directory has no version if its tombstone was swept, and a writer that never saw the removal has put files into it. This
+ * shows those before `end`, or all of them if it is empty. */
+static int list_implied(struct listing *listing, struct replica_path end)
+{
+    int rv = 0;
+    while (
+        rv == 0 && !listing->more && listing->parent_n > 0 &&
+        (end.size == 0 || replica_bytes_compare(listing->parent, listing->parent_n, end.text, end.size) < 0))
+        rv = list_next(listing, (struct replica_path){listing->parent, listing->parent_n});
+    return rv;
+}
+
 static int list_names(struct listing *listing, struct replica_path after, bool *ret_more)
 {
     struct map_key key;
@@ -399,23 +429,23 @@ static int list_names(struct listing *listing, struct replica_path after, bool *
     map_key_append(&key, after.text, after.size);
     if (after.size > 0)
         map_key_append(&key, "\x01", 1); /* behind every version of it: a version's next byte is 00 */
+    listing->parent_n =
+        map_below_next_parent(listing->map, listing->inner, listing->dir, after, listing->parent);
     struct replica_scan scan = MAP_SCAN_FROM(listing->map->kv, key, prefix, MAP_VERSION_SIZE);
     while (!listing->more && replica_scan_next(&scan)) {
         const size_t n = scan.rest_n - MAP_VERSION_SIZE;
         if (n == 0 || n > REPLICA_NAME_MAX || (n == last_n && memcmp(scan.rest, last, n) == 0))
             continue;
-        if (listing->shown >= listing->max || listing->looks == 0) {
-            listing->more = true;
-            break;
-        }
-        listing->looks--;
         memcpy(last, scan.rest, n);
         last_n = n;
-        scan.rv = list_name(listing, (struct replica_path){last, n}, false);
-        set_place(listing, (struct replica_path){last, n}, scan.rv);
+        scan.rv = list_implied(listing, (struct replica_path){last, n});
+        if (scan.rv == 0)
+            scan.rv = list_next(listing, (struct replica_path){last, n});
     }
+    if (replica_scan_end(&scan) == 0)
+        scan.rv = list_implied(listing, (struct replica_path){"", 0});
     *ret_more = listing->more;
-    return replica_scan_end(&scan);
+    return scan.rv;
 }
 
 /* Goes on after a name or an alias. */

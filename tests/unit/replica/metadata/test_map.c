@@ -41,6 +41,37 @@ static void equal_clocks_are_settled_by_the_commit_id(void **state)
     assert_string_equal(shown(fixture, "a"), "file higher id");
 }
 
+static int append_name(void *names, struct replica_path name, const struct replica_version *version)
+{
+    (void)version;
+    strncat(names, name.text, name.size);
+    return 0;
+}
+
+/* The keys of "a/x" follow those of "a-b" and "a.c", although "a" is listed first. */
+static void directories_without_a_version_are_listed_in_order(void **state)
+{
+    static const char *const FILES[] = {"a/x/f", "a-b/x/f", "a-b-c/f", "a.b", "a.c/f",
+                                        "a0/f",  "b",       "gone/f",  "z/f"};
+    static const char *const NAMES[] = {"", "a", "a-b", "a-b-c", "a.b", "a.c", "a0", "b", "z", ""};
+    struct fixture *fixture = *state;
+    for (size_t i = 0; i < sizeof FILES / sizeof *FILES; i++)
+        put(fixture, 1, 1, FILES[i], support_file("x"));
+    put(fixture, 2, 2, "a.c", support_directory(0700));
+    delete (fixture, 3, 3, "gone/f", false);
+    assert_string_equal(list(fixture, ""), "a/ a-b/ a-b-c/ a.b a.c/ a0/ b z/ ");
+    assert_string_equal(list(fixture, "a"), "x/ ");
+    for (size_t i = 1; i < sizeof NAMES / sizeof *NAMES; i++) {
+        const struct replica_path after = {NAMES[i - 1], strlen(NAMES[i - 1])};
+        char page[64] = "";
+        bool more;
+        assert_int_equal(replica_map_list(&fixture->map, (struct replica_path){"", 0}, after, MAP_NOW, 1,
+                                          &(size_t){0}, &more, append_name, page),
+                         0);
+        assert_string_equal(page, NAMES[i]);
+    }
+}
+
 static void a_directory_revives_while_something_below_lives(void **state)
 {
     struct fixture *fixture = *state;
@@ -97,7 +128,7 @@ static void what_lives_deep_below_counts(void **state)
     delete (fixture, 202, 1, "a/31/b/c/d/e", false);
     assert_string_equal(shown(fixture, "a"), "-");
     assert_string_equal(shown_at(fixture, "a", fixture->seq - 1), "dir 711");
-    assert_string_equal(list(fixture, ""), "a.b "); /* of directories without an entry none is listed */
+    assert_string_equal(list(fixture, ""), "a-b/ a.b aa/ ");
 }
 
 static void a_file_over_a_living_directory_gets_an_alias(void **state)
@@ -474,6 +505,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_empty_volume_is_a_directory, setup, teardown),
         cmocka_unit_test_setup_teardown(winners_are_shown_at_any_place_in_the_order, setup, teardown),
         cmocka_unit_test_setup_teardown(equal_clocks_are_settled_by_the_commit_id, setup, teardown),
+        cmocka_unit_test_setup_teardown(directories_without_a_version_are_listed_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(a_directory_revives_while_something_below_lives, setup, teardown),
         cmocka_unit_test_setup_teardown(what_lives_deep_below_counts, setup, teardown),
         cmocka_unit_test_setup_teardown(a_file_over_a_living_directory_gets_an_alias, setup, teardown),

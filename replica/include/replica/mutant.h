@@ -30,6 +30,7 @@
     X(QUEUE_OUTLIVES_REVERT, "queued commits fail with a commit that reverts a change")                      \
     X(FORGET_LATE_PROPOSAL, "a proposal that arrives after its delta keeps its lease")                       \
     X(ALONE_WITHOUT_MAP, "a node with a lost map does not become the only voter")                            \
+    X(FETCH_WHAT_IS_CARRIED, "a restarted voter takes lost contents from the delta that carries them")       \
     X(STAY_PREPARED, "a voter forgets that a commit is prepared once it holds the delta")                    \
     X(ACK_BY_ID_ALONE, "that a proposal was complete says nothing of another delta under its id")            \
     X(ACK_WITHOUT_CAUSES, "a voter acks a delta once it holds what it depends on")                           \

@@ -133,9 +133,25 @@ static int is_proposed(const struct attached_volume *attached, const struct repl
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* A power failure can keep a delta and lose the contents that it carries, and its writer may never return. */
+static int read_closure(struct gossip_quorum *quorum, const struct attached_volume *attached,
+                        const struct replica_dot *dot, struct replica_closure *ret_closure)
+{
+    struct replica_buffer record = {0};
+    int rv = replica_volume_read(attached->volume, dot, &record);
+    if (rv == 0 && !replica_vector_covers_dot(&replica_volume_state(attached->volume)->applied, dot) &&
+        !REPLICA_MUTANT(FETCH_WHAT_IS_CARRIED))
+        rv = deltas_ingest_carried(quorum->replication, record.data, record.size);
+    if (rv == 0)
+        rv = replica_closure_init(ret_closure, record.data, record.size);
+    replica_buffer_close(&record);
+    return rv;
+}
+
 /* Begins to check the closures of the next few deltas of each actor, so that what they name is fetched at the
  * same time. */
-static int start_aheads(struct attached_volume *attached, struct gossip_update *update)
+static int start_aheads(struct gossip_quorum *quorum, struct attached_volume *attached,
+                        struct gossip_update *update)
 {
     struct attached_voting *voting = attached->voting;
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
@@ -147,7 +163,6 @@ static int start_aheads(struct attached_volume *attached, struct gossip_update *
         for (dot.seq = held + 1; dot.seq <= state->stored.entries[i].seq && dot.seq <= held + AHEAD_MAX / 4;
              dot.seq++) {
             struct ahead *ahead;
-            struct replica_buffer record;
             int rv;
             if (voting->aheads_n == AHEAD_MAX)
                 return 0;
@@ -159,12 +174,8 @@ static int start_aheads(struct attached_volume *attached, struct gossip_update *
                 return rv;
             ahead = &voting->aheads[voting->aheads_n];
             memset(ahead, 0, sizeof *ahead);
-            replica_buffer_init(&record);
-            rv = replica_volume_read(attached->volume, &dot, &record);
+            rv = read_closure(quorum, attached, &dot, &ahead->closure);
             update->reads++;
-            if (rv == 0)
-                rv = replica_closure_init(&ahead->closure, record.data, record.size);
-            replica_buffer_close(&record);
             if (rv != 0)
                 return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_MALFORMED ? REPLICA_E_CORRUPT : rv;
             ahead->dot = dot;
@@ -304,7 +315,7 @@ int quorum_hold_more(struct gossip_quorum *quorum, struct attached_volume *attac
         return 0; /* deltas are checked one by one only from where that ends */
     while (progress && rv == 0) {
         progress = false;
-        rv = start_aheads(attached, update);
+        rv = start_aheads(quorum, attached, update);
         for (size_t i = voting->aheads_n; i > 0 && rv == 0 && update->reads < GOSSIP_STEP_READS_MAX; i--) {
             bool held;
             if (i > voting->aheads_n)

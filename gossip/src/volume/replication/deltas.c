@@ -255,7 +255,7 @@ int deltas_push(struct gossip_replication *replication, struct attached_volume *
 
 /* Taking */
 
-static int ingest_carried(struct gossip_replication *replication, const uint8_t *record, size_t n)
+int deltas_ingest_carried(struct gossip_replication *replication, const uint8_t *record, size_t n)
 {
     struct replica_delta delta;
     int rv = replica_delta_decode(record, n, &delta);
@@ -288,7 +288,7 @@ int deltas_store(struct gossip_replication *replication, struct attached_volume 
     rv = replica_volume_store(attached->volume, record, n, &update->log);
     if (rv != 0)
         return rv;
-    rv = ingest_carried(replication, record, n);
+    rv = deltas_ingest_carried(replication, record, n);
     gossip_update_note(update, GOSSIP_NOTE_STORED, &attached->id, NULL, NULL);
     return rv;
 }

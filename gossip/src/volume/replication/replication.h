@@ -119,6 +119,8 @@ int deltas_push(struct gossip_replication *replication, struct attached_volume *
 void deltas_push_records(struct gossip_replication *replication, const struct attached_volume *attached,
                          const struct replica_id *to, const struct replica_buffer *records, size_t count,
                          struct gossip_update *update);
+/* Stores the absent contents that a delta's record (borrowed) carries, as far as they fit. Errors: MALFORMED, IO, NOMEM. */
+int deltas_ingest_carried(struct gossip_replication *replication, const uint8_t *record, size_t n);
 
 /* digest.c: one to somebody, about as many volumes as find place. */
 void digest_send(struct gossip_replication *replication, struct gossip_update *update);

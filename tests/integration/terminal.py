@@ -77,6 +77,10 @@ class Terminal:
             return next((line for line in self.lines() if all(text in line for text in texts)), None)
         return remora.wait_for(lambda: f"no line with {texts}:\n" + "\n".join(self.lines()), found)
 
+    def describe(self):
+        with open(f"/proc/{self.pid}/status") as status:
+            return "\n".join([*self.lines(), f"reader alive: {self.reader.is_alive()}; last output: {self.sent[-4000:]}", status.read()])
+
     def modes(self):
         return termios.tcgetattr(self.line)
 
@@ -96,7 +100,7 @@ class Terminal:
             os.kill(self.pid, signal.SIGKILL)
             os.waitpid(self.pid, 0)
         os.close(self.line)
-        self.reader.join(10)
+        self.reader.join()  # A surviving reader would take the output of the next terminal that gets this descriptor.
         os.close(self.master)
 
     def __enter__(self):

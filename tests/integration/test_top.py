@@ -89,12 +89,12 @@ class Top(unittest.TestCase):
         terminal.wait("q quit")
         for columns, rows in ((200, 60), (80, 24)):
             terminal.resize(columns, rows)
-            remora.wait_for("the last row is not where it belongs", lambda: terminal.lines()[-1].startswith("q quit"))
+            remora.wait_for(terminal.describe, lambda: terminal.lines()[-1].startswith("q quit"))
             self.check_page(terminal, columns, rows)
         for columns, rows in ((1, 1), (3, 2), (500, 3), (20, 200)):  # nothing to read there, and no reason to fail
             terminal.resize(columns, rows)
         terminal.resize(80, 24)
-        remora.wait_for("the last row is not where it belongs", lambda: terminal.lines()[-1].startswith("q quit"))
+        remora.wait_for(terminal.describe, lambda: terminal.lines()[-1].startswith("q quit"))
         self.check_page(terminal, 80, 24)
 
     def test_only_what_changed_is_written(self):

@@ -266,9 +266,12 @@ set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^int
 # largest simulations under ASan.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_world_scale)$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_fanout|test_bucket_(collect|points|read|read_small))$"
+  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_fanout|test_saved_plans|test_bucket_(collect|points|read|read_small))$"
                           "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
                           "|^unit.test_(swarm|swarm_group|swarm_runs|control_(begin|change|members|raft))$")
+endif()
+if(REMORA_SANITIZE MATCHES "thread") # They spend nearly all their time on one thread.
+  string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$")
 endif()
 
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)

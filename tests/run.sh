@@ -22,7 +22,7 @@ build() {
     cmake --build --preset "$1"
 }
 
-# build_ahead PRESET TARGET: builds for a later part in the CPU time that waiting tests leave unused, until the current part ends.
+# build_ahead PRESET TARGET: builds for a later part in the CPU time that tests or installations leave unused, until the subshell ends.
 build_ahead() {
     case " $parts " in *" $1 "*) ;; *) return ;; esac
     configure "$1" >/dev/null
@@ -37,7 +37,6 @@ check() {
     shift
     build "$preset"
     [ $full = no ] || [ "$preset" != release ] || export REMORA_TEST_LONG=1
-    sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
     [ $full = yes ] || set -- --stop-on-failure "$@"
     ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" "$@"
     cat "build/$preset/Testing/Temporary/LastTest.log" >>$log
@@ -147,8 +146,14 @@ done
 
 . ./node/packages.sh
 # shellcheck disable=SC2086 # words on purpose
-install_packages $BUILD_PACKAGES $TEST_PACKAGES
-command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
+install_packages $BUILD_PACKAGES mold
+(
+    build_ahead release all
+    # shellcheck disable=SC2086 # words on purpose
+    install_packages $TEST_PACKAGES
+    command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
+    [ "$parts" = lint ] || sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
+)
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 rm -rf build/*/seeds build/*/profiles
 mkdir -p build

@@ -70,12 +70,21 @@ class Hostile(unittest.TestCase):
         cluster[1].cli("volume", "create", "v", "--history", "1h")  # A setting enables group commits, too.
         cluster[1].cli("put", "v", "-", "/large", input=os.urandom(SIZE))
 
-    def test_with_a_caches_key(self):
+    def test_reported_attacks_with_a_caches_key(self):
+        self.attack_as_a_cache(reported=True)
+
+    @remora.full("keeps three nodes busy for a minute")
+    def test_other_attacks_with_a_caches_key(self):
+        self.attack_as_a_cache(reported=False)
+
+    def attack_as_a_cache(self, reported):
         with remora.Cluster(3) as cluster:
             self.fill(cluster)
             key = os.path.join(cluster.directory, "lesser")
             remora.run("keygen", key, "--from", cluster.key, "--role", "cache", check=True)
             for name, said in AS_A_CACHE.items():
+                if (said is not None) != reported:
+                    continue
                 with self.subTest(name):
                     self.check(cluster.nodes, name, self.attack(cluster.nodes, name, key), said)
 

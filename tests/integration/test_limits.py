@@ -203,6 +203,7 @@ class Limits(unittest.TestCase):
             api.commit(view)
 
     @unittest.skipUnless(remora.SLOW == 1, "long, and nothing new for a sanitizer")
+    @remora.full("fills a directory to its limit")
     def test_the_names_of_a_directory(self):
         with remora.Alone() as node:
             node.cli("volume", "create", "v")
@@ -241,6 +242,7 @@ class Limits(unittest.TestCase):
                 api.commit(api.view("v", label="l0"))
             node.cli("mkdir", "v", "/of-another-user")
 
+    @remora.full("writes more than a whole log")
     def test_the_log_of_a_volume(self):
         """Commits that carry their bytes, more of them than a log may be long."""
         limit, files, size = 64 * MIB, 3, 60_000

@@ -100,7 +100,7 @@ class Terminal:
             os.kill(self.pid, signal.SIGKILL)
             os.waitpid(self.pid, 0)
         os.close(self.line)
-        self.reader.join()  # A surviving reader would take the output of the next terminal that gets this descriptor.
+        self.reader.join(remora.READY_S)  # A surviving reader would take the output of the next terminal that gets this descriptor.
         os.close(self.master)
 
     def __enter__(self):

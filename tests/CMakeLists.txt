@@ -270,7 +270,7 @@ if(REMORA_SANITIZE)
                           "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
                           "|^unit.test_(swarm|swarm_group|swarm_runs|control_(begin|change|members|raft))$")
 endif()
-if(REMORA_SANITIZE MATCHES "thread") # They spend nearly all their time on one thread.
+if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take over a minute here.
   string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$")
 endif()
 

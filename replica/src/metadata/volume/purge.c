@@ -4,6 +4,8 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 
+#define UNAPPLIED_MAX 1000 /* deltas that are read for one image; further ones count as late */
+
 bool replica_purge_has_path(struct replica_path path)
 {
     return replica_path_is_below(path, PURGE_RECORDS);
@@ -69,12 +71,35 @@ void purge_note_commit(struct replica_volume *volume, uint64_t hlc, bool is_purg
         volume->purge.lowest_hlc = hlc;
 }
 
+static bool is_late(const struct replica_volume *volume, const struct replica_dot *dot)
+{
+    struct replica_buffer record = {0};
+    struct replica_delta delta;
+    int rv = replica_volume_read(volume, dot, &record);
+    if (rv == 0)
+        rv = replica_delta_decode(record.data, record.size, &delta);
+    replica_buffer_close(&record);
+    return rv == 0 ? delta.stamp_hlc <= volume->purge.state.hlc : rv != REPLICA_E_NOTFOUND;
+}
+
+bool purge_has_late_delta(const struct replica_volume *volume)
+{
+    const struct replica_vector *stored = &volume->state.stored;
+    size_t n = 0;
+    for (size_t i = 0; volume->purge.state.records_n > 0 && i < stored->n; i++)
+        for (struct replica_dot dot = {stored->entries[i].actor, stored->entries[i].seq};
+             dot.seq > replica_vector_get(&volume->state.applied, &dot.actor); dot.seq--)
+            if (n++ == UNAPPLIED_MAX || is_late(volume, &dot))
+                return true;
+    return false;
+}
+
 /* The tombstone of a link object has its last entry, which the image's source may not have erased yet. A skipped delta
  * may have brought purged data that no version names. */
-void purge_note_image(struct replica_volume *volume, bool skips_deltas, struct replica_kv_batch *log)
+void purge_note_image(struct replica_volume *volume, bool skips_late, struct replica_kv_batch *log)
 {
     volume->purge.is_checked = REPLICA_MUTANT(PURGE_BY_LOG_ONLY);
-    if (volume->purge.state.records_n > 0 && skips_deltas && !REPLICA_MUTANT(IMAGE_HIDES_PURGED))
+    if (skips_late && !REPLICA_MUTANT(IMAGE_HIDES_PURGED))
         replica_purge_repeat_with_wipe(volume, log);
     else if (volume->purge.state.records_n > 0 || volume->purge.state.is_due)
         replica_purge_repeat(volume, log);

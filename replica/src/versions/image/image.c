@@ -477,7 +477,7 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     assert(progress->items == 0);
     if (!is_as_promised(volume, image, progress))
         return REPLICA_E_MISMATCH;
-    const bool skips_deltas = !replica_vector_covers(&state->applied, &state->stored);
+    const bool skips_late = purge_has_late_delta(volume);
     if (replaces(progress))
         rewind_adopt(volume, log);
     applied = state->applied;
@@ -511,7 +511,7 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     if (forgotten_hlc > volume->forgotten_hlc && !REPLICA_MUTANT(IMAGE_WITHOUT_FORGOTTEN))
         volume->forgotten_hlc = forgotten_hlc;
     volume->cleaning = true;
-    purge_note_image(volume, skips_deltas, log);
+    purge_note_image(volume, skips_late, log);
     volume_history_write(volume, log);
     replica_volume_write_head(volume, log);
     replica_image_drop(volume, log);

@@ -105,6 +105,7 @@ int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct 
         return REPLICA_E_AGAIN;
     *ret_commit = ops->delta.commit;
     *ret_writer = ops->delta.node;
-    replica_purge_pass_note_found(pass, log);
+    if (rv == OPS_PURGED)
+        replica_purge_pass_note_found(pass, log);
     return REPLICA_E_BUSY;
 }

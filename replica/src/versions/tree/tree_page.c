@@ -226,8 +226,16 @@ struct scan {
     struct replica_map map;
     uint64_t seq;
     struct replica_path dir;
-    struct map_key count; /* see map_below_has_next */
+    struct map_key count;          /* see map_below_has_next */
+    char parent[REPLICA_NAME_MAX]; /* the next name that has names below it, and perhaps no version */
+    size_t parent_n;               /* 0: there is none */
 };
+
+static void find_next_parent(struct scan *scan)
+{
+    const struct replica_path after = {scan->page->place.name, scan->page->place.n};
+    scan->parent_n = map_below_next_parent(&scan->map, scan->side->counts, scan->dir, after, scan->parent);
+}
 
 /* Adds the version under the cursor, or sets needs_listing if it is not shown as it is stored. */
 static int add_stored(struct scan *scan, struct replica_path name)
@@ -268,6 +276,7 @@ static int scan_names(struct scan *scan, size_t *ret_skipped)
     prefix = key.size;
     map_key_append(&key, page->place.name, page->place.n);
     map_key_append(&key, "\x01", 1); /* The versions of a name continue with 00. */
+    find_next_parent(scan);
     replica_kv_cursor_seek(cursor, key.bytes, key.size);
     for (; (page->has_more = replica_kv_cursor_within(cursor, key.bytes, prefix, MAP_VERSION_SIZE, &at, &n));
          replica_kv_cursor_next(cursor)) {
@@ -279,12 +288,21 @@ static int scan_names(struct scan *scan, size_t *ret_skipped)
             continue;
         if (scanned == SCANNED_MAX || page->bytes.size >= BYTES_MAX)
             break;
-        rv = add_stored(scan, name);
+        const int order = scan->parent_n == 0
+                              ? 1
+                              : replica_bytes_compare(scan->parent, scan->parent_n, name.text, name.size);
+        page->needs_listing = order < 0;
+        if (order >= 0)
+            rv = add_stored(scan, name);
         if (rv != 0 || page->needs_listing)
             break;
         set_place(page, name, true);
+        if (order == 0)
+            find_next_parent(scan);
         scanned++;
     }
+    if (!page->has_more && scan->parent_n > 0)
+        page->has_more = page->needs_listing = true;
     *ret_skipped = scanned - (scanned < page->n ? scanned : page->n);
     return rv;
 }

@@ -1,6 +1,7 @@
 /* Comparing and copying trees (replica/tree.h). The random tests check both against plain recursive listings. */
 #include "view_fixture.h"
 
+#include "replica/scan.h"
 #include "replica/tag.h"
 #include "replica/tree.h"
 
@@ -452,6 +453,38 @@ static bool run_round(struct fixture *fixture, uint64_t *random, uint64_t round)
     return has_alias;
 }
 
+static void erase_versions(struct fixture *fixture, const char *name)
+{
+    struct replica_kv_batch batch;
+    struct replica_scan scan = REPLICA_SCAN(fixture->map_kv, "e", 1);
+    const size_t n = strlen(name), version_size = 1 + 8;
+    replica_kv_batch_init(&batch);
+    while (replica_scan_next(&scan))
+        if (memcmp(scan.key + scan.key_n - version_size - n, name, n) == 0)
+            replica_kv_batch_delete(&batch, scan.key, scan.key_n);
+    assert_int_equal(replica_scan_end(&scan), 0);
+    assert_int_equal(batch.count, 1);
+    support_apply(fixture->map_kv, &batch);
+    replica_kv_batch_close(&batch);
+}
+
+/* A stale writer leaves such a directory if it commits into it after the tombstone was swept. */
+static void directories_without_a_version_are_compared(void **state)
+{
+    static const char *const PATHS[] = {"one", "one/first", "one/first/x", "one/kept",
+                                        "two", "two/kept",  "two/last",    "two/last/x"};
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++)
+        assert_int_equal(mkdir_at(fixture, view, PATHS[i]), 0);
+    save(fixture, view);
+    erase_versions(fixture, "first");
+    erase_versions(fixture, "last");
+    const char *changes = diff(tree_of(NULL, ""), tree_of(open_view(fixture, 2, "", 0), ""));
+    for (size_t i = 0; i < sizeof PATHS / sizeof *PATHS; i++)
+        assert_non_null(strstr(changes, PATHS[i]));
+}
+
 static void random_trees_are_compared_and_copied(void **state)
 {
     size_t aliases = 0;
@@ -481,6 +514,7 @@ int main(void)
         TEST(a_merge_keeps_other_names_and_refuses_other_kinds),
         TEST(impossible_copies_are_refused),
         cmocka_unit_test(an_op_list_has_each_target_once_and_a_limit),
+        cmocka_unit_test_setup_teardown(directories_without_a_version_are_compared, setup, teardown),
         cmocka_unit_test(random_trees_are_compared_and_copied),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -110,6 +110,7 @@
     X(SHARED_STRAND_IN_SILENCE, "a file whose directory was renamed is reported")                            \
     X(REFRESH_BEFORE_SYNC, "a refresh is told only what a voter holds durably")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \
+    X(FORGET_EARLIER_CUT, "a store that has all of an earlier cut does not count it as lost")                \
     X(KEEP_BEYOND_CUT, "what ended actors have beyond the cut goes")                                         \
     X(KNOW_WHAT_NEVER_WAS, "an id whose only dot lay beyond the cut is unknown again")                       \
     X(RESIGN_WITHOUT_IMAGE, "a former voter releases the proposals of deltas that an image replaced")        \

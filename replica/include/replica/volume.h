@@ -143,6 +143,8 @@ int replica_volume_end(struct replica_volume *volume, const struct replica_volum
                        struct replica_kv_batch *log);
 /* What is stored, as others are told: ended actors are not named once all of them is here. */
 void replica_volume_stored(const struct replica_volume *volume, struct replica_vector *ret_stored);
+/* Whether all dots of a vector are stored. Its `since` may stand for an earlier change of voters than the newest. */
+bool replica_volume_has_stored(const struct replica_volume *volume, const struct replica_vector *vector);
 
 /* Gives places in the order to what is stored, committed and has its dependencies ordered; at most max.
  * *ret_n: how many. */

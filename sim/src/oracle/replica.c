@@ -207,13 +207,11 @@ static void take_promise(const struct world *world, size_t node, size_t volume, 
 static void begin_life(struct world *world, size_t node, size_t volume,
                        const struct replica_volume_state *state, struct replica_seen *seen)
 {
-    struct replica_vector stored;
-    replica_volume_stored(oracle_replica(world, node, volume), &stored);
     if (seen->identity != world->nodes[node].identity)
         *seen = (struct replica_seen){.identity = world->nodes[node].identity, .backlog = seen->backlog};
     seen->life = world->nodes[node].life;
     take_promise(world, node, volume, seen);
-    if (!replica_vector_covers(&stored, &seen->promised))
+    if (!replica_volume_has_stored(oracle_replica(world, node, volume), &seen->promised))
         world_fail(world, "node %zu has lost what it had told others that it holds", node);
     if (!replica_vector_covers(&state->stored, &seen->stored))
         oracle_mark(world, WORLD_MARK_STORED_LESS);
@@ -255,23 +253,6 @@ static void follow_lean(struct world *world, size_t node, const struct replica_v
         world_fail(world, "node %zu holds commits, but omits the trees of tags", node);
 }
 
-/* After two changes of voters at once, `stored` may still list the dots that `held` has summed up as a cut. */
-static bool has_stored_all_held(const struct volume_watched *watched, const struct replica_volume *replica)
-{
-    const struct replica_vector *held = &replica_volume_state(replica)->held;
-    struct replica_vector stored;
-    replica_volume_stored(replica, &stored);
-    if (stored.since >= held->since)
-        return replica_vector_covers(&stored, held);
-    for (size_t i = 0; i < watched->deltas_n; i++) {
-        const struct delta_seen *delta = watched->deltas[i];
-        if (!delta->lost && replica_vector_covers_dot(held, &delta->dot) &&
-            !replica_vector_covers_dot(&stored, &delta->dot))
-            return false;
-    }
-    return true;
-}
-
 void oracle_replica_look(struct world *world, size_t node, size_t volume)
 {
     const struct replica_volume *replica = oracle_replica(world, node, volume);
@@ -291,7 +272,7 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
             oracle_mark(world, WORLD_MARK_DELTA_WAITS);
     }
     if (!replica_vector_equal(&state->held, &seen->held)) {
-        if (!has_stored_all_held(&world->oracle->volumes[volume], replica))
+        if (!replica_volume_has_stored(replica, &state->held))
             world_fail(world, "node %zu holds what it has not stored", node);
         each_new(world, node, volume, &state->held, &seen->held, check_held);
         seen->held = state->held;

@@ -326,7 +326,7 @@ static bool has_forgotten(const struct gossip_quorum *quorum, const struct attac
                           const struct gossip_configuration *configuration, const struct quorum_heard *heard,
                           struct gossip_update *update)
 {
-    struct replica_vector had = {.n = 0}, stored;
+    struct replica_vector had = {.n = 0};
     struct replica_minted other;
     if (is_own_word(quorum, attached, configuration, &heard->word))
         had = heard->word.held;
@@ -335,8 +335,8 @@ static bool has_forgotten(const struct gossip_quorum *quorum, const struct attac
             return true;
         (void)replica_vector_raise(&had, &heard->minted.dot.actor, heard->minted.dot.seq);
     }
-    replica_volume_stored(attached->volume, &stored);
-    return gossip_configuration_take(configuration, &had) && !replica_vector_covers(&stored, &had);
+    return gossip_configuration_take(configuration, &had) &&
+           !replica_volume_has_stored(attached->volume, &had);
 }
 
 /* Whether this is an answer to a question that this store never asked since it started, though it has the

@@ -121,6 +121,20 @@ void replica_volume_stored(const struct replica_volume *volume, struct replica_v
     replica_vector_cut(ret_stored, volume->ended.since, &volume->ended.cut);
 }
 
+bool replica_volume_has_stored(const struct replica_volume *volume, const struct replica_vector *vector)
+{
+    const struct replica_vector *cut = &volume->ended.cut;
+    struct replica_vector stored, whole = {.since = volume->ended.since};
+    replica_volume_stored(volume, &stored);
+    for (size_t i = 0; i < cut->n; i++)
+        if (cut->entries[i].actor.epoch < whole.since &&
+            replica_vector_get(&stored, &cut->entries[i].actor) < cut->entries[i].seq)
+            whole.since = cut->entries[i].actor.epoch;
+    if (stored.since >= cut->since && !REPLICA_MUTANT(FORGET_EARLIER_CUT))
+        (void)replica_vector_join(&stored, &whole);
+    return replica_vector_covers(&stored, vector);
+}
+
 int replica_volume_end(struct replica_volume *volume, const struct replica_volume_ended *ended, size_t *reads,
                        struct replica_kv_batch *log)
 {

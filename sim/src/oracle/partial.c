@@ -175,6 +175,18 @@ static bool has_lost_snapshot(const struct world *world, size_t node, const stru
            view->snapshot < replica_volume_state(replica)->swept_seq;
 }
 
+/* The shell refuses a view that a failed step has moved. Only a reload may have that effect. */
+static bool is_refused_after_reload(const struct world *world, size_t node, const struct replica_view *view)
+{
+    if (gossip_peer_failed_check_view(world_peer(world, node), view) == 0)
+        return false;
+    for (size_t i = 0; i < world->calls_n; i++)
+        if (world->calls[i]->kind == CALL_RELOAD && world->calls[i]->code != 0 &&
+            replica_id_equal(&world->calls[i]->view, &replica_view_info(view)->options.id))
+            return true;
+    return false;
+}
+
 void world_partial_check(struct world *world, size_t node, const struct replica_id *view)
 {
     struct sight sight = {.world = world,
@@ -184,8 +196,7 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
     const struct replica_view_info *info = sight.view == NULL ? NULL : replica_view_info(sight.view);
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
         oracle_is_deleted(world, node, &info->options.volume) ||
-        has_lost_snapshot(world, node, &info->options) ||
-        gossip_peer_failed_check_view(world_peer(world, node), sight.view) != 0 /* The shell refuses it. */)
+        has_lost_snapshot(world, node, &info->options) || is_refused_after_reload(world, node, sight.view))
         return;
     sight.options = &info->options;
     sight.volume = oracle_index(world, &info->options.volume);

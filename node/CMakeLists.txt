@@ -16,6 +16,11 @@ else()
   list(REMOVE_ITEM NODE_SOURCES ${MOUNT_SOURCES})
 endif()
 
+# Under ASan, optimising these sources takes longer than it saves in the tests. The hot loops are in replica and gossip.
+if(REMORA_SANITIZE MATCHES "address" AND NOT REMORA_FUZZ_COMPARISONS)
+  add_compile_options(-O0)
+endif()
+
 # What an app links: nothing of the core but its record packing.
 add_library(remora_client STATIC ${CLIENT_SOURCES})
 target_include_directories(remora_client PUBLIC include PRIVATE src)

@@ -260,18 +260,19 @@ add_custom_target(threaded)
 add_dependencies(threaded remora hostile)
 
 # The longest tests start first, followed by those that mostly wait, so that no CPU is idle at the end.
-set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$")
+set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$|^unit.test_node_runs$")
 
-# Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, and a second pass over the
-# largest simulations under ASan.
-set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_world_scale)$")
+# Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, the other build types, and a
+# second pass over the larger simulations under ASan.
+set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_fanout|test_world_scale)$|^build_types$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_fanout|test_saved_plans|test_bucket_(collect|points|read|read_small))$"
+  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_saved_plans|test_bucket_(append|collect|commit|points|read|read_small))$"
                           "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
-                          "|^unit.test_(swarm|swarm_group|swarm_runs|control_(begin|change|members|raft))$")
+                          "|^sim.test_world_(bundle|change|cut|early|faults|isolation|replace)$"
+                          "|^unit.test_(swarm|swarm_(chaos|first|group|runs)|control_(begin|change|members|raft)|commit_property)$")
 endif()
-if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take over a minute here.
-  string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$")
+if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a minute or more here.
+  string(APPEND FULL_ONLY "|^unit.test_(contents(_draft_base|_evict|_fold|_room)?|kv_snapshot)$")
 endif()
 
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)

@@ -37,7 +37,7 @@ check() {
     shift
     build "$preset"
     [ $full = no ] || [ "$preset" != release ] || export REMORA_TEST_LONG=1
-    [ $full = yes ] || set -- --stop-on-failure "$@"
+    [ $full = yes ] || set -- --stop-on-failure -LE full "$@"
     ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" "$@"
     cat "build/$preset/Testing/Temporary/LastTest.log" >>$log
     [ $full = yes ] || ctest --test-dir "build/$preset" -N -L full |
@@ -54,7 +54,7 @@ run_part() {
     release)
         build release
         build_ahead asan all
-        if [ $full = yes ]; then check release -LE integration; else check release -LE full; fi
+        if [ $full = yes ]; then check release -LE integration; else check release; fi
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
@@ -62,8 +62,9 @@ run_part() {
     asan)
         build asan
         build_ahead tsan threaded
-        if [ $full = yes ]; then set --; else set -- -LE full; fi
-        check asan -L 'unit|sim|fuzz|slice' "$@"
+        # Recording 30 frames for each allocation takes a sixth of the time. A test that is run by hand shows them all.
+        export ASAN_OPTIONS="${ASAN_OPTIONS:-malloc_context_size=6}"
+        check asan -L 'unit|sim|fuzz|slice'
         sh tests/coverage.sh build/asan
         ;;
     asan-?) check asan -L integration -I "${1#*-},,3" ;;

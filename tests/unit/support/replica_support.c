@@ -4,7 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-uint64_t support_random(struct support_random *random)
+/* Tests generate gigabytes, and a check of each byte would take half of their time. */
+#define UNCHECKED __attribute__((no_sanitize("address", "thread", "undefined")))
+
+UNCHECKED uint64_t support_random(struct support_random *random)
 {
     random->state ^= random->state >> 12;
     random->state ^= random->state << 25;
@@ -17,7 +20,7 @@ uint64_t support_random_below(struct support_random *random, uint64_t n)
     return support_random(random) % n;
 }
 
-void support_random_fill(struct support_random *random, void *data, size_t n)
+UNCHECKED void support_random_fill(struct support_random *random, void *data, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         ((uint8_t *)data)[i] = (uint8_t)(support_random(random) >> 32);

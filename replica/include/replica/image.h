@@ -73,6 +73,9 @@ struct replica_image_progress {
  * in a later step. */
 int replica_image_begin(struct replica_volume *volume, const struct replica_image *image,
                         struct replica_image_progress *progress, size_t *reads, struct replica_kv_batch *log);
+/* After a restart, the map can have records of places that have not been applied again, and an image would reuse those places.
+ * This treats the records as an unfinished image, which the caller then clears. The log does not change. */
+void replica_image_discard_unapplied(struct replica_volume *volume);
 /* One has begun, and was neither adopted nor dropped. */
 bool replica_image_is_unfinished(const struct replica_volume *volume);
 /* Takes out of the map what an unfinished image left there, a bounded number of records per call: AGAIN until

@@ -92,6 +92,7 @@
     X(STRIPPED_FOR_ANYONE, "a whole replica ignores stripped deltas")                                        \
     X(BUNDLE_SURVIVES_PURGE, "a purge drops the bundles that were made before it")                           \
     X(BUNDLE_OF_ANY_VOLUME, "a bundle is served only in the name of its volume")                             \
+    X(IMAGE_OVER_UNAPPLIED, "an image reuses a place only after its records have left the map")              \
     X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")

@@ -90,8 +90,9 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
         check_batch(world, node, bytes, send->size);
     if (send->type != SWARM_MAP && send->type != SWARM_HAVE)
         return;
-    /* Messages leave at the end of their step, which may have evicted a chunk after it was announced. */
-    if (gossip_cache_status(world->nodes[node].peer).evicted_bytes != world->nodes[node].evicted_before_step)
+    /* Messages leave at the end of their step, which may have evicted a chunk, or found it damaged, after it was announced. */
+    if (world->nodes[node].has_step_found_damage ||
+        gossip_cache_status(world->nodes[node].peer).evicted_bytes != world->nodes[node].evicted_before_step)
         return;
     replica_pack_reader_init(&reader, bytes, send->size);
     replica_pack_read_array(&reader, SWARM_ITEMS_MAX, &fields);

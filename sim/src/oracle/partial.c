@@ -198,6 +198,8 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
         oracle_is_deleted(world, node, &info->options.volume) ||
         has_lost_snapshot(world, node, &info->options) || is_refused_after_reload(world, node, sight.view))
         return;
+    if (gossip_peer_behind(world_peer(world, node), &info->options.volume) > 0)
+        return; /* The shell serves no reads until the replay after a restart has ended. */
     sight.options = &info->options;
     sight.volume = oracle_index(world, &info->options.volume);
     if (visit_ledger(&sight, true, note_winner) &&

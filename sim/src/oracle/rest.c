@@ -43,8 +43,8 @@ static bool is_changing(const struct gossip_peer *peer, const struct replica_id 
     return entry != NULL && !entry->deleted && entry->configuration.phase != GOSSIP_PHASE_FINAL;
 }
 
-/* Changes whenever the voters of a volume do, a node hears that one was deleted or undeleted, or a node
- * begins anew because it came upon damage. */
+/* Changes whenever the voters of a volume do, a node hears that one was deleted or undeleted, a node begins to follow
+ * a volume, or a node begins anew because it came upon damage. */
 static uint64_t count_changes(const struct world *world)
 {
     uint64_t sum = 0;
@@ -54,6 +54,8 @@ static uint64_t count_changes(const struct world *world)
         for (size_t v = 0; control != NULL && v < gossip_control_volumes(control); v++)
             sum += gossip_control_volume_at(control, v)->configuration.epoch +
                    ((uint64_t)gossip_control_volume_at(control, v)->deleted << 32);
+        for (size_t v = 0; v < world->oracle->volumes_n; v++)
+            sum += (uint64_t)(oracle_replica(world, i, v) != NULL) << 48;
         sum += world->nodes[i].life;
     }
     return sum;
@@ -191,8 +193,33 @@ static void trace_control(struct world *world, size_t node)
                 (unsigned long long)status.applied_index);
 }
 
+static void trace_commits(struct world *world, size_t node)
+{
+    const struct gossip_peer *peer = world->nodes[node].peer;
+    for (size_t i = 0; peer != NULL && i < peer->quorum.commits_n; i++) {
+        const struct commit *commit = peer->quorum.commits[i];
+        world_trace(
+            world,
+            "node %zu has commit %02x%02x: role %d, phase %d, %s, %s, %zu callers, %zu contents lacking",
+            node, commit->id.bytes[0], commit->id.bytes[1], (int)commit->role, (int)commit->phase,
+            replica_stamp_is_zero(&commit->stamp) ? "no stamp" : "stamped",
+            commit->conditions.size > 0 ? "conditional" : "unconditional", commit->callers_n,
+            commit->lacking_n);
+        for (size_t seat = 0; seat < GOSSIP_SEATS_MAX; seat++)
+            if (commit->answers[seat].any)
+                world_trace(world, "node %zu has from seat %zu: %s, code %d", node, seat,
+                            commit->answers[seat].ready ? "ready" : "not ready", commit->answers[seat].code);
+    }
+}
+
 static void trace_all(struct world *world)
 {
+    for (size_t i = 0; i < world->calls_n; i++)
+        if (world->calls[i]->code == WORLD_PENDING)
+            world_trace(world, "node %zu has call %zu pending, of kind %d", world->calls[i]->node, i + 1,
+                        (int)world->calls[i]->kind);
+    for (size_t i = 0; i < world->options.nodes; i++)
+        trace_commits(world, i);
     for (size_t i = 0; i < world->options.nodes; i++)
         trace_control(world, i);
     for (size_t i = 0; i < world->options.nodes; i++)

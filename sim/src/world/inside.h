@@ -212,10 +212,11 @@ struct node {
     struct replica_buffer lost_names; /* that drafts have lost since the last sync began */
     struct replica_buffer unnamed;    /* numbers of the drafts that go when that sync ends */
     bool failed;                      /* a write or sync did: nothing is written any more */
-    uint64_t evicted_before_step;     /* bytes, since the peer started */
-    bool leaving;                     /* its process is about to end */
-    bool renewing;                    /* it is about to become another store */
-    bool damaged;                     /* the log is: it does not start */
+    bool has_step_found_damage;
+    uint64_t evicted_before_step; /* bytes, since the peer started */
+    bool leaving;                 /* its process is about to end */
+    bool renewing;                /* it is about to become another store */
+    bool damaged;                 /* the log is: it does not start */
     uint64_t last_step_ms, steps_at_once;
     struct gossip_permits permits;
     struct gossip_outbox outbox; /* what leaves once its batch is durable */

@@ -285,6 +285,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     event->batch = node->batch + 1;
     event->synced = node->synced;
     gossip_update_clear(&world->update);
+    node->has_step_found_damage = false;
     node->evicted_before_step = gossip_cache_status(node->peer).evicted_bytes;
     rv = gossip_peer_step(node->peer, event, &world->update);
     world_mix(world, world->now_ms << 24 | (uint64_t)event->kind << 16 | at);

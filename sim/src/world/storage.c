@@ -32,6 +32,7 @@ static void on_damage(void *context, const struct replica_content_id *content, c
     struct node *node = context;
     size_t at = (size_t)(node - node->world->nodes);
     world_trace(node->world, "node %zu finds damage in %s", at, where);
+    node->has_step_found_damage = true;
     oracle_mark(node->world, WORLD_MARK_DAMAGE_FOUND);
     if (!node->disk.lies)
         world_fail(node->world, "node %zu finds a damaged content, although its disk kept what was synced",

@@ -168,12 +168,25 @@ static bool is_wanted(const struct gossip_replication *replication, const struct
                : !audit_blocks_deltas(attached) && replica_image_can_begin(attached->volume, offered);
 }
 
+/* The replay after a restart is stuck at an op list that is gone, but the map may still have the later commits. */
+static bool may_map_be_ahead(const struct attached_volume *attached)
+{
+    const struct replica_volume_state *state = replica_volume_state(attached->volume);
+    return state->applied_seq < attached->loaded_seq && !state->map_lost &&
+           !attached->has_discarded_unapplied && !REPLICA_MUTANT(IMAGE_OVER_UNAPPLIED);
+}
+
 /* An image that cannot begin now will be offered again. */
 static int begin_image(struct gossip_replication *replication, struct attached_volume *attached,
                        const struct gossip_replication_event *event, const struct replica_image *offered,
                        struct gossip_update *update)
 {
     const bool following = attached->audit.phase == AUDIT_FOLLOWING;
+    if (may_map_be_ahead(attached)) {
+        replica_image_discard_unapplied(attached->volume);
+        attached->has_discarded_unapplied = update->again = true;
+        return 0;
+    }
     struct attached_image *image = calloc(1, sizeof *image);
     struct replica_id rescue = {{0}};
     int rv = image == NULL ? REPLICA_E_NOMEM : 0;

@@ -150,6 +150,12 @@ int replica_image_begin(struct replica_volume *volume, const struct replica_imag
     return 0;
 }
 
+void replica_image_discard_unapplied(struct replica_volume *volume)
+{
+    assert(!replica_volume_is_applying(volume) && !volume->state.map_lost);
+    volume->image_seq = volume->state.applied_seq + 1;
+}
+
 bool replica_image_is_unfinished(const struct replica_volume *volume)
 {
     return volume->image_seq != 0;

@@ -250,7 +250,7 @@ set_tests_properties(integration.test_commits integration.test_hostile integrati
 # In full sizes, each of these needs 10 to 25 GiB of disk space.
 set_tests_properties(integration.test_bucket_voters integration.test_bucket_writes integration.test_cache PROPERTIES RESOURCE_LOCK disk)
 # They compare times with a limit, in their full sizes: `sh tests/run.sh full` runs them one after the other.
-set(TIMED "^integration.(python|test_(bucket_read|cli_waiting|commits|csi|full|hostile|limits|metrics|mount_endurance|mount_restarts|tags))$|^browser.test_live$")
+set(TIMED "^integration.(python|test_(bucket_read|bucket_writes|cache_group|cli_waiting|commits|csi|full|hostile|limits|metrics|mount_endurance|mount_restarts|tags))$|^browser.test_live$")
 
 # What the thread sanitizer looks at: tests that pass through a node's threads, with the programs that they need. The cores have none.
 set(THREADED "^unit.test_(node|client|contents|kv)|^integration.test_(bad_input|hostile_app)$")

@@ -67,6 +67,7 @@
     X(GROUP_MINT_WITHOUT_VERDICT, "a merged commit is minted only after a verdict to commit")                \
     X(GROUP_ABORT_AFTER_PROPOSING, "after it has proposed the verdict, the gatherer cannot abort")           \
     X(GROUP_ABANDON_DECIDED, "a voter ignores ABANDON for a commit that has a verdict")                      \
+    X(GROUP_REPEAT_ROUNDS, "a member whose disk went back does not repeat its rounds")                       \
     X(GROUP_MINT_BY_NEW_VOTERS, "an attempt is minted only by the voters that it began with")                \
     X(PROPOSAL_FOR_EVER, "the proposal of a silent writer is released")                                      \
     X(PROPOSAL_WITHOUT_RENEWAL, "a live writer renews the lease of its proposal")                            \
@@ -77,6 +78,7 @@
     X(TAG_EDITS_UNORDERED, "edits of shared tags exclude each other")                                        \
     X(TAG_COLLECT_SHOWN, "a record stays while a later generation shows it")                                 \
     X(SEQUENCE_ANYWHERE, "only the sequencer mints conditional commits")                                     \
+    X(AWAIT_OWN_LOST_DOT, "a sequencer does not wait for a dot that it has lost itself")                     \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \
     X(SEQUENCE_WITHOUT_UNAPPLIED, "a commit waits for unapplied deltas that write what its conditions name") \

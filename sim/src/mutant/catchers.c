@@ -339,6 +339,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_IMAGE_HIDES_PURGED] = "test_saved_plans/purge-delta-skipped-by-image.plan",
     [REPLICA_MUTANT_FETCH_WHAT_IS_CARRIED] = "test_saved_plans/carried-content-lost-with-its-writer.plan",
     [REPLICA_MUTANT_IMAGE_OVER_UNAPPLIED] = "test_saved_plans/image-during-replay.plan",
+    [REPLICA_MUTANT_AWAIT_OWN_LOST_DOT] = "test_saved_plans/sequencer-loses-its-dot.plan",
+    [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",
     [REPLICA_MUTANT_FORGET_EARLIER_CUT] = "test_saved_plans/two-cuts-at-once.plan",
 };
 

@@ -216,15 +216,18 @@ void ledger_stored(struct world *world, size_t node, size_t volume, const struct
     }
 }
 
-/* Whether a writer minted it itself, and lost the dot together with the stamp before it, of which nobody else
- * had heard. */
-static bool went_with_its_stamp(struct world *world, size_t node, const struct delta_seen *seen)
+/* Whether the node that minted the dot has lost it before anybody else had heard of it. */
+static bool went_with_its_coordinator(struct world *world, const struct delta_seen *seen)
 {
-    const struct replica_volume *replica = oracle_replica(world, node, seen->volume);
-    struct replica_dot dot;
-    return !seen->revealed && replica_id_equal(&seen->dot.actor.store, &world->nodes[node].disk.store) &&
-           (replica == NULL || replica_volume_find(replica, &seen->stamp.commit,
-                                                   &replica_volume_state(replica)->stored, &dot) != 0);
+    for (size_t node = 0; !seen->revealed && node < world->oracle->nodes_n; node++) {
+        const struct replica_volume *replica = oracle_replica(world, node, seen->volume);
+        struct replica_dot dot;
+        if (world->nodes[node].peer != NULL &&
+            replica_id_equal(&seen->dot.actor.store, &world->nodes[node].disk.store))
+            return replica == NULL || replica_volume_find(replica, &seen->stamp.commit,
+                                                          &replica_volume_state(replica)->stored, &dot) != 0;
+    }
+    return false;
 }
 
 bool ledger_is_refused(const struct oracle *oracle, const struct replica_id *commit)
@@ -243,7 +246,7 @@ void ledger_refuse(struct world *world, size_t node, const struct replica_id *co
     uint64_t *refused = hash_table_put(&world->oracle->refused, commit);
     *refused = 1;
     for (struct delta_seen *seen = ledger_commit(world->oracle, commit); seen != NULL; seen = seen->twin) {
-        if (!seen->lost && !went_with_its_stamp(world, node, seen) && !went_with_its_sequencer(world, seen))
+        if (!seen->lost && !went_with_its_coordinator(world, seen) && !went_with_its_sequencer(world, seen))
             world_fail(world, "node %zu gives up a commit, and thaws its drafts, that has a dot", node);
         seen->lost = true;
     }

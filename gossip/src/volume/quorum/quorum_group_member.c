@@ -146,7 +146,7 @@ static uint64_t next_round(struct gossip_quorum *quorum)
     struct gossip_member_record self;
     gossip_member_self(quorum->member, &self);
     /* A disk that went back repeats a generation. The clock keeps the old attempt from matching the new calls. */
-    if (quorum->group_rounds == 0)
+    if (quorum->group_rounds == 0 && !REPLICA_MUTANT(GROUP_REPEAT_ROUNDS))
         quorum->group_rounds = (uint32_t)(quorum->time.wall_ms % INT32_MAX);
     return self.generation << 32 | ++quorum->group_rounds;
 }

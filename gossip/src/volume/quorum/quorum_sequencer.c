@@ -377,6 +377,15 @@ static bool has_cut(const struct attempt *a)
                                          &configuration->cut));
 }
 
+/* A READY can name a dot that this voter then loses in a power failure. No other voter may ever supply it. */
+static bool has_seen_lost_dot(const struct attempt *a)
+{
+    const struct replica_actor self = {a->quorum->table->self, a->configuration->minting};
+    return replica_vector_get(&a->request->asked.seen, &self) >
+               replica_vector_get(&a->state->stored, &self) &&
+           !REPLICA_MUTANT(AWAIT_OWN_LOST_DOT);
+}
+
 static int decide(struct attempt *a)
 {
     struct request *request = a->request;
@@ -391,7 +400,7 @@ static int decide(struct attempt *a)
     }
     if (!has_present(a, &a->state->stored, &asked->seen)) {
         quorum_count_want(a->attached, &asked->seen, NULL, a->update);
-        return REPLICA_E_BUSY;
+        return has_seen_lost_dot(a) ? refuse(a, REPLICA_E_STALE) : REPLICA_E_BUSY;
     }
     a->update->reads += 2;
     rv = quorum_mint_resume(a->quorum, a->attached, a->configuration, &asked->commit, &asked->writer,

@@ -263,7 +263,7 @@ add_dependencies(threaded remora hostile)
 set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$|^unit.test_node_runs$")
 
 # Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, the other build types, and a
-# second pass over the larger simulations under ASan.
+# second pass over the larger simulations under ASan. CMake allows nine groups in an expression.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_fanout|test_world_scale)$|^build_types$")
 if(REMORA_SANITIZE)
   string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_saved_plans|test_bucket_(append|collect|commit|points|read|read_small))$"
@@ -272,7 +272,7 @@ if(REMORA_SANITIZE)
                           "|^unit.test_(swarm|swarm_(chaos|first|group|runs)|control_(begin|change|members|raft)|commit_property)$")
 endif()
 if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a minute or more here.
-  string(APPEND FULL_ONLY "|^unit.test_(contents(_draft_base|_evict|_fold|_room)?|kv_snapshot)$")
+  string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$|^unit.test_kv_snapshot$")
 endif()
 
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)

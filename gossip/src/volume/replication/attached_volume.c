@@ -122,6 +122,7 @@ static int attach(struct attached_volume_table *table, const struct replica_id *
     state = replica_volume_state(attached->volume);
     attached->durable = state->held;
     attached->loaded_seq = state->ordered_seq;
+    attached->loaded_committed = state->committed;
     attached->applying = true;
     activity_mark(attached);
     *ret_attached = attached;

@@ -92,6 +92,7 @@ struct attached_volume {
     /* places that the order had at the start. Until they are applied again the map names too little, and no
      * content may be collected or evicted */
     uint64_t loaded_seq;
+    struct replica_vector loaded_committed;
     bool has_discarded_unapplied; /* replica_image_discard_unapplied, since the start */
     bool took_image; /* The voter has not yet looked for proposals whose commits the image contained. */
     /* replication */

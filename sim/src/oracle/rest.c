@@ -44,7 +44,7 @@ static bool is_changing(const struct gossip_peer *peer, const struct replica_id 
 }
 
 /* Changes whenever the voters of a volume do, a node hears that one was deleted or undeleted, a node begins to follow
- * a volume, or a node begins anew because it came upon damage. */
+ * a volume, or a node restarts because it found damage. */
 static uint64_t count_changes(const struct world *world)
 {
     uint64_t sum = 0;

@@ -7,6 +7,7 @@ import ctypes
 import functools
 import itertools
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -466,7 +467,12 @@ class Node:
         self.process.wait()
 
     def pause(self):
+        """Returns when the node has stopped. Its threads go on serving until one of them has handled the signal."""
         self.process.send_signal(signal.SIGSTOP)
+        wait_for(f"{self.name} stops", lambda: self.process.poll() is not None or not self._thread_states() & set("RS"))
+
+    def _thread_states(self):
+        return {path.read_text().rpartition(") ")[2][0] for path in pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/stat")}
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)

@@ -49,6 +49,14 @@ class Trouble(unittest.TestCase):
             node.cli("umount", top)
             self.assertFalse(os.path.ismount(top))
 
+    def test_only_children_of_umount_call_into_the_mount(self):
+        """The node may stall before any such call, and the command must still end."""
+        with alone() as (node, top):
+            traced = subprocess.run(["strace", "-e", "trace=%file", REMORA, "umount", top, "--socket", node.socket],
+                                    env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"}, capture_output=True, text=True, check=True)
+            self.assertIn("/proc/self/mounts", traced.stderr)
+            self.assertEqual([line for line in traced.stderr.splitlines() if top in line and not line.startswith("execve")], [])
+
     def test_a_node_is_killed_under_load(self):
         """Its mount expires each time, and is replaced."""
         with Alone("--mount-timeout", "0") as node:

@@ -93,37 +93,6 @@ int mount_point_detach(const char *path, bool lazy)
     return rv == 0 || !mount_point_is_listed(path) ? 0 : rv;
 }
 
-/* Whoever asks such a node cannot always be interrupted: so it is a child, which is left behind. */
-bool mount_point_is_silent(const char *path, uint32_t timeout_ms)
-{
-    struct pollfd ended = {.events = POLLIN};
-    struct statfs status;
-    int ends[2], rv = 1;
-    pid_t child;
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return false;
-    child = fork();
-    if (child == 0) {
-        /* Nothing but the pipe stays open: whoever reads what this program says would wait for the child, too. */
-        (void)dup2(ends[1], STDIN_FILENO);
-        (void)close_range(STDOUT_FILENO, UINT_MAX, 0);
-        (void)statfs(path, &status);
-        _exit(0);
-    }
-    close(ends[1]);
-    ended.fd = ends[0];
-    if (child > 0)
-        do
-            rv = poll(&ended, 1, timeout_ms > INT_MAX ? INT_MAX : (int)timeout_ms);
-        while (rv < 0 && errno == EINTR);
-    close(ends[0]);
-    if (child > 0 && rv == 0)
-        kill(child, SIGKILL);
-    else if (child > 0)
-        waitpid(child, NULL, 0);
-    return rv == 0;
-}
-
 bool mount_point_is_dead(const char *path)
 {
     struct statfs status; /* stat(2) may be answered by what the kernel remembers */
@@ -148,4 +117,44 @@ void mount_point_clear_dead(const char *path)
     /* Limited: of a mount that is locked into a container umount2(2) says EINVAL, as if it were gone. */
     for (int i = 0; i < LAYERS_MAX && mount_point_is_dead(path) && mount_point_detach(path, true) == 0; i++) {
     }
+}
+
+static enum mount_point_state settle(const char *path)
+{
+    if (!mount_point_is_dead(path))
+        return MOUNT_POINT_ANSWERS;
+    mount_point_clear_dead(path);
+    return mount_point_is_dead(path) ? MOUNT_POINT_DEAD : MOUNT_POINT_CLEARED;
+}
+
+/* A call into a silent mount cannot always be interrupted, so a child makes it, and is left behind. */
+enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
+{
+    struct pollfd answer = {.events = POLLIN};
+    uint8_t state = MOUNT_POINT_SILENT;
+    int ends[2], rv;
+    pid_t child;
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return settle(path);
+    child = fork();
+    if (child == 0) {
+        /* Only the pipe stays open, or a reader of this program's output would wait for the child. */
+        (void)dup2(ends[1], STDIN_FILENO);
+        closefrom(STDOUT_FILENO);
+        state = (uint8_t)settle(path);
+        _exit(write(STDIN_FILENO, &state, sizeof state) < 0);
+    }
+    close(ends[1]);
+    answer.fd = ends[0];
+    do
+        rv = poll(&answer, 1, timeout_ms > INT_MAX ? INT_MAX : (int)timeout_ms);
+    while (rv < 0 && errno == EINTR);
+    if (child < 0)
+        state = (uint8_t)settle(path);
+    else if (rv == 1 && read(ends[0], &state, sizeof state) >= 0)
+        waitpid(child, NULL, 0);
+    else
+        kill(child, SIGKILL);
+    close(ends[0]);
+    return (enum mount_point_state)state;
 }

@@ -11,9 +11,17 @@ int mount_point_attach(const char *path, const char *volume, bool read_only, int
 /* Errors: BUSY (files are open there, and lazy was not given: then their users keep them), DENIED, IO,
  * UNAVAILABLE (the helper is down). */
 int mount_point_detach(const char *path, bool lazy);
-/* Whether the node behind a mount says nothing for so long: it is stopped, or hangs. */
-bool mount_point_is_silent(const char *path, uint32_t timeout_ms);
-/* Whether a node that is gone has left its mount at path. */
+
+enum mount_point_state {
+    MOUNT_POINT_ANSWERS, /* also if nothing is mounted there */
+    MOUNT_POINT_CLEARED, /* A node that is gone had left its mount. */
+    MOUNT_POINT_DEAD,    /* Such a mount could not be removed. */
+    MOUNT_POINT_SILENT,  /* The node is stopped, or hangs. */
+};
+
+/* Removes dead mounts as mount_point_clear_dead does. It forks, and returns after timeout_ms at the latest. */
+enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms);
+/* Whether a node that is gone has left its mount at path. It blocks while the mount is silent. */
 bool mount_point_is_dead(const char *path);
 /* Whether anything is mounted at path, as the kernel lists it: no file system is asked. */
 bool mount_point_is_listed(const char *path);

@@ -412,30 +412,34 @@ static bool has_node(const struct cli *cli)
     return !is_absent;
 }
 
+/* The node may stall at any moment, so only child processes make calls into the mount. */
 static int unmount(struct cli *cli, char path[PATH_MAX])
 {
     const char *written = cli->args.words[0];
+    enum mount_point_state state;
     int code, error = 0;
     if (resolve_parent(written, path) != 0 || !is_mounted(path))
         error = resolve(written, path);
-    else if (mount_point_is_silent(path, has_node(cli) ? cli->timeout_ms : NO_NODE_MS))
-        return unmount_silent(path);
     if (error != 0) /* it may be the volume's name */
         return cli_fail(cli_exit_of_errno(error), "%s: %s%s", written, strerror(error),
                         error == ENOENT && !cli_mount_is_path(written)
                             ? "; name the directory that the volume is mounted at"
                             : "");
-    if (mount_point_is_dead(path)) { /* no node knows of it any more */
-        mount_point_clear_dead(path);
-        return mount_point_is_dead(path) ? refuse_unmounting(path) : 0;
-    }
+    state = is_mounted(path) ? mount_point_settle(path, has_node(cli) ? cli->timeout_ms : NO_NODE_MS)
+                             : MOUNT_POINT_ANSWERS;
+    if (state == MOUNT_POINT_SILENT)
+        return unmount_silent(path);
+    if (state != MOUNT_POINT_ANSWERS) /* No node knows of it any more. */
+        return state == MOUNT_POINT_DEAD ? refuse_unmounting(path) : 0;
     code = cli_connect(cli);
     if (code != 0)
         return code;
     note_view(cli, path);
     code = remove_mount(cli, path);
-    mount_point_clear_dead(path); /* of a mount that root made in the node's place */
-    return code == 0 && mount_point_is_dead(path) ? refuse_unmounting(path) : code;
+    if (!is_mounted(path))
+        return code;
+    state = mount_point_settle(path, cli->timeout_ms); /* Root may have mounted it in the node's place. */
+    return code == 0 && state == MOUNT_POINT_DEAD ? refuse_unmounting(path) : code;
 }
 
 /* After `--commit manual`, or if the cluster has lost the volume, the only copy of the changes is on this node. */

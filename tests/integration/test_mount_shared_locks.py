@@ -2,6 +2,7 @@
 import contextlib
 import errno
 import fcntl
+import functools
 import glob
 import mmap
 import os
@@ -16,7 +17,7 @@ import unittest
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from remora import READY_S, Cluster, free_ports, full, scale, wait_for
+from remora import READY_S, Cluster, Threads, free_ports, full, scale, wait_for
 from restarts import Service, needs_resend
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
 from test_mount import FUSE, mounted
@@ -294,6 +295,16 @@ class Programs(LockingMounts):
 
     def test_a_lock_file_that_each_holder_removes(self):
         self.count("unlinking")
+
+    def test_a_lock_file_opens_while_others_create_and_remove_it(self):
+        def keep_opening(top, stop):
+            while not stop.is_set():
+                os.close(os.open(f"{top}/lock", os.O_RDWR | os.O_CREAT | os.O_TRUNC))
+
+        with Threads(*(functools.partial(keep_opening, top) for top in (*self.tops, self.a, self.a, self.a))):
+            for i in range(scale(100, 1000)):
+                with contextlib.suppress(FileNotFoundError):
+                    os.unlink(f"{self.tops[i % 3]}/lock")
 
     def test_a_store_of_appended_records(self):
         self.count("file_store")

@@ -235,6 +235,26 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
 }
 
+/* Shows the lock file that another node has just created. The kernel neither truncates the result of a create nor checks its
+ * permissions, so it must be empty and the caller's own. Errors: ESTALE. */
+static int show_lock_file(struct mount_edit *edit, struct mount_inode **ret_inode,
+                          struct fuse_entry_param *ret_entry)
+{
+    const struct stat *status = &ret_entry->attr;
+    if (!edit->mount->options.shared || show(edit, 0, ret_inode, ret_entry) != 0)
+        return ESTALE;
+    if (!mount_shared_recent_may_be_lock_file(edit->mount, *ret_inode) ||
+        status->st_uid != fuse_req_ctx(edit->req)->uid ||
+        (status->st_mode & (S_IRUSR | S_IWUSR)) != (S_IRUSR | S_IWUSR)) {
+        mount_inodes_forget(&edit->mount->inodes, ret_entry->ino, 1);
+        return ESTALE;
+    }
+    if (edit->file != NULL)
+        node_files_release(&edit->file);
+    edit->is_data = false;
+    return 0;
+}
+
 static void created(struct mount_edit *edit, int code)
 {
     struct node_mount *mount = edit->mount;
@@ -244,7 +264,7 @@ static void created(struct mount_edit *edit, int code)
     /* The name has come by the API or a reload since the kernel looked it up. Of ESTALE it does so again, and opens what is
      * there, if the program may do that. */
     if (error == EEXIST && !(edit->info.flags & O_EXCL))
-        error = ESTALE;
+        error = show_lock_file(edit, &inode, &entry);
     if (error != 0) {
         fuse_reply_err(edit->req, error);
         return;

@@ -89,6 +89,9 @@ bool mount_shared_recent_take_lookup(fuse_req_t req, const struct mount_inode *i
 /* bytes: as in mount_found. */
 void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
                                    const struct replica_entry *entry);
+/* Whether the inode is an empty file of a shared mount. Programs on many nodes create and remove a lock file all the time, so a
+ * repeated open would race again. Such a file therefore opens as if it had been removed just after the call. */
+bool mount_shared_recent_may_be_lock_file(struct node_mount *mount, struct mount_inode *inode);
 /* Gives `version` the inode's bytes, size and mtime, unless they have been forgotten. */
 bool mount_shared_recent_find_file(struct node_mount *mount, const struct mount_inode *inode,
                                    struct replica_version *version);

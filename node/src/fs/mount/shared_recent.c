@@ -5,6 +5,7 @@
  *
  * Both tables are direct-mapped, and a collision costs only a refresh or that repetition. Any thread. */
 #include "fs/mount/shared.h"
+#include "fs/mount/shown.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -68,6 +69,15 @@ void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
     if (entry->blob.kind == REPLICA_BLOB_INLINE && entry->blob.size > 0)
         memcpy(file->data, entry->blob.data, entry->blob.size);
     pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+bool mount_shared_recent_may_be_lock_file(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct stat status;
+    if (!mount->options.shared)
+        return false;
+    mount_attributes_stat(mount, inode, &status);
+    return S_ISREG(status.st_mode) && status.st_size == 0;
 }
 
 bool mount_shared_recent_find_file(struct node_mount *mount, const struct mount_inode *inode,

@@ -139,6 +139,24 @@ static void the_proposal_of_a_lost_writer_expires(void **state)
     end(&three);
 }
 
+/* No later commit raises the floor. The writer's copy is lost while the voters have released theirs. */
+static void a_stamped_commit_without_data_expires_in_an_idle_volume(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    const struct replica_content_id content = die_in_commit(&three);
+    world_run_for(three.world, 3 * MINUTE_MS);
+    expect_proposals(&three, 0);
+    world_node_boot(three.world, WRITER);
+    assert_int_equal(replica_contents_remove(world_peer(three.world, WRITER)->contents, &content), 0);
+    world_run_for(three.world, 5 * MINUTE_MS);
+    assert_int_equal(state_of(&three, &three.views[WRITER]), REPLICA_COMMIT_NONE);
+    assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), REPLICA_E_STALE);
+    test_publish(&three, WRITER, "file", "second");
+    end(&three);
+}
+
 /* One voter is ready at once, and the writer cannot reach the others for three leases. */
 static void a_live_writer_renews_its_lease(void **state)
 {
@@ -431,6 +449,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_proposal_of_a_lost_writer_expires),
+        cmocka_unit_test(a_stamped_commit_without_data_expires_in_an_idle_volume),
         cmocka_unit_test(a_live_writer_renews_its_lease),
         cmocka_unit_test(a_commit_gets_the_space_of_a_dead_writer),
         cmocka_unit_test(a_stored_delta_keeps_its_data),

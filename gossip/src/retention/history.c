@@ -7,8 +7,10 @@
 
 #include "gossip/access.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/quorum/quorum_cut.h"
 #include "volume/quorum/quorum_voter.h"
+#include "volume/replication/image.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -130,6 +132,18 @@ static const struct history_job *remember_job(struct retention_history *history,
     return spare;
 }
 
+/* Nothing can be freed until another voter supplies the map, which may never happen. */
+static bool awaits_map(const struct gossip_retention *retention)
+{
+    for (size_t i = 0; i < retention->table->n && !REPLICA_MUTANT(FREE_AWAITS_LOST_MAP); i++) {
+        const struct attached_volume *attached = retention->table->items[i];
+        if (attached->voting != NULL && replica_volume_state(attached->volume)->map_lost &&
+            !image_is_coming(attached))
+            return true;
+    }
+    return false;
+}
+
 static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     struct gossip_retention *retention = context;
@@ -154,6 +168,8 @@ static int receive_question(void *context, const struct gossip_message *message,
         gossip_access_check_request(retention->control, &volume->id, &message->from->store,
                                     breaks ? "break_lease" : "free_history", true) != 0)
         return 0;
+    if (frees && awaits_map(retention))
+        return 0; /* The asker reports a silent voter. */
     if (breaks)
         asked.freed = retention_leased_break(retention, &volume->id, question.holder, update);
     if (frees && retention->history.jobs == NULL)

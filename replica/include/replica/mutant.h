@@ -78,6 +78,9 @@
     X(TAG_EDITS_UNORDERED, "edits of shared tags exclude each other")                                        \
     X(TAG_COLLECT_SHOWN, "a record stays while a later generation shows it")                                 \
     X(SEQUENCE_ANYWHERE, "only the sequencer mints conditional commits")                                     \
+    X(AWAIT_LOST_DATA, "a stamped commit ends if no node has its data")                                      \
+    X(CUT_WITHOUT_PROPOSALS, "a voter releases a proposal whose second dot was cut off")                     \
+    X(FREE_AWAITS_LOST_MAP, "freeing history ends although a voter cannot rebuild its map")                  \
     X(AWAIT_OWN_LOST_DOT, "a sequencer does not wait for a dot that it has lost itself")                     \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \

@@ -3,6 +3,7 @@
 
 #include "gossip/cache.h"
 #include "replica/catalog.h"
+#include "replica/span.h"
 #include "transfer/swarm_wire.h"
 
 static bool has_chunk(struct replica_contents *contents, const struct replica_content_id *content,
@@ -70,6 +71,14 @@ static bool may_relay(const struct gossip_peer *peer, const struct replica_conte
     return false;
 }
 
+/* An heir discards the verified chunks of a span that it does not need. */
+static bool is_inherited_span(struct replica_contents *contents, const struct replica_content_id *content)
+{
+    const struct replica_stream_ops *streams = contents->ops->streams;
+    return streams != NULL && replica_span_is(content) &&
+           streams->status(contents, streams->of_span(contents, content)).state == REPLICA_STREAM_INHERITED;
+}
+
 static void check_batch(struct world *world, size_t node, const uint8_t *bytes, size_t size)
 {
     struct replica_pack_reader reader = {.data = bytes, .size = size};
@@ -97,7 +106,8 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
     replica_pack_reader_init(&reader, bytes, send->size);
     replica_pack_read_array(&reader, SWARM_ITEMS_MAX, &fields);
     replica_pack_read_content_id(&reader, &content);
-    if (send->type == SWARM_MAP && may_relay(world->nodes[node].peer, &content, reader))
+    if (is_inherited_span(contents, &content) ||
+        (send->type == SWARM_MAP && may_relay(world->nodes[node].peer, &content, reader)))
         return;
     if (!(send->type == SWARM_MAP ? has_mapped : has_news)(contents, &content, &reader) || reader.failed)
         world_fail(world, "node %zu says that it has what it has not verified", node);

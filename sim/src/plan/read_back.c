@@ -2,6 +2,7 @@
  * map shows; here its bytes are read, where they have to come from others, and compared with what they should
  * be (oracle_read). */
 #include "oracle/oracle.h"
+#include "peer/peer.h"
 #include "plan/inside.h"
 
 #include "replica/error.h"
@@ -49,18 +50,30 @@ static void list(struct reading *reading, const char *dir)
         (void)replica_view_list(view, path, after, FILES_AT_ONCE, &reads, &more, add_name, reading);
 }
 
+/* While a wiped voter keeps its seat, a reader cannot learn this. */
+static bool is_nowhere(const struct run *run, const struct replica_blob *blob)
+{
+    for (size_t i = 0; i < (size_t)run->plan->settings[SETTING_NODES]; i++)
+        if (world_peer(run->world, i) != NULL &&
+            replica_contents_state(world_peer(run->world, i)->contents, &blob->content) >=
+                REPLICA_CONTENTS_FILLED)
+            return false;
+    return blob->kind == REPLICA_BLOB_CONTENT;
+}
+
 /* A view that has moved a file since it was overwritten, and not committed that, still shows it when history,
  * and with it the bytes, is gone elsewhere. What is committed has a stamp. */
-static bool may_be_past(const struct reading *reading, const char *path)
+static bool may_be_past(const struct reading *reading, const char *path, int code)
 {
     const struct run *run = reading->run;
     struct replica_view *view = world_view_find(run->world, reading->node, reading->view);
     struct replica_version shown;
     bool drafted;
     replica_version_init(&shown);
-    drafted = view != NULL &&
-              replica_view_lookup(view, (struct replica_path){path, strlen(path)}, &shown) == 0 &&
-              replica_stamp_is_zero(&shown.stamp);
+    drafted =
+        view != NULL && replica_view_lookup(view, (struct replica_path){path, strlen(path)}, &shown) == 0 &&
+        replica_stamp_is_zero(&shown.stamp) &&
+        (code == REPLICA_E_ABSENT || (code == REPLICA_E_UNAVAILABLE && is_nowhere(run, &shown.entry.blob)));
     replica_version_close(&shown);
     return (run->plan->settings[SETTING_HISTORY] != 0 || run->plan->settings[SETTING_FREES] != 0) && drafted;
 }
@@ -96,8 +109,7 @@ static void read_path(const struct reading *reading, const char *path)
     replica_buffer_close(&bytes);
     if (code == REPLICA_E_ISDIR)
         read_below(*reading, path);
-    else if (code != 0 && !is_spoiled(reading, path) &&
-             !(code == REPLICA_E_ABSENT && may_be_past(reading, path)))
+    else if (code != 0 && !is_spoiled(reading, path) && !may_be_past(reading, path, code))
         world_fail(world, "node %zu cannot read %s: %s", reading->node, path, replica_error_text(code));
 }
 

@@ -2,6 +2,7 @@
  * waits for a delta that never was; and who has no seat any more lets go of what it kept for writers. */
 #include "volume/quorum/quorum_voter.h"
 
+#include "replica/mutant.h"
 #include "volume/replication/image.h"
 
 static int keep_discarded(void *context, const uint8_t *proposal, size_t n)
@@ -84,6 +85,9 @@ int quorum_change_follow(struct gossip_quorum *quorum, struct attached_volume *a
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &attached->id, NULL, NULL);
     if (voting == NULL)
         return 0;
+    /* A second dot of an applied commit may have been cut off. */
+    attached->may_have_strays |= before.since < replica_volume_state(attached->volume)->committed.since &&
+                                 !REPLICA_MUTANT(CUT_WITHOUT_PROPOSALS);
     drop_aheads(voting, configuration);
     cut_targets(voting, configuration);
     quorum_mint_tell_ended(attached, configuration, update);

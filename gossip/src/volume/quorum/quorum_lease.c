@@ -183,10 +183,10 @@ int quorum_lease_scan(struct gossip_quorum *quorum, struct attached_volume *atta
     struct scan scan = {.quorum = quorum, .attached = attached, .volume = volume, .update = update};
     struct attached_voting *voting = attached->voting;
     struct voting_leases *leases = &voting->leases;
-    int rv = attached->took_image ? quorum_proposals_load(attached) : 0;
+    int rv = attached->may_have_strays ? quorum_proposals_load(attached) : 0;
     if (rv != 0)
         return rv;
-    attached->took_image = false;
+    attached->may_have_strays = false;
     if (leases->left_n == 0 && quorum->time.now_ms >= leases->scan_at_ms) {
         leases->left_n = voting->kept_n;
         leases->orphans_n = 0;

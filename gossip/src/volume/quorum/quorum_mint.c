@@ -133,7 +133,7 @@ static int replicate_again(struct gossip_quorum *quorum, struct attached_volume 
 /* The highest stamp that is minted here. Without a bound one request could use up all the stamps that there
  * are, and nothing could be ordered after it. The rule for stamps stays far below it, whatever one wrong
  * clock says, unless this voter lags behind by as much. What was minted already is never refused. */
-static uint64_t stamp_max(const struct replica_volume_state *state, struct gossip_time time)
+uint64_t quorum_mint_stamp_max(const struct replica_volume_state *state, struct gossip_time time)
 {
     uint64_t clock = replica_hlc_from_ms(time.wall_ms), ahead = replica_hlc_from_ms(STAMP_AHEAD_MS);
     uint64_t base = state->hlc_high > clock ? state->hlc_high : clock;
@@ -214,7 +214,7 @@ int quorum_mint_refusal(const struct attached_volume *attached,
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     if (replica_volume_history_is_expired(attached->volume, hlc) && !REPLICA_MUTANT(MINT_BELOW_PROMISE))
         return REPLICA_E_EXPIRED;
-    if (hlc > stamp_max(state, time) && !REPLICA_MUTANT(MINT_ANY_STAMP))
+    if (hlc > quorum_mint_stamp_max(state, time) && !REPLICA_MUTANT(MINT_ANY_STAMP))
         return REPLICA_E_REFUSED; /* another coordinator may know what it builds on */
     /* Removals up to the promise may be forgotten by now, so that a commit below it could bring removed files
      * back. It is not expired for certain: another voter may have minted it before it promised. */
@@ -275,6 +275,8 @@ static int serve(struct gossip_quorum *quorum, struct attached_volume *attached,
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
     rv = quorum_mint_refusal(attached, configuration, asked->hlc, quorum->time);
+    if (rv == 0 && asked->is_stuck) /* A promise never passes the highest hlc. */
+        replica_volume_raise_hlc(attached->volume, asked->hlc, &update->log);
     if (rv != REPLICA_E_EXPIRED && /* which is true whatever epoch the request names */
         (!gossip_configuration_is_voter(configuration, &quorum->table->self) ||
          configuration->phase == GOSSIP_PHASE_SEALED ||
@@ -294,7 +296,7 @@ int quorum_mint_receive(struct gossip_quorum *quorum, const struct gossip_quorum
                         const struct gossip_volume *volume, struct gossip_update *update)
 {
     const struct replica_id *writer = &event->message.from->store;
-    struct quorum_mint asked;
+    struct quorum_mint asked = {.is_stuck = false};
     if (REPLICA_READ(reader, quorum_wire_mint, &asked) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))

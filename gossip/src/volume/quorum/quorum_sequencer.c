@@ -355,6 +355,11 @@ static int check_ticket(const struct attempt *a)
         spend_ticket(a);
         return refuse(a, REPLICA_E_EXPIRED);
     }
+    if (asked->is_probe && asked->voids_ticket &&
+        asked->ticket <= quorum_mint_stamp_max(a->state, a->quorum->time)) {
+        spend_ticket(a);
+        send_conflict(a, asked->ticket, NULL);
+    }
     if (asked->is_probe)
         return 0;
     void_hlc = a->state->promised > void_hlc ? a->state->promised : void_hlc;
@@ -504,7 +509,7 @@ int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_q
 {
     const struct gossip_configuration *configuration = &volume->configuration;
     const struct gossip_principal *from = event->message.from;
-    struct quorum_sequence asked;
+    struct quorum_sequence asked = {.voids_ticket = false};
     int rv;
     if (REPLICA_READ(reader, quorum_wire_sequence, &asked) != 0)
         return REPLICA_E_MALFORMED;

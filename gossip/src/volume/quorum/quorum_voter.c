@@ -108,10 +108,10 @@ static int resign(struct gossip_quorum *quorum, struct attached_volume *attached
         return 0;
     /* An earlier process may have had a seat. An image replaces deltas whose application would have removed their proposals. */
     if (event->kind == GOSSIP_QUORUM_EVENT_START ||
-        (attached->took_image && !REPLICA_MUTANT(RESIGN_WITHOUT_IMAGE)))
+        (attached->may_have_strays && !REPLICA_MUTANT(RESIGN_WITHOUT_IMAGE)))
         rv = attached->voting != NULL ? quorum_proposals_load(attached)
                                       : replica_volume_proposal_each(attached->volume, visit_any, &any);
-    attached->took_image = false;
+    attached->may_have_strays = false;
     if (!any || rv < 0)
         return rv < 0 ? rv : 0;
     rv = open_voting(attached);

@@ -247,6 +247,8 @@ int quorum_mint_resume(struct gossip_quorum *quorum, struct attached_volume *att
 int quorum_mint_refusal(const struct attached_volume *attached,
                         const struct gossip_configuration *configuration, uint64_t hlc,
                         struct gossip_time time);
+/* The highest stamp that this voter accepts from a writer. */
+uint64_t quorum_mint_stamp_max(const struct replica_volume_state *state, struct gossip_time time);
 /* Sends an OUTCOME with an error. */
 void quorum_mint_refuse(const struct attached_volume *attached, const struct replica_id *commit,
                         const struct replica_id *writer, int code, uint64_t hlc, bool tells_stamp,

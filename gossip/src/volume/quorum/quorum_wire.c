@@ -73,6 +73,8 @@ void quorum_wire_mint(struct replica_codec *c, struct quorum_mint *mint)
     replica_codec_uint(c, &mint->phase, UINT32_MAX);
     replica_codec_uint(c, &mint->hlc, UINT64_MAX);
     replica_codec_require(c, mint->hlc != 0);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, mint->is_stuck))
+        replica_codec_bool(c, &mint->is_stuck);
 }
 
 void quorum_wire_outcome(struct replica_codec *c, struct quorum_outcome *outcome)
@@ -99,6 +101,8 @@ void quorum_wire_sequence(struct replica_codec *c, struct quorum_sequence *seque
     replica_codec_vector(c, &sequence->seen);
     replica_codec_bool(c, &sequence->is_probe);
     replica_codec_id(c, &sequence->writer);
+    if (record_has_field_of(c, REPLICA_PACK_BOOL, sequence->voids_ticket))
+        replica_codec_bool(c, &sequence->voids_ticket);
 }
 
 void quorum_wire_conflict(struct replica_codec *c, struct quorum_conflict *conflict)

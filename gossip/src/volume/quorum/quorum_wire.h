@@ -50,6 +50,7 @@ void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepa
 struct quorum_mint {
     struct replica_id commit;
     uint64_t epoch, phase, hlc;
+    bool is_stuck; /* No node has its data, so it should expire even if no other commit follows. */
 };
 void quorum_wire_mint(struct replica_codec *c, struct quorum_mint *mint);
 
@@ -69,6 +70,7 @@ struct quorum_sequence {
     struct replica_vector seen; /* what the ready voters held */
     bool is_probe;              /* It only asks whether the commit has a dot, or has expired. */
     struct replica_id writer;   /* Zero, unless a voter forwards the MINT of that older writer. */
+    bool voids_ticket; /* of a probe: unless the commit has a dot, this ticket must never be minted */
 };
 void quorum_wire_sequence(struct replica_codec *c, struct quorum_sequence *sequence);
 

@@ -255,6 +255,8 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
 /* quorum_writer_gone.c: what a seat says that it lacks. */
 void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,
                              const struct quorum_prepared *prepared);
+/* Whether the commit has long been waiting for data that no node supplies. */
+bool quorum_writer_gone_is_stuck(const struct gossip_quorum *quorum, const struct commit *commit);
 /* *ret_gone: nobody has the bytes of a file any more. The commit is thawed without it, and its callers
  * know. */
 int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,

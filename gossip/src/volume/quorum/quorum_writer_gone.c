@@ -6,11 +6,13 @@
 #include "volume/quorum/quorum_writer.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdio.h>
 
 #define REASON_MAX (REPLICA_PATH_MAX + 512)
+#define STUCK_MS   60000 /* without progress, before a stamped commit is given up */
 
 static bool is_supplied(const struct gossip_quorum *quorum, const struct commit *commit,
                         const struct replica_content_id *content)
@@ -51,6 +53,25 @@ void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *
     }
 }
 
+static bool is_gone(const struct gossip_quorum *quorum, const struct commit *commit,
+                    const struct gossip_volume *volume, const struct lacking *lacking)
+{
+    return gossip_configuration_blocked(&volume->configuration, lacking->seats) &&
+           !is_supplied(quorum, commit, &lacking->content);
+}
+
+bool quorum_writer_gone_is_stuck(const struct gossip_quorum *quorum, const struct commit *commit)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    if (volume == NULL || commit->phase != COMMIT_PREPARING ||
+        quorum->time.now_ms < commit->progress_at_ms + STUCK_MS || REPLICA_MUTANT(AWAIT_LOST_DATA))
+        return false;
+    for (size_t i = 0; i < commit->lacking_n; i++)
+        if (is_gone(quorum, commit, volume, &commit->lacking[i]))
+            return true;
+    return false;
+}
+
 int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
                            const struct gossip_volume *volume, struct gossip_update *update, bool *ret_gone)
 {
@@ -59,8 +80,7 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
     size_t n = 0;
     int rv = 0;
     for (size_t i = 0; i < commit->lacking_n && view != NULL && rv == 0; i++)
-        if (gossip_configuration_blocked(&volume->configuration, commit->lacking[i].seats) &&
-            !is_supplied(quorum, commit, &commit->lacking[i].content)) {
+        if (is_gone(quorum, commit, volume, &commit->lacking[i])) {
             if (commit->is_given) {
                 *ret_gone = true;
                 return quorum_writer_given_fail_gone(quorum, commit, update);

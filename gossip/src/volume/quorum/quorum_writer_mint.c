@@ -10,10 +10,12 @@
 
 #define NO_EPOCH 0 /* nobody mints in it */
 
-static void send_mint(const struct commit *commit, const struct replica_id *voter, uint64_t epoch,
-                      bool durable, struct gossip_update *update)
+static void send_mint(const struct gossip_quorum *quorum, const struct commit *commit,
+                      const struct replica_id *voter, uint64_t epoch, bool durable,
+                      struct gossip_update *update)
 {
-    const struct quorum_mint mint = {commit->id, epoch, commit->config_phase, commit->stamp.hlc};
+    const struct quorum_mint mint = {commit->id, epoch, commit->config_phase, commit->stamp.hlc,
+                                     quorum_writer_gone_is_stuck(quorum, commit)};
     QUORUM_SEND(update, voter, QUORUM_MINT, &commit->volume, quorum_wire_mint, &mint,
                 durable && !REPLICA_MUTANT(MINT_BEFORE_STAMP_SYNCED));
 }
@@ -30,7 +32,7 @@ void quorum_writer_mint_send(const struct gossip_quorum *quorum, struct commit *
         quorum_writer_sequence_send(quorum, commit, &commit->coordinator, !commit->sequence.has_majority,
                                     update);
     else
-        send_mint(commit, &commit->coordinator, commit->epoch, !own, update);
+        send_mint(quorum, commit, &commit->coordinator, commit->epoch, !own, update);
 }
 
 /* Only voters mint. This store if it may, else a prepared voter that seems alive, else any prepared one;
@@ -73,7 +75,7 @@ void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const 
         quorum_writer_sequence_send(quorum, commit, gossip_configuration_sequencer(configuration), true,
                                     update);
     else
-        send_mint(commit, &configuration->voters[any], NO_EPOCH, true, update);
+        send_mint(quorum, commit, &configuration->voters[any], NO_EPOCH, true, update);
 }
 
 static uint64_t choose_hlc(const struct commit *commit, struct gossip_time time)

@@ -70,7 +70,9 @@ void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struc
                                        .epoch = commit->epoch,
                                        .phase = commit->config_phase,
                                        .ticket = commit->stamp.hlc,
-                                       .is_probe = is_probe};
+                                       .is_probe = is_probe,
+                                       .voids_ticket =
+                                           is_probe && quorum_writer_gone_is_stuck(quorum, commit)};
     assert(commit->conditions.size > 0);
     if (control_feature_is_lacking(quorum->control, voter, GOSSIP_FEATURE_LIFETIMES))
         return; /* It got its seat after the commit was stamped, and the commit waits for its upgrade. */
@@ -221,10 +223,17 @@ int quorum_writer_sequence_receive(struct gossip_quorum *quorum, const struct go
         return REPLICA_E_MALFORMED;
     if (!gossip_configuration_has_seat(&volume->configuration, &event->message.from->store))
         return REPLICA_E_DENIED;
-    if (commit->conditions.size == 0 || commit->phase != COMMIT_MINTING ||
+    if (commit->conditions.size == 0 ||
         ((answer.epoch != commit->epoch || answer.ticket != commit->stamp.hlc ||
           !gossip_configuration_is_sequencer(&volume->configuration, &event->message.from->store)) &&
          !REPLICA_MUTANT(CONFLICT_OF_ANY_TICKET)))
+        return 0;
+    /* Nobody may be listening, so the view's next commit reverts and names the files. */
+    if (answer.void_hlc != 0 && quorum_writer_gone_is_stuck(quorum, commit))
+        return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
+                                      "no node has the data of some files; nothing was committed: try again",
+                                      update);
+    if (commit->phase != COMMIT_MINTING)
         return 0;
     return answer.void_hlc != 0 ? raise_ticket(quorum, commit, answer.void_hlc, update)
                                 : begin_losing(quorum, commit, &answer, &volume->configuration, update);

@@ -94,7 +94,8 @@ struct attached_volume {
     uint64_t loaded_seq;
     struct replica_vector loaded_committed;
     bool has_discarded_unapplied; /* replica_image_discard_unapplied, since the start */
-    bool took_image; /* The voter has not yet looked for proposals whose commits the image contained. */
+    bool
+        may_have_strays; /* An image or a cut has removed deltas, and the voter has not yet looked for their proposals. */
     /* replication */
     /* nodes that asked about this volume lately, and may read it: they are told of its deltas */
     struct replica_id readers[READERS_MAX];

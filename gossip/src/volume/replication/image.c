@@ -498,7 +498,7 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
             ->is_lean) /* An older seat could not match these after a fill. */
         memset(attached->audit.recent, 0, sizeof attached->audit.recent);
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
-    attached->took_image = true;
+    attached->may_have_strays = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
         gossip_update_blame(update, &image->source, rv,
                             "sent a metadata image that does not match its announcement");

@@ -125,6 +125,31 @@ static void an_idle_cache_follows_the_voters(void **state)
     }
 }
 
+static int cut_off_last_voter(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)type;
+    return from != CACHE && to == VOTERS - 1 &&
+           (module == GOSSIP_MODULE_QUORUM || module == GOSSIP_MODULE_REPLICATION);
+}
+
+/* The cache applies a commit of the new history that the last voter's image does not know. */
+static void the_rescue_is_not_misled_by_a_lagging_voter(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 2 * SEEDS; i++) {
+        struct test_three three;
+        begin_diverged(&three, 150 + i);
+        world_node_crash(three.world, CACHE, true);
+        restore(three.world, VOTERS);
+        world_network_set_filter(three.world, cut_off_last_voter, NULL);
+        publish_others(&three, 3);
+        world_node_boot(three.world, CACHE);
+        world_run_for(three.world, 20000);
+        world_network_set_filter(three.world, NULL, NULL);
+        expect_followed(&three);
+    }
+}
+
 static void the_volume_was_empty_in_the_snapshot(void **state)
 {
     struct test_three three;
@@ -527,6 +552,7 @@ int main(void)
         cmocka_unit_test(a_digest_of_a_learner_commits_nothing),
         cmocka_unit_test(a_reload_follows_the_voters),
         cmocka_unit_test(an_idle_cache_follows_the_voters),
+        cmocka_unit_test(the_rescue_is_not_misled_by_a_lagging_voter),
         cmocka_unit_test(the_volume_was_empty_in_the_snapshot),
         cmocka_unit_test(a_crash_while_following_loses_nothing),
         cmocka_unit_test(a_rescue_outlasts_history_until_it_is_closed),

@@ -81,6 +81,7 @@
     X(AWAIT_LOST_DATA, "a stamped commit ends if no node has its data")                                      \
     X(CUT_WITHOUT_PROPOSALS, "a voter releases a proposal whose second dot was cut off")                     \
     X(FREE_AWAITS_LOST_MAP, "freeing history ends although a voter cannot rebuild its map")                  \
+    X(FOLLOW_LAGGING_VOTER, "a rescue holds no commit of the restored voters")                               \
     X(AWAIT_OWN_LOST_DOT, "a sequencer does not wait for a dot that it has lost itself")                     \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \

@@ -17,6 +17,7 @@
 /* How long a new seat waits for an equal fingerprint once voters answer. Under constant commits there may be
  * none. */
 #define UNCHECKED_MS 10000
+#define LAGGING_MS   30000 /* for which a follower passes over the images of voters that lag */
 
 void quorum_audit_encode_ask(const struct replica_id *volume, uint64_t round, struct replica_buffer *out)
 {
@@ -51,6 +52,7 @@ static void begin_audit(struct gossip_quorum *quorum, struct attached_volume *at
     struct attached_audit *audit = &attached->audit;
     audit->phase = AUDIT_ASKING;
     audit->baseline = replica_volume_state(attached->volume)->applied;
+    replica_vector_clear(&audit->newest);
     audit->round = ++quorum->rounds;
     audit->until_ms = now_ms + quorum->options.away_ms;
     audit->answered = audit->behind = 0;
@@ -66,9 +68,10 @@ static void end_audit(struct attached_audit *audit, uint64_t now_ms, struct goss
     update->again = true; /* reloads and a new seat may have waited */
 }
 
-static void begin_following(struct attached_volume *attached, struct gossip_update *update)
+static void begin_following(struct attached_volume *attached, uint64_t now_ms, struct gossip_update *update)
 {
     attached->audit.phase = AUDIT_FOLLOWING;
+    attached->audit.until_ms = now_ms + LAGGING_MS;
     attached->pull_deadline_ms = 0;
     memset(&attached->source, 0, sizeof attached->source);
     gossip_update_note(update, GOSSIP_NOTE_PULL, &attached->id, NULL, NULL);
@@ -93,7 +96,7 @@ static void continue_audit(struct gossip_quorum *quorum, struct attached_volume 
     if (audit->unchecked && audit->answered == 0)
         audit->until_ms = now_ms + quorum->options.away_ms;
     if (dissent_prevails(&audit->dissent, configuration, quorum->member, 0, now_ms)) {
-        begin_following(attached, update);
+        begin_following(attached, now_ms, update);
         return;
     }
     if (!audit_is_disputed(attached, configuration) && is_cleared(audit, configuration, now_ms) &&
@@ -135,6 +138,7 @@ void quorum_audit_hear(struct attached_volume *attached, int seat, uint64_t roun
     if (audit->phase != AUDIT_ASKING || round != audit->round)
         return;
     (void)replica_vector_join(&known, committed); /* a voter that knows of a commit will fetch it */
+    audit_hear_committed(attached, committed);
     audit->answered |= bit;
     if (audit->foreign || !replica_vector_covers(&known, &audit->baseline))
         audit->dissent.lacks |= bit;

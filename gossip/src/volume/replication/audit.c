@@ -179,6 +179,19 @@ void audit_hear_stored(const struct gossip_replication *replication, struct atta
         raise_doubt(audit, update);
 }
 
+void audit_hear_committed(struct attached_volume *attached, const struct replica_vector *committed)
+{
+    if (attached->audit.phase == AUDIT_ASKING)
+        (void)replica_vector_join(&attached->audit.newest, committed);
+}
+
+bool audit_awaits_newer(const struct attached_volume *attached, const struct replica_vector *offered,
+                        uint64_t now_ms)
+{
+    return now_ms < attached->audit.until_ms && !replica_vector_covers(offered, &attached->audit.newest) &&
+           !REPLICA_MUTANT(FOLLOW_LAGGING_VOTER);
+}
+
 void audit_hear_mismatch(const struct gossip_replication *replication, struct attached_volume *attached,
                          const struct replica_id *from, struct gossip_update *update)
 {

@@ -51,6 +51,7 @@ struct attached_audit {
     bool unchecked;
     bool foreign; /* it has applied dots that do not exist under the registry's configuration */
     struct replica_vector baseline; /* what was applied when this audit began */
+    struct replica_vector newest;   /* what seats have called committed since */
     uint64_t round, until_ms, rest_until_ms, probe_at_ms;
 };
 
@@ -80,6 +81,12 @@ void audit_hear_fingerprint(const struct gossip_replication *replication, struct
 void audit_hear_stored(const struct gossip_replication *replication, struct attached_volume *attached,
                        const struct replica_id *from, const struct replica_vector *stored,
                        struct gossip_update *update);
+/* A seat says what is committed. */
+void audit_hear_committed(struct attached_volume *attached, const struct replica_vector *committed);
+/* Whether a replacing image with that vector should be passed over. Its voter may lack commits of the new history that are applied
+ * here, and the rescue would take them for its own. This lasts only a while, because a seat may have lied. */
+bool audit_awaits_newer(const struct attached_volume *attached, const struct replica_vector *offered,
+                        uint64_t now_ms);
 /* A seat's image does not merge with what is applied here. */
 void audit_hear_mismatch(const struct gossip_replication *replication, struct attached_volume *attached,
                          const struct replica_id *from, struct gossip_update *update);

@@ -383,6 +383,7 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
     if (rose)
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &deltas.volume, NULL, NULL);
     replica_vector_join(&attached->target, &deltas.committed);
+    audit_hear_committed(attached, &deltas.committed);
     if (event->message.type == MESSAGE_DELTAS) {
         if (replica_id_equal(&attached->source, from))
             pull_answered(replication, attached, deltas.more && deltas.records.n > 0,

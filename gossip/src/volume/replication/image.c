@@ -182,6 +182,8 @@ static int begin_image(struct gossip_replication *replication, struct attached_v
                        struct gossip_update *update)
 {
     const bool following = attached->audit.phase == AUDIT_FOLLOWING;
+    if (following && audit_awaits_newer(attached, &offered->applied, event->time.now_ms))
+        return 0;
     if (may_map_be_ahead(attached)) {
         replica_image_discard_unapplied(attached->volume);
         attached->has_discarded_unapplied = update->again = true;

@@ -12,14 +12,28 @@ void mount_locks_init(struct mount_locks *locks)
     pthread_mutex_init(&locks->mutex, NULL);
 }
 
-struct replica_list *mount_locks_bucket(struct mount_locks *locks, uint64_t key)
+static struct replica_list *find_list(struct mount_locks *locks, uint64_t key)
 {
-    return &locks->buckets[key % MOUNT_LOCKS_BUCKETS];
+    struct mount_locked_file *file = replica_set_find(&locks->files, &key);
+    return file == NULL ? NULL : &file->locks;
+}
+
+const struct replica_list *mount_locks_of(struct mount_locks *locks, uint64_t key)
+{
+    static const struct replica_list none;
+    const struct replica_list *list = find_list(locks, key);
+    return list == NULL ? &none : list;
+}
+
+static void forget_if_unlocked(struct mount_locks *locks, uint64_t key)
+{
+    if (!mount_locks_has_key(locks, key))
+        (void)replica_set_remove(&locks->files, &key);
 }
 
 static void remove_lock(struct mount_locks *locks, struct mount_lock *gone)
 {
-    replica_list_remove(mount_locks_bucket(locks, gone->key), &gone->link);
+    replica_list_remove(find_list(locks, gone->key), &gone->link);
     locks->n--;
     free(gone);
 }
@@ -29,21 +43,22 @@ static void insert_lock(struct mount_locks *locks, struct mount_lock *memory, co
 {
     *memory = *lock;
     memory->link = (struct replica_link){0};
-    replica_list_prepend(mount_locks_bucket(locks, lock->key), &memory->link);
+    replica_list_prepend(find_list(locks, lock->key), &memory->link);
     locks->n++;
 }
 
 void mount_locks_close(struct mount_locks *locks)
 {
-    for (size_t i = 0; i < MOUNT_LOCKS_BUCKETS; i++)
-        REPLICA_LIST_EACH (struct mount_lock, held, &locks->buckets[i], link)
+    REPLICA_SET_EACH (struct mount_locked_file, file, &locks->files)
+        REPLICA_LIST_EACH (struct mount_lock, held, &file->locks, link)
             remove_lock(locks, held);
+    replica_set_close(&locks->files);
     pthread_mutex_destroy(&locks->mutex);
 }
 
 static bool is_same_kind(const struct mount_lock *a, const struct mount_lock *b)
 {
-    return a->key == b->key && a->is_flock == b->is_flock;
+    return a->is_flock == b->is_flock;
 }
 
 static bool overlaps(const struct mount_lock *a, const struct mount_lock *b)
@@ -57,7 +72,7 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
     const struct mount_lock *conflict = NULL;
     if (wanted->type == F_UNLCK)
         return NULL;
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, wanted->key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->owner != wanted->owner && overlaps(held, wanted) &&
             (held->type == F_WRLCK || wanted->type == F_WRLCK) &&
             (conflict == NULL || held->first <= conflict->first))
@@ -70,7 +85,7 @@ const struct mount_lock *mount_locks_conflict(struct mount_locks *locks, const s
 static void clear_range(struct mount_locks *locks, struct mount_lock *wanted, struct mount_lock **spare)
 {
     const struct mount_lock range = *wanted;
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, range.key), link) {
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, range.key), link) {
         struct mount_lock tail = *held;
         const bool is_own = is_same_kind(held, &range) && held->owner == range.owner;
         if (is_own && held->type == range.type && held->first <= range.last + 1 &&
@@ -112,7 +127,8 @@ int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted)
     memory = malloc(sizeof *memory);
     spare = malloc(sizeof *spare);
     if (memory == NULL || spare == NULL ||
-        locks->n >= (lock.type == F_UNLCK ? 2 : 1) * (size_t)MOUNT_LOCKS_MAX) {
+        locks->n >= (lock.type == F_UNLCK ? 2 : 1) * (size_t)MOUNT_LOCKS_MAX ||
+        REPLICA_SET_ADD(&locks->files, struct mount_locked_file, &lock.key) == NULL) {
         free(memory);
         free(spare);
         return ENOLCK;
@@ -123,28 +139,31 @@ int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted)
         free(memory);
     else
         insert_lock(locks, memory, &lock);
+    forget_if_unlocked(locks, lock.key);
     return conflicts ? EAGAIN : 0;
 }
 
 void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, uint64_t handle)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link) {
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, key), link) {
         held->may_be_released |= held->handle == handle;
-        if (held->key == key && !held->is_flock && held->owner == owner)
+        if (!held->is_flock && held->owner == owner)
             remove_lock(locks, held);
     }
+    forget_if_unlocked(locks, key);
 }
 
 void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handle)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, key), link)
         if (held->handle == handle)
             remove_lock(locks, held);
+    forget_if_unlocked(locks, key);
 }
 
 bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, wanted->key), link)
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, wanted->key), link)
         if (is_same_kind(held, wanted) && held->handle != wanted->handle && held->may_be_released)
             return true;
     return false;
@@ -152,8 +171,5 @@ bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_l
 
 bool mount_locks_has_key(struct mount_locks *locks, uint64_t key)
 {
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(locks, key), link)
-        if (held->key == key)
-            return true;
-    return false;
+    return mount_locks_of(locks, key)->n > 0;
 }

@@ -9,6 +9,7 @@
 #define NODE_MOUNT_LOCKS_H
 
 #include "replica/list.h"
+#include "replica/set.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -16,8 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MOUNT_LOCKS_MAX     (1u << 20) /* of a mount, some 80 MiB; further ones fail with ENOLCK */
-#define MOUNT_LOCKS_BUCKETS 1024
+#define MOUNT_LOCKS_MAX (1u << 20) /* of a mount, some 80 MiB; further ones fail with ENOLCK */
 
 struct mount_lock {
     uint64_t key;         /* of the file */
@@ -32,18 +32,23 @@ struct mount_lock {
     struct replica_link link; /* private */
 };
 
+struct mount_locked_file {
+    uint64_t key;
+    struct replica_list locks; /* never empty between calls */
+};
+
 struct mount_locks {
     pthread_mutex_t mutex;
-    atomic_size_t n; /* may be read without the mutex */
-    struct replica_list buckets[MOUNT_LOCKS_BUCKETS];
+    atomic_size_t n;             /* may be read without the mutex */
+    struct replica_set files;    /* of mount_locked_file */
     struct replica_list waiters; /* oldest first (lock_calls.c) */
 };
 
 void mount_locks_init(struct mount_locks *locks);
 void mount_locks_close(struct mount_locks *locks);
 
-/* The list that has the locks of a key, among others. */
-struct replica_list *mount_locks_bucket(struct mount_locks *locks, uint64_t key);
+/* The locks of a file, valid until the next change. */
+const struct replica_list *mount_locks_of(struct mount_locks *locks, uint64_t key);
 bool mount_locks_has_key(struct mount_locks *locks, uint64_t key);
 
 /* The lock of another owner that is in the way of `wanted`; borrowed. NULL: there is none. */

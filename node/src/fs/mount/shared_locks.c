@@ -79,11 +79,10 @@ int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call 
 {
     struct replica_buffer held = {0};
     pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_bucket(&mount->locks, call->lock.key), link)
-        if (lock->key == call->lock.key) {
-            const struct gossip_lock item = core_lock_of(lock);
-            (void)replica_buffer_append(&held, &item, sizeof item);
-        }
+    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_of(&mount->locks, call->lock.key), link) {
+        const struct gossip_lock item = core_lock_of(lock);
+        (void)replica_buffer_append(&held, &item, sizeof item);
+    }
     pthread_mutex_unlock(&mount->locks.mutex);
     const int rv = held.failed
                        ? REPLICA_E_NOMEM
@@ -98,8 +97,8 @@ static int own_type(struct node_mount *mount, const struct mount_lock *wanted)
 {
     int type = F_UNLCK;
     pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_bucket(&mount->locks, wanted->key), link)
-        if (held->key == wanted->key && held->owner == wanted->owner && held->is_flock == wanted->is_flock &&
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(&mount->locks, wanted->key), link)
+        if (held->owner == wanted->owner && held->is_flock == wanted->is_flock &&
             held->first <= wanted->first && held->last >= wanted->last)
             type = held->type;
     pthread_mutex_unlock(&mount->locks.mutex);

@@ -46,9 +46,8 @@ static void report_restored(struct node_mount *mount)
 {
     struct replica_buffer keys = {0};
     pthread_mutex_lock(&mount->locks.mutex);
-    for (size_t i = 0; i < MOUNT_LOCKS_BUCKETS; i++)
-        REPLICA_LIST_EACH (struct mount_lock, lock, &mount->locks.buckets[i], link)
-            (void)replica_buffer_append(&keys, &lock->key, sizeof lock->key);
+    REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
+        (void)replica_buffer_append(&keys, &file->key, sizeof file->key);
     pthread_mutex_unlock(&mount->locks.mutex);
     for (size_t at = 0; at < keys.size; at += sizeof(uint64_t)) {
         struct gossip_lock_call call = {0}; /* It gives nothing up, so it does not run. */

@@ -19,7 +19,7 @@ bool mount_shared_locks_parts_exist(struct node_mount *mount, const struct mount
     const uint64_t key = key_of(mount, inode);
     bool exist = false;
     pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_bucket(&mount->locks, key), link)
+    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_of(&mount->locks, key), link)
         exist |= is_exclusive_range(lock, key) && (lock->first > 0 || lock->last < INT64_MAX);
     pthread_mutex_unlock(&mount->locks.mutex);
     return exist;

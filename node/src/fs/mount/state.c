@@ -80,8 +80,8 @@ static void save_everything(void *context)
     save_refusal(mount);
     mount_inodes_saved_write_all(&mount->inodes);
     mount_handles_write_all(mount);
-    for (size_t i = 0; i < MOUNT_LOCKS_BUCKETS; i++)
-        REPLICA_LIST_EACH (struct mount_lock, lock, &mount->locks.buckets[i], link)
+    REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
+        REPLICA_LIST_EACH (struct mount_lock, lock, &file->locks, link)
             save_lock(mount, RECORD_LOCK, lock);
     mount_requests_write_all(mount, false);
 }

@@ -284,8 +284,8 @@ static void truncated(struct mount_change *change, int code)
 {
     if (code == 0)
         set_rest(change->mount, change->req, change->inode, (unsigned)change->what, &change->status);
-    else if (code == REPLICA_E_STALE && change->offset == 0 &&
-             mount_shared_recent_may_be_lock_file(change->mount, change->inode))
+    else if (code == REPLICA_E_STALE && change->offset == 0 && change->what & BY_PATH &&
+             mount_shared_recent_tolerates_race(change->req, change->inode))
         reply_attributes(change->mount, change->req, change->inode);
     else
         fuse_reply_err(change->req, mount_attributes_errno(code));

@@ -89,18 +89,6 @@ static int open_first(struct node_mount *mount, struct mount_inode *inode, struc
     return is_outdated ? REPLICA_E_AGAIN : 0;
 }
 
-static int open_removed_lock_file(struct node_mount *mount, struct mount_inode *inode)
-{
-    const struct replica_entry empty = {.kind = REPLICA_KIND_FILE, .blob.kind = REPLICA_BLOB_INLINE};
-    struct node_file *file = NULL;
-    const int rv = node_files_open(node_get_files(mount->node), &mount->origin, &empty, &file);
-    if (rv == 0)
-        mount_file_adopt(mount, inode, &file, true);
-    if (file != NULL)
-        node_files_release(&file);
-    return rv;
-}
-
 int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
 {
     const uint64_t snapshot = mount->snapshot;
@@ -122,8 +110,6 @@ int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool wr
     } while (rv == REPLICA_E_AGAIN);
     if (rv == 0)
         mount_grow_track(mount, inode, &version.entry, snapshot);
-    else if (rv == REPLICA_E_STALE && writer && mount_shared_recent_may_be_lock_file(mount, inode))
-        rv = open_removed_lock_file(mount, inode);
     replica_version_close(&version);
     return rv;
 }
@@ -225,6 +211,27 @@ bool mount_file_may_write(const struct fuse_file_info *info)
     return (info->flags & O_ACCMODE) != O_RDONLY;
 }
 
+static int open_removed_lock_file(struct node_mount *mount, struct mount_inode *inode)
+{
+    const struct replica_entry empty = {.kind = REPLICA_KIND_FILE, .blob.kind = REPLICA_BLOB_INLINE};
+    struct node_file *file = NULL;
+    const int rv = node_files_open(node_get_files(mount->node), &mount->origin, &empty, &file);
+    if (rv == 0)
+        mount_file_adopt(mount, inode, &file, true);
+    if (file != NULL)
+        node_files_release(&file);
+    return rv;
+}
+
+static int open_for_writing(fuse_req_t req, struct mount_inode *inode)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const int rv = inode->standing == MOUNT_STALE ? REPLICA_E_STALE : mount_file_open(mount, inode, true);
+    return rv == REPLICA_E_STALE && mount_shared_recent_tolerates_race(req, inode)
+               ? open_removed_lock_file(mount, inode)
+               : rv;
+}
+
 void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
@@ -233,13 +240,10 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     /* Whoever mounted it may have made it writable since, and what the kernel reads itself it would write, too. */
     if (mount->options.read_only && mount_file_may_write(info))
         rv = REPLICA_E_READONLY;
-    if (rv == 0 && mount_file_may_write(info) && inode->standing == MOUNT_STALE &&
-        !mount_shared_recent_may_be_lock_file(mount, inode))
-        rv = REPLICA_E_STALE;
     if (rv == 0)
         rv = mount_audited_inode(req, inode, "open", mount_audited_access(info));
     if (rv == 0)
-        rv = mount_file_open(mount, inode, mount_file_may_write(info));
+        rv = mount_file_may_write(info) ? open_for_writing(req, inode) : mount_file_open(mount, inode, false);
     if (rv == 0)
         rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info));
     if (rv == 0) {

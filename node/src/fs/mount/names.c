@@ -241,9 +241,10 @@ static int show_lock_file(struct mount_edit *edit, struct mount_inode **ret_inod
                           struct fuse_entry_param *ret_entry)
 {
     const struct stat *status = &ret_entry->attr;
+    edit->entry.blob = (struct replica_blob){.kind = REPLICA_BLOB_INLINE}; /* in case it has gone again */
     if (!edit->mount->options.shared || show(edit, 0, ret_inode, ret_entry) != 0)
         return ESTALE;
-    if (!mount_shared_recent_may_be_lock_file(edit->mount, *ret_inode) ||
+    if (!mount_shared_recent_tolerates_race(edit->req, *ret_inode) ||
         status->st_uid != fuse_req_ctx(edit->req)->uid ||
         (status->st_mode & (S_IRUSR | S_IWUSR)) != (S_IRUSR | S_IWUSR)) {
         mount_inodes_forget(&edit->mount->inodes, ret_entry->ino, 1);

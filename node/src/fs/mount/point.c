@@ -131,7 +131,7 @@ static enum mount_point_state settle(const char *path)
 enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
 {
     struct pollfd answer = {.events = POLLIN};
-    uint8_t state = MOUNT_POINT_SILENT;
+    uint8_t state = MOUNT_POINT_ANSWERS;
     int ends[2], rv;
     pid_t child;
     if (pipe2(ends, O_CLOEXEC) != 0)
@@ -156,5 +156,5 @@ enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
     else
         kill(child, SIGKILL);
     close(ends[0]);
-    return (enum mount_point_state)state;
+    return rv == 0 ? MOUNT_POINT_SILENT : (enum mount_point_state)state;
 }

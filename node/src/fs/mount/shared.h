@@ -89,9 +89,10 @@ bool mount_shared_recent_take_lookup(fuse_req_t req, const struct mount_inode *i
 /* bytes: as in mount_found. */
 void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
                                    const struct replica_entry *entry);
-/* Whether the inode is an empty file of a shared mount. Programs on many nodes create and remove a lock file all the time, so a
- * repeated open would race again. Such a file therefore opens as if it had been removed just after the call. */
-bool mount_shared_recent_may_be_lock_file(struct node_mount *mount, struct mount_inode *inode);
+/* A part of an open(2) has lost a race for the inode's name. Returns false if it should fail with ESTALE, which makes the kernel
+ * repeat the call once. Lock files come and go all the time, so the repetition may race too. An empty file then opens as if the
+ * call had come just before its removal, or just after its creation. */
+bool mount_shared_recent_tolerates_race(fuse_req_t req, struct mount_inode *inode);
 /* Gives `version` the inode's bytes, size and mtime, unless they have been forgotten. */
 bool mount_shared_recent_find_file(struct node_mount *mount, const struct mount_inode *inode,
                                    struct replica_version *version);

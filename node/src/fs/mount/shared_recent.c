@@ -3,7 +3,7 @@
  * The second needs no refresh if the same thread has just made the first. The third must succeed even if another thread's
  * refresh has replaced the file meanwhile, because the kernel repeats a call after ESTALE only once.
  *
- * Both tables are direct-mapped, and a collision costs only a refresh or that repetition. Any thread. */
+ * The tables are direct-mapped, and a collision costs only a refresh or that repetition. Any thread. */
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
@@ -11,7 +11,8 @@
 #include <string.h>
 
 #define THREADS_MAX 1024
-#define FILES_MAX   251 /* a prime, since the hashes of bytes are all odd */
+#define REPEAT_MS   30000 /* after ESTALE, in which a thread's open counts as the repetition */
+#define FILES_MAX   251   /* a prime, since the hashes of bytes are all odd */
 
 struct recent_file {
     uint64_t bytes; /* mount_found.bytes; 0: the slot is empty */
@@ -23,6 +24,7 @@ struct recent_file {
 
 struct mount_recent {
     _Atomic uint64_t lookups[THREADS_MAX];
+    _Atomic uint64_t repeats_until_ms[THREADS_MAX];
     struct recent_file files[FILES_MAX]; /* under the lock of inodes */
 };
 
@@ -71,10 +73,15 @@ void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-bool mount_shared_recent_may_be_lock_file(struct node_mount *mount, struct mount_inode *inode)
+bool mount_shared_recent_tolerates_race(fuse_req_t req, struct mount_inode *inode)
 {
+    struct node_mount *mount = fuse_req_userdata(req);
+    const uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
+    const uint64_t now_ms = node_now_ms();
     struct stat status;
-    if (!mount->options.shared)
+    if (!mount->options.shared ||
+        atomic_exchange(&mount->shared.recent->repeats_until_ms[thread % THREADS_MAX], now_ms + REPEAT_MS) <=
+            now_ms)
         return false;
     mount_attributes_stat(mount, inode, &status);
     return S_ISREG(status.st_mode) && status.st_size == 0;

@@ -141,8 +141,9 @@ static void the_rescue_is_not_misled_by_a_lagging_voter(void **state)
         begin_diverged(&three, 150 + i);
         world_node_crash(three.world, CACHE, true);
         restore(three.world, VOTERS);
+        world_run_for(three.world, 5000);
         world_network_set_filter(three.world, cut_off_last_voter, NULL);
-        publish_others(&three, 3);
+        test_publish(&three, 1, "only/file", "of the restored voters");
         world_node_boot(three.world, CACHE);
         world_run_for(three.world, 20000);
         world_network_set_filter(three.world, NULL, NULL);

@@ -18,6 +18,7 @@
 #include "gossip/older.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "replica/history.h"
 #include "replica/mutant.h"
 #include "replica/purge.h"
 #include "replica/table.h"
@@ -355,6 +356,9 @@ static int check_ticket(const struct attempt *a)
         spend_ticket(a);
         return refuse(a, REPLICA_E_EXPIRED);
     }
+    /* It may have been minted, so it gets no other ticket. This voter has only heard of the floor from an image so far. */
+    if (replica_volume_history_may_be_forgotten(a->attached->volume, asked->ticket))
+        return 0;
     if (asked->is_probe && asked->voids_ticket &&
         asked->ticket <= quorum_mint_stamp_max(a->state, a->quorum->time)) {
         spend_ticket(a);

@@ -131,13 +131,14 @@ static void replace_rotten(struct run *run, size_t node)
 /* Damage in silence */
 
 /* A map is rebuilt from the log. If that was truncated, as by a lean cache that has got a seat, other voters must supply it. */
-static bool has_whole_logs(const struct run *run, size_t node)
+static bool can_restore_map(const struct run *run, size_t node)
 {
     const struct gossip_peer *peer = world_peer(run->world, node);
     for (size_t i = 0; peer != NULL && i < gossip_control_volumes(gossip_peer_control(peer)); i++) {
-        const struct replica_volume *volume =
-            gossip_peer_volume(peer, &gossip_control_volume_at(gossip_peer_control(peer), i)->id);
-        if (volume != NULL && replica_volume_state(volume)->base_seq > 0)
+        const struct gossip_volume *entry = gossip_control_volume_at(gossip_peer_control(peer), i);
+        const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
+        if (volume != NULL && replica_volume_state(volume)->base_seq > 0 &&
+            entry->configuration.voters_n == 1 && entry->configuration.next_n == 0)
             return false;
     }
     return run->plan->settings[SETTING_LOG] == 0 && run->plan->settings[SETTING_HISTORY] == 0 &&
@@ -149,7 +150,7 @@ static bool damage(struct run *run, const struct plan_step *step, size_t node)
     enum world_damage kind = step->kind == STEP_FLIP  ? WORLD_DAMAGE_FLIP
                              : step->kind == STEP_MAP ? WORLD_DAMAGE_MAP
                                                       : WORLD_DAMAGE_MISDIRECT;
-    return ((kind == WORLD_DAMAGE_MAP && has_whole_logs(run, node)) || atlas_may_damage(run, node)) &&
+    return ((kind == WORLD_DAMAGE_MAP && can_restore_map(run, node)) || atlas_may_damage(run, node)) &&
            world_disk_damage(run->world, node, kind, (uint64_t)step->values[FIELD_PLACE]);
 }
 

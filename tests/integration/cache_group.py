@@ -47,7 +47,7 @@ class Group:
         for node in self.members[-len(names):]:
             node.wait_ready()
             node.wait_cluster()
-            node.cli("ls", "v")
+            node.cli("log", "v")  # It waits for all metadata, without which a member serves nothing.
         if group:
             self.wait_for_members()
 

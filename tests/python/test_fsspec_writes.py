@@ -40,6 +40,12 @@ def test_a_move_is_one_commit_and_removes_only_what_has_arrived(fs, volume, v):
     assert len(volume.log()) == 3 + 1
 
 
+def test_entries_move_up_into_a_directory_that_moves_too(fs, volume, v):
+    fs.pipe({f"{v}/top/b/b/c/inner": b"inner", f"{v}/top/b/c/outer": b"outer"})
+    fs.mv(f"{v}/top/b/", f"{v}/top/", recursive=True)
+    assert committed(volume) == {"top/b/c/inner": b"inner", "top/c/outer": b"outer"}
+
+
 def test_a_move_between_volumes_survives_a_failed_transaction(fs, volume, v):
     other = remora.Volume.from_name("moved-to", create_if_missing=True)
     fs.pipe(f"{v}/f", b"f")

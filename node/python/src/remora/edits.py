@@ -177,12 +177,15 @@ class Edits:
         done: set[Place] = set()  # Sources that need no further work, with everything below them.
         staying: set[Place] = set()
         moves = []
+        pairs = list(pairs)
+        receiving = {target for _, target in pairs}  # A rename of such a directory would take its new entries along.
         for named, target in pairs:
             if named not in listed and not staying.isdisjoint(named.parents()[-1:]):
                 staying.add(named)
             elif done.isdisjoint(named.parents()):
                 (source, entry), (target, existing) = self._find(named), self._locate(target)
-                renames = source.volume == target.volume and (entry["kind"] != "directory" or (whole and not existing))
+                moves_whole = whole and not existing and named not in receiving
+                renames = source.volume == target.volume and (entry["kind"] != "directory" or moves_whole)
                 if renames or entry["kind"] != "directory":
                     done.add(named)
                 if source == target:

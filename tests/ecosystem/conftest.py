@@ -24,3 +24,6 @@ def engine():
         if directory == scratch or not engine("images", "--quiet", "remora:latest"):
             engine.build(os.path.join(podman.TOP, "docs/examples/containers/Dockerfile"), "remora")
         yield engine
+
+
+collect_ignore = ["jobs"]  # The tests start these programs.

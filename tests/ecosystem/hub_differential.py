@@ -71,6 +71,14 @@ class Run:
             self.await_branch(revision)
         return revision
 
+    def has_other_export(self, branch, commit):
+        """Whether the branch has cached an ONNX file that the commit changes. The branch then waits for a request of the new one."""
+        top = pathlib.Path(self.volume(), "models--" + NAME.replace("/", "--"))
+        if not (top / "refs" / branch).exists():
+            return False
+        export = top / "snapshots" / (top / "refs" / branch).read_text() / "model.onnx"
+        return export.exists() and export.read_bytes() != self.repository.commits[commit]["model.onnx"].data
+
     def compare_offline(self, revision, patterns):
         expected = load(revision, patterns, self.own_cache)
         remora.wait_for(f"the volume has {revision} {patterns}", lambda: load(revision, patterns, self.volume()) == expected)
@@ -94,6 +102,8 @@ class Run:
         if patterns == EVERYTHING:
             self.compare_offline(commit, patterns)
         if patterns in (EVERYTHING, MODEL) and revision in BRANCHES and revision not in self.imported:
+            if self.has_other_export(revision, commit):
+                load(revision, ["model.onnx"], self.empty(), node.url)
             self.compare_offline(revision, patterns)
 
     def run_import(self):

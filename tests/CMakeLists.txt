@@ -199,7 +199,7 @@ if(FUSE_FOUND)
   add_executable(remora-crashing ../node/src/main_node.c integration/crashing.c)
   target_compile_options(remora-crashing PRIVATE -Wno-missing-prototypes)
   target_link_options(remora-crashing PRIVATE LINKER:--wrap=mount_intent_declare LINKER:--wrap=mount_intent_resolve
-                      LINKER:--wrap=mount_intent_apply LINKER:--wrap=mount_requests_set_commit
+                      LINKER:--wrap=mount_intent_apply LINKER:--wrap=mount_requests_begin LINKER:--wrap=mount_requests_set_commit
                       LINKER:--wrap=mount_handles_open LINKER:--wrap=mount_handles_close LINKER:--wrap=mount_requests_can_resend)
   target_link_libraries(remora-crashing PRIVATE remora_node remora_client)
 endif()

@@ -20,6 +20,7 @@
 __typeof__(mount_intent_declare) __real_mount_intent_declare;
 __typeof__(mount_intent_resolve) __real_mount_intent_resolve;
 __typeof__(mount_intent_apply) __real_mount_intent_apply;
+__typeof__(mount_requests_begin) __real_mount_requests_begin;
 __typeof__(mount_requests_set_commit) __real_mount_requests_set_commit;
 __typeof__(mount_handles_open) __real_mount_handles_open;
 __typeof__(mount_handles_close) __real_mount_handles_close;
@@ -40,6 +41,13 @@ void __wrap_mount_intent_declare(struct node_mount *mount, const struct record_i
     crash_at("declared");
     if (strcmp(name, "abort") == 0)
         abort();
+}
+
+void __wrap_mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *request)
+{
+    if (request->opcode == FUSE_RELEASE)
+        crash_at("received");
+    __real_mount_requests_begin(mount, request);
 }
 
 void __wrap_mount_requests_set_commit(struct node_mount *mount, const struct record_commit *commit)

@@ -15,11 +15,12 @@ import threading
 import unittest
 
 from mountd import descriptors_of, unmount_below
-from remora import READY_S, REMORA, Alone, Cluster, wait_for
+from remora import READY_S, REMORA, Alone, Cluster, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 from test_mount import FUSE, mounted
 from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
 
+PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 STOPS = signal.SIGKILL, signal.SIGTERM
 SIZES = {"inline": 100, "packed": 5000, "large": (2 << 20) + 5}
 
@@ -318,6 +319,30 @@ class Displaced(ServiceTest):
         self.assertEqual([read(f"{self.top}/{name}") for name in "ab"], [b"aa", b"bb"])
 
 
+@unittest.skipUnless(PREVIOUS, "REMORA_PREVIOUS names the program of an earlier release")
+class Upgrade(ServiceTest):
+    def test_files_and_locks_survive_an_upgrade_and_later_restarts(self):
+        for stop in STOPS:
+            installed = f"{self.enterContext(scratch())}/remora"
+            os.symlink(PREVIOUS, installed)
+            self.begin("--commit", "manual", program=installed)
+            holder, other = self.open("f", "w+b"), self.open("f")
+            fcntl.flock(holder, fcntl.LOCK_EX)
+            os.unlink(installed)
+            os.symlink(REMORA, installed)
+            for restarts in 1, 2:
+                holder.write(b"x")
+                self.service.restart(stop)
+                self.assertTrue(os.path.samefile(f"/proc/{self.service.pid()}/exe", f"{REMORA}-node"))
+                self.assertEqual(uncached(other), b"x" * restarts)
+                self.assertRaises(BlockingIOError, fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            holder.close()
+            wait_for("the lock is free", lambda other=other: fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB) is None)
+            other.close()
+            self.node.cli("commit", self.top)
+            self.assertEqual(self.node.cli("cat", "v", "f").stdout, b"xx")
+
+
 class OldKernel(ServiceTest):
     def test_a_graceful_restart_completes_a_waiting_call_and_a_crash_fails_it(self):
         self.begin(program=CRASHING, REMORA_OLD_KERNEL="1")
@@ -337,7 +362,7 @@ class OldKernel(ServiceTest):
     def test_a_crash_during_a_release_closes_the_file_once(self):
         self.begin("--commit", "manual", program=CRASHING, REMORA_OLD_KERNEL="1")
         other = self.open("f", "w+b")
-        for crashes, point in enumerate(("closing", "closed"), 1):
+        for crashes, point in enumerate(("received", "closing", "closed"), 1):
             holder = self.open("f")
             fcntl.flock(holder, fcntl.LOCK_EX)
             write(f"{self.node.data}-{point}", b"")
@@ -346,7 +371,7 @@ class OldKernel(ServiceTest):
             fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
             fcntl.flock(other, fcntl.LOCK_UN)
             other.write(b"x")
-        self.assertEqual(uncached(other), b"xx")
+        self.assertEqual(uncached(other), b"xxx")
         other.close()
         self.node.cli("commit", self.top)
         wait_for("the drafts are deleted", lambda: not os.listdir(f"{self.node.data}/contents/draft"))

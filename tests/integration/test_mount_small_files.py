@@ -41,14 +41,14 @@ def count_requests(node):
     """Yields a counter, which afterwards holds the requests that programs have waited for."""
     counts, trace = collections.Counter(), os.path.join(node.directory, "trace")
     tasks = [task for task, name in threads_of(node) if name == b"mount\n"]
-    command = ["strace", "-qq", "-xx", "-s8", "-e", "trace=read", "-P", "/dev/fuse", "-o", trace]
+    command = ["strace", "-qq", "-xx", "-s8", "-e", "trace=read,readv", "-P", "/dev/fuse", "-o", trace]
     with subprocess.Popen(command + [f"-p{os.path.basename(task)}" for task in tasks]) as strace:
         try:
-            wait_for("strace to attach", lambda: os.path.exists(trace) and read(trace).count(b"read(") >= len(tasks))
+            wait_for("strace to attach", lambda: os.path.exists(trace) and len(re.findall(rb"readv?\(", read(trace))) >= len(tasks))
             yield counts
         finally:
             strace.terminate()
-    opcodes = [int(byte, 16) for byte in re.findall(rb'"(?:\\x..){4}\\x(..)', read(trace))]
+    opcodes = [int(byte, 16) for byte in re.findall(rb'(?m)^[^"]*"(?:\\x..){4}\\x(..)', read(trace))]
     os.unlink(trace)
     counts.update(OPCODES.get(opcode, opcode) for opcode in opcodes if opcode not in ASYNCHRONOUS)
 

@@ -15,14 +15,17 @@ struct mount_journal_file {
     uint32_t magic, version;
     _Atomic uint64_t generation; /* The file with the higher one is current; 0: the rewrite is incomplete. */
     _Atomic uint64_t length;     /* of the committed records */
+    uint8_t inbox[MOUNT_JOURNAL_INBOX_SIZE]; /* unused in the second file */
     uint8_t records[];
 };
+#define HEADER_SIZE offsetof(struct mount_journal_file, inbox) /* In version 1, the records start here. */
 
 struct frame {
     uint32_t kind, size;
 };
 
-_Static_assert(sizeof(struct mount_journal_file) == 24 && sizeof(struct frame) == 8, "the format is fixed");
+_Static_assert(HEADER_SIZE == 24 && sizeof(struct mount_journal_file) == 536 && sizeof(struct frame) == 8,
+               "the format is fixed");
 
 static void unmap_file(struct mount_journal *journal)
 {
@@ -44,9 +47,22 @@ static int map_file(struct mount_journal *journal, size_t size)
     return 0;
 }
 
+static int map_inbox(struct mount_journal *journal)
+{
+    struct mount_journal_file *first =
+        mmap(NULL, sizeof *first, PROT_READ | PROT_WRITE, MAP_SHARED, journal->fds[0], 0);
+    if (first == MAP_FAILED)
+        return REPLICA_E_NOMEM;
+    journal->inbox = first->inbox;
+    return 0;
+}
+
+/* The inbox stays. */
 static bool empty_file(const struct mount_journal *journal, unsigned index)
 {
-    return ftruncate(journal->fds[index], 0) == 0;
+    static const uint8_t ZEROS[HEADER_SIZE];
+    return ftruncate(journal->fds[index], sizeof *journal->file) == 0 &&
+           pwrite(journal->fds[index], ZEROS, sizeof ZEROS, 0) == sizeof ZEROS;
 }
 
 /* A journal that lacks a record must not be resumed, so a failure empties both files. */
@@ -61,37 +77,73 @@ static bool grow_file(struct mount_journal *journal, size_t size)
     return false;
 }
 
+/* Returns room for n more bytes of records, or NULL if the journal is invalid. */
+static uint8_t *extend_records(struct mount_journal *journal, size_t n)
+{
+    const size_t needed = sizeof *journal->file + journal->length + n;
+    if (journal->file == NULL || (needed > journal->mapped && !grow_file(journal, 2 * needed)))
+        return NULL;
+    journal->length += n;
+    return journal->file->records + journal->length - n;
+}
+
 int mount_journal_create(struct mount_journal *journal)
 {
+    int rv;
     *journal = (struct mount_journal){.is_open = true};
     for (unsigned i = 0; i < MOUNT_JOURNAL_FILES; i++)
         journal->fds[i] = memfd_create("remora-mount", MFD_CLOEXEC);
-    if (journal->fds[0] >= 0 && journal->fds[1] >= 0)
-        return 0;
-    mount_journal_close(journal);
-    return REPLICA_E_IO;
+    rv = empty_file(journal, 0) && empty_file(journal, 1) ? map_inbox(journal) : REPLICA_E_IO;
+    if (rv != 0)
+        mount_journal_close(journal);
+    return rv;
 }
 
 static int open_current(struct mount_journal *journal)
 {
     struct mount_journal_file header;
     struct stat status;
+    size_t start = 0; /* of the records */
     for (unsigned i = 0; i < MOUNT_JOURNAL_FILES; i++) {
-        if (pread(journal->fds[i], &header, sizeof header, 0) != sizeof header || header.magic != MAGIC ||
+        if (pread(journal->fds[i], &header, HEADER_SIZE, 0) != HEADER_SIZE || header.magic != MAGIC ||
             header.generation <= journal->generation)
             continue;
-        if (header.version != MOUNT_JOURNAL_VERSION)
+        if (header.version != MOUNT_JOURNAL_VERSION && header.version != 1)
             return REPLICA_E_MISMATCH;
+        start = header.version == 1 ? HEADER_SIZE : sizeof header;
         journal->current = i;
         journal->generation = header.generation;
         journal->length = header.length;
     }
     if (journal->generation == 0 || journal->generation == UINT64_MAX ||
-        fstat(journal->fds[journal->current], &status) != 0 ||
-        journal->length > (uint64_t)status.st_size - sizeof header ||
-        !empty_file(journal, 1 - journal->current))
+        fstat(journal->fds[journal->current], &status) != 0 || (uint64_t)status.st_size < start ||
+        journal->length > (uint64_t)status.st_size - start || !empty_file(journal, 1 - journal->current))
         return REPLICA_E_CORRUPT;
     return map_file(journal, (size_t)status.st_size);
+}
+
+struct conversion {
+    struct mount_journal *journal, old;
+};
+
+static void copy_old_records(void *context)
+{
+    struct conversion *conversion = context;
+    uint8_t *at = extend_records(conversion->journal, conversion->old.length);
+    if (at != NULL)
+        memcpy(at, (const uint8_t *)conversion->old.file + HEADER_SIZE, conversion->old.length);
+}
+
+static int convert_version_1(struct mount_journal *journal)
+{
+    struct conversion conversion = {.journal = journal, .old = *journal};
+    int rv;
+    journal->file = NULL;
+    rv = mount_journal_rewrite(journal, copy_old_records, &conversion);
+    unmap_file(&conversion.old);
+    if (rv == 0)
+        memset(journal->inbox, 0, MOUNT_JOURNAL_INBOX_SIZE); /* Records may have been there. */
+    return rv;
 }
 
 int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNAL_FILES])
@@ -99,6 +151,10 @@ int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNA
     int rv;
     *journal = (struct mount_journal){.is_open = true, .fds = {fds[0], fds[1]}};
     rv = open_current(journal);
+    if (rv == 0)
+        rv = map_inbox(journal);
+    if (rv == 0 && journal->file->version == 1)
+        rv = convert_version_1(journal);
     if (rv != 0)
         mount_journal_close(journal);
     return rv;
@@ -107,6 +163,9 @@ int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNA
 void mount_journal_close(struct mount_journal *journal)
 {
     unmap_file(journal);
+    if (journal->inbox != NULL)
+        munmap(journal->inbox - HEADER_SIZE, sizeof *journal->file);
+    journal->inbox = NULL;
     for (unsigned i = 0; journal->is_open && i < MOUNT_JOURNAL_FILES; i++)
         if (journal->fds[i] >= 0)
             close(journal->fds[i]);
@@ -117,17 +176,14 @@ void mount_journal_append(struct mount_journal *journal, uint32_t kind, const vo
                           const void *tail, size_t tail_n)
 {
     const struct frame frame = {.kind = kind, .size = (uint32_t)(head_n + tail_n)};
-    const size_t length = journal->length + sizeof frame + frame.size;
-    const size_t needed = sizeof *journal->file + length;
-    uint8_t *at;
-    if (journal->file == NULL || (needed > journal->mapped && !grow_file(journal, 2 * needed)))
+    uint8_t *at = extend_records(journal, sizeof frame + frame.size);
+    if (at == NULL)
         return;
-    at = mempcpy(journal->file->records + journal->length, &frame, sizeof frame);
+    at = mempcpy(at, &frame, sizeof frame);
     if (head_n > 0)
         memcpy(at, head, head_n);
     if (tail_n > 0)
         memcpy(at + head_n, tail, tail_n);
-    journal->length = length;
     atomic_store_explicit(&journal->is_dirty, true, memory_order_relaxed);
 }
 

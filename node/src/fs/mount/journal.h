@@ -3,8 +3,11 @@
  * An append is a copy into a mapping, and a commit is one store of the new length. A process that is killed at any
  * instruction therefore leaves exactly the records up to its last commit.
  *
- * A journal has two memory files. One is current, and the other is empty except during a rewrite, which replaces all
+ * A journal has two memory files. One is current, and the other has no records except during a rewrite, which replaces all
  * records atomically. Nothing is synced, because a mount does not outlive its kernel.
+ *
+ * The first file also has the *inbox*: bytes that outlive the process without a commit. They keep their address and their
+ * contents across rewrites, so the kernel can write into them at any time.
  *
  * The caller serializes all calls. A zeroed journal is closed, and ignores appends and commits. */
 #ifndef NODE_MOUNT_JOURNAL_H
@@ -16,20 +19,22 @@
 #include <stdint.h>
 
 #define MOUNT_JOURNAL_FILES 2
-/* Of the file header and of records.h. A node refuses a journal of any other version. */
-#define MOUNT_JOURNAL_VERSION 1
+/* Of the file header and of records.h. Version 1 lacks the inbox, and is converted. A node refuses a later version. */
+#define MOUNT_JOURNAL_VERSION    2
+#define MOUNT_JOURNAL_INBOX_SIZE 512
 
 struct mount_journal {
     bool is_open;
     int fds[MOUNT_JOURNAL_FILES];
     unsigned current;
     uint64_t generation;
+    uint8_t *inbox;                  /* zero at first; valid while the journal is open */
     struct mount_journal_file *file; /* NULL: the journal has no valid records until the next rewrite. */
     size_t mapped, length;           /* bytes of the mapping, and of all records including uncommitted ones */
     atomic_bool is_dirty;            /* A record is uncommitted. Any thread may read this. */
 };
 
-/* The journal becomes valid with its first rewrite. Errors: IO. */
+/* The journal becomes valid with its first rewrite. Errors: IO, NOMEM. */
 int mount_journal_create(struct mount_journal *journal);
 /* Continues another process's journal. The descriptors are taken, also on failure. Errors: MISMATCH (another version),
  * CORRUPT, NOMEM. */

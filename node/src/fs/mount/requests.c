@@ -3,7 +3,10 @@
 
 #include "replica/error.h"
 
+#include <assert.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
 
 #define HAS_RESEND (1u << 7) /* FUSE_HAS_RESEND, in flags2 */
 #define ID_STEP    2         /* between the ids of consecutive requests */
@@ -20,6 +23,26 @@ struct request {
     struct record_commit commit; /* Its id is 0 if there is none. */
     struct replica_buffer bytes; /* of a release, or of a request that waits after its handler has returned */
 };
+
+struct receipt {
+    struct fuse_in_header header;
+    struct fuse_release_in body;
+};
+_Static_assert(sizeof(struct receipt) * MOUNT_THREADS_MAX == MOUNT_JOURNAL_INBOX_SIZE, "the format is fixed");
+
+static _Thread_local struct receipt *own_receipt; /* NULL on a thread that only replays requests */
+
+static struct receipt *receipt_at(const struct node_mount *mount, size_t index)
+{
+    assert(mount->inodes.journal.inbox != NULL);
+    assert(index < MOUNT_THREADS_MAX);
+    return (struct receipt *)(void *)mount->inodes.journal.inbox + index;
+}
+
+static bool is_release(const struct fuse_in_header *header)
+{
+    return header->opcode == FUSE_RELEASE || header->opcode == FUSE_RELEASEDIR;
+}
 
 static struct request *find_request(const struct node_mount *mount, uint64_t id)
 {
@@ -99,11 +122,30 @@ static void note_request(struct node_mount *mount, uint64_t id, bool is_applied,
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
+void mount_requests_join(struct node_mount *mount, size_t index)
+{
+    own_receipt = receipt_at(mount, index);
+}
+
+ssize_t mount_requests_read(int fd, void *data, size_t n)
+{
+    const struct iovec parts[] = {{own_receipt, sizeof *own_receipt},
+                                  {(char *)data + sizeof *own_receipt, n - sizeof *own_receipt}};
+    ssize_t size;
+    assert(n > sizeof *own_receipt);
+    own_receipt->header.opcode = 0; /* This makes the page resident; see read_request in session.c. */
+    size = readv(fd, parts, 2);
+    if (size > 0)
+        memcpy(data, own_receipt, sizeof *own_receipt);
+    return size;
+}
+
 void mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *header)
 {
-    const bool is_release = header->opcode == FUSE_RELEASE || header->opcode == FUSE_RELEASEDIR;
-    note_request(mount, mount_requests_id(header->unique), false, is_release ? header : NULL);
+    note_request(mount, mount_requests_id(header->unique), false, is_release(header) ? header : NULL);
     mount_state_commit(mount);
+    if (own_receipt != NULL)
+        own_receipt->header.opcode = 0;
 }
 
 void mount_requests_set_applied(struct node_mount *mount, uint64_t id)
@@ -236,11 +278,24 @@ void mount_requests_free_all(struct node_mount *mount)
 
 /* From one node to the next */
 
+static void note_received_releases(struct node_mount *mount)
+{
+    for (size_t i = 0; i < MOUNT_THREADS_MAX; i++) {
+        struct fuse_in_header *header = &receipt_at(mount, i)->header;
+        if (is_release(header) && header->len == sizeof(struct receipt) &&
+            header->unique == mount_requests_id(header->unique) &&
+            find_request(mount, header->unique) == NULL)
+            mount_requests_begin(mount, header);
+        header->opcode = 0;
+    }
+}
+
 void mount_requests_recover(struct node_mount *mount, void (*fail)(struct node_mount *mount, uint64_t id),
                             void (*replay)(struct node_mount *mount, const struct fuse_buf *request))
 {
     const uint64_t newest = mount->last_request - mount->last_request % ID_STEP;
     struct replica_buffer taken;
+    note_received_releases(mount);
     for (uint64_t id = newest > SWEEP_RADIUS ? newest - SWEEP_RADIUS : ID_STEP; id < newest + SWEEP_RADIUS;
          id += ID_STEP)
         if (find_request(mount, id) == NULL)

@@ -8,6 +8,9 @@
  * waiting, and the next node replays them. After a crash, the next node fails them with EIO. It replays only
  * releases: no program sees or repeats a failed release, so the file and its locks would stay open.
  *
+ * A node can die after it has read a release and before it has noted it. Each thread therefore lets the kernel write the start
+ * of a request into its *receipt*, which is a part of the journal's inbox.
+ *
  * Any thread. The lock of inodes guards the table; the functions take it unless a comment says otherwise. */
 #ifndef NODE_MOUNT_REQUESTS_H
 #define NODE_MOUNT_REQUESTS_H
@@ -25,6 +28,10 @@ static inline uint64_t mount_requests_id(uint64_t unique)
 /* Whether the kernel that sent this INIT can send requests again. */
 bool mount_requests_can_resend(const struct fuse_init_in *init);
 
+/* Assigns the calling thread the receipt with that index, which is below MOUNT_THREADS_MAX. */
+void mount_requests_join(struct node_mount *mount, size_t index);
+/* Like read(2), but the request also stays in the thread's receipt until mount_requests_begin. */
+ssize_t mount_requests_read(int fd, void *data, size_t n);
 /* Only if the kernel cannot resend: called before and after a request's handler. */
 void mount_requests_begin(struct node_mount *mount, const struct fuse_in_header *request);
 void mount_requests_keep(struct node_mount *mount, const struct fuse_in_header *request);

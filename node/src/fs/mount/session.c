@@ -116,10 +116,10 @@ static bool takes_privileges(const struct fuse_in_header *header)
 static ssize_t read_request(int fd, void *data, size_t n, void *userdata)
 {
     static _Thread_local const void *resident;
-    (void)userdata;
+    const struct node_mount *mount = userdata;
     if (data != resident)
         resident = memset(data, 0, n);
-    return read(fd, data, n);
+    return mount->is_initialized && mount->can_resend ? read(fd, data, n) : mount_requests_read(fd, data, n);
 }
 
 static bool needs_reply(const struct fuse_in_header *header)
@@ -328,6 +328,7 @@ static void *answer(void *context)
     struct fuse_buf request = {0};
     bool is_serving = (mount_buffer = malloc(MOUNT_DATA_MAX)) != NULL;
     mount_barrier_join(slot);
+    mount_requests_join(mount, (size_t)(slot - mount->slots));
     while (is_serving && !mount->threads_stop)
         is_serving = serve_request(slot, &request) && !fuse_session_exited(mount->session);
     free(request.mem);

@@ -117,12 +117,31 @@ static void a_journal_that_has_lost_a_record_is_invalid_until_it_is_rewritten(vo
     mount_journal_close(&journal);
 }
 
+static void the_inbox_outlasts_rewrites_and_its_process(void **state)
+{
+    struct mount_journal journal, next;
+    (void)state;
+    start_journal(&journal);
+    assert_memory_equal(journal.inbox, PADDING, MOUNT_JOURNAL_INBOX_SIZE);
+    for (int mark = 1; mark <= 2 * MOUNT_JOURNAL_FILES; mark++) {
+        memset(journal.inbox, mark, MOUNT_JOURNAL_INBOX_SIZE);
+        assert_int_equal(mount_journal_rewrite(&journal, append_group, &journal), 0);
+        assert_int_equal(mount_journal_open(&next, (int[]){dup(journal.fds[0]), dup(journal.fds[1])}), 0);
+        assert_int_equal(next.inbox[0], mark);
+        assert_int_equal(next.inbox[MOUNT_JOURNAL_INBOX_SIZE - 1], mark);
+        assert_int_equal(count_records(&next), GROUP);
+        mount_journal_close(&next);
+    }
+    mount_journal_close(&journal);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_record_counts_from_its_commit),
         cmocka_unit_test(a_writer_that_dies_at_any_moment_leaves_whole_commits),
         cmocka_unit_test(a_journal_that_has_lost_a_record_is_invalid_until_it_is_rewritten),
+        cmocka_unit_test(the_inbox_outlasts_rewrites_and_its_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

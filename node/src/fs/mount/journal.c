@@ -24,7 +24,7 @@ struct frame {
     uint32_t kind, size;
 };
 
-_Static_assert(HEADER_SIZE == 24 && sizeof(struct mount_journal_file) == 536 && sizeof(struct frame) == 8,
+_Static_assert(HEADER_SIZE == 24 && sizeof(struct mount_journal_file) == 32792 && sizeof(struct frame) == 8,
                "the format is fixed");
 
 static void unmap_file(struct mount_journal *journal)

@@ -21,14 +21,14 @@
 #define MOUNT_JOURNAL_FILES 2
 /* Of the file header and of records.h. Version 1 lacks the inbox, and is converted. A node refuses a later version. */
 #define MOUNT_JOURNAL_VERSION    2
-#define MOUNT_JOURNAL_INBOX_SIZE 512
+#define MOUNT_JOURNAL_INBOX_SIZE 32768
 
 struct mount_journal {
     bool is_open;
     int fds[MOUNT_JOURNAL_FILES];
     unsigned current;
     uint64_t generation;
-    uint8_t *inbox;                  /* zero at first; valid while the journal is open */
+    uint8_t *inbox; /* zero at first, unless a conversion was interrupted; valid while the journal is open */
     struct mount_journal_file *file; /* NULL: the journal has no valid records until the next rewrite. */
     size_t mapped, length;           /* bytes of the mapping, and of all records including uncommitted ones */
     atomic_bool is_dirty;            /* A record is uncommitted. Any thread may read this. */

@@ -527,6 +527,27 @@ static void a_late_refusal_is_ignored(void **state)
 
 /* Other sequencers */
 
+/* The sequencer can neither catch up nor be deposed, so it keeps asking the writer to prepare again. */
+static void a_commit_times_out_behind_a_lagging_sequencer(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, 1, NODES, 0);
+    const size_t sequencer = voter(&cluster, 0);
+    cluster.rules[0] = (struct rule){ANY, sequencer, QUORUM_REPLICATE, DROP};
+    cluster.rules[1] = (struct rule){ANY, sequencer, REPLICATION, DROP};
+    cluster.rules[2] = (struct rule){RIVAL, sequencer, QUORUM_PREPARE, DROP};
+    put(&cluster, WRITER, "lock", "mine");
+    test_publish(&cluster.three, RIVAL, "other", "theirs");
+    cluster.rules[2] = (struct rule){ANY, ANY, QUORUM_DEPOSE, DROP};
+    struct world_call *call = world_condition_commit_start(
+        cluster.world, WRITER, &cluster.three.views[WRITER], REPLICA_CONDITION_UNCHANGED);
+    world_run_for(cluster.world, 2 * MINUTE_MS);
+    clear_rules(&cluster);
+    assert_int_equal(await(&cluster, call), REPLICA_E_INDETERMINATE);
+    end(&cluster);
+}
+
 static void a_dead_sequencer_is_replaced(void **state)
 {
     struct cluster cluster;
@@ -742,6 +763,7 @@ int main(void)
         cmocka_unit_test(only_the_sequencer_decides),
         cmocka_unit_test(a_refusal_is_final),
         cmocka_unit_test(a_late_refusal_is_ignored),
+        cmocka_unit_test(a_commit_times_out_behind_a_lagging_sequencer),
         cmocka_unit_test(a_dead_sequencer_is_replaced),
         cmocka_unit_test(the_dot_of_a_deposed_sequencer_never_counts),
         cmocka_unit_test(a_new_sequencer_waits_for_the_cut),

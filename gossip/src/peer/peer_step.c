@@ -455,7 +455,9 @@ static int damaged(struct gossip_peer *peer, const struct gossip_peer_event *eve
     int rv;
     if (replica_contents_state(peer->contents, &event->content) >= REPLICA_CONTENTS_FILLED)
         return 0; /* it is whole again */
-    rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_DAMAGED, event, NULL, update);
+    rv = to_swarm(peer, GOSSIP_SWARM_EVENT_DAMAGED, event, NULL, update);
+    if (rv == 0)
+        rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_DAMAGED, event, NULL, update);
     return rv != 0 ? rv : retention_heal(&peer->retention, &event->content, update);
 }
 

@@ -94,6 +94,9 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
     case GOSSIP_SWARM_EVENT_UPLOADED:
         swarm_serve_uploaded(swarm, event, update);
         return 0;
+    case GOSSIP_SWARM_EVENT_DAMAGED:
+        swarm_arrival_note_damage(swarm, &event->content, update);
+        return 0;
     case GOSSIP_SWARM_EVENT_MEMBER_DEAD:
         swarm_deadline_member_dead(swarm, &event->source, update);
         return 0;

@@ -618,6 +618,9 @@ void swarm_arrival_find_shared(struct gossip_swarm *swarm, struct swarm_fetch *f
 /* The content vanished: begin anew. */
 void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                            struct gossip_update *update);
+/* Restarts the content's fetch if it counts a chunk that the store has dropped. */
+void swarm_arrival_note_damage(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                               struct gossip_update *update);
 /* Tells every token that it failed, but those that began, or saw progress, less than patience_ms ago; ends
  * the fetch unless somebody else wants it. True: it is gone. */
 bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int code, uint32_t patience_ms,

@@ -4,6 +4,7 @@
 #include "gossip/answer.h"
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -125,6 +126,21 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
     swarm_news_forget(large);
     large->follows = false;
     swarm_arrival_scan(swarm, fetch);
+}
+
+void swarm_arrival_note_damage(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                               struct gossip_update *update)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    if (fetch == NULL || fetch->large == NULL || REPLICA_MUTANT(FETCH_IGNORES_DAMAGE))
+        return;
+    for (struct replica_piece chunk = {REPLICA_PIECE_CHUNK, 0}; chunk.index < fetch->large->chunks;
+         chunk.index++)
+        if (swarm_bit(fetch->large->have, chunk.index) &&
+            !replica_contents_has(swarm->contents, content, chunk)) {
+            swarm_arrival_restart(swarm, fetch, update);
+            return;
+        }
 }
 
 /* Ends */

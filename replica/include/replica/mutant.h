@@ -82,7 +82,9 @@
     X(CUT_WITHOUT_PROPOSALS, "a voter releases a proposal whose second dot was cut off")                     \
     X(FREE_AWAITS_LOST_MAP, "freeing history ends although a voter cannot rebuild its map")                  \
     X(FOLLOW_LAGGING_VOTER, "a rescue holds no commit of the restored voters")                               \
-    X(AWAIT_OWN_LOST_DOT, "a sequencer does not wait for a dot that it has lost itself")                     \
+    X(AWAIT_LOST_DOT, "a sequencer stops waiting for a dot that its voter has lost")                         \
+    X(REPEATED_ROUND_IS_PROGRESS, "a commit times out although a voter keeps sending it back")               \
+    X(FETCH_IGNORES_DAMAGE, "a running fetch forgets the chunks that were dropped as damaged")               \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \
     X(SEQUENCE_WITHOUT_UNAPPLIED, "a commit waits for unapplied deltas that write what its conditions name") \

@@ -343,7 +343,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_saved_plans/second-dot-cut-off.plan",
     [REPLICA_MUTANT_FREE_AWAITS_LOST_MAP] = "test_saved_plans/freeing-history-without-a-map.plan",
     [REPLICA_MUTANT_FOLLOW_LAGGING_VOTER] = "test_world_restored/the_rescue_is_not_misled_by_a_lagging_voter",
-    [REPLICA_MUTANT_AWAIT_OWN_LOST_DOT] = "test_saved_plans/sequencer-loses-its-dot.plan",
+    [REPLICA_MUTANT_AWAIT_LOST_DOT] = "test_saved_plans/voter-loses-a-seen-dot.plan",
+    [REPLICA_MUTANT_REPEATED_ROUND_IS_PROGRESS] =
+        "test_world_condition/a_commit_times_out_behind_a_lagging_sequencer",
+    [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_saved_plans/damage-during-a-fetch.plan",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",
     [REPLICA_MUTANT_FORGET_EARLIER_CUT] = "test_saved_plans/two-cuts-at-once.plan",
 };

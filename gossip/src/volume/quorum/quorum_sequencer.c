@@ -30,6 +30,7 @@
 #define REQUESTS_MAX  4096  /* that wait, per volume; the writer of a further one asks again */
 #define UNAPPLIED_MAX 8192  /* footprints, per volume; with more unapplied deltas, requests wait */
 #define REQUEST_MS    10000 /* for which a request waits unless its writer repeats it */
+#define SEEN_MS       5000  /* for which a request waits for the dots that its writer has seen */
 #define SPENT_SLOTS   1024  /* A commit that shares its slot with a refused one may need a second ticket. */
 #define CHECK_READS   (GOSSIP_STEP_READS_MAX / 2)
 #define DEPOSE_GAP_MS 2000 /* A new sequencer has so long before this voter asks to replace it. */
@@ -38,7 +39,7 @@ struct request {
     struct replica_link link;
     struct quorum_sequence asked; /* `writer` is always set. */
     bool is_forwarded;
-    uint64_t until_ms;
+    uint64_t since_ms, until_ms;
     struct replica_dot blocker; /* It waits until this delta is applied; seq 0: none. */
     bool holds_back;            /* The requests behind this one wait with it. */
     /* While it is being checked */
@@ -386,13 +387,14 @@ static bool has_cut(const struct attempt *a)
                                          &configuration->cut));
 }
 
-/* A READY can name a dot that this voter then loses in a power failure. No other voter may ever supply it. */
-static bool has_seen_lost_dot(const struct attempt *a)
+/* A READY can name a dot that its voter then loses in a power failure, so that no voter can ever supply it. After STALE, the
+ * writer collects `seen` again. */
+static int await_seen(const struct attempt *a)
 {
-    const struct replica_actor self = {a->quorum->table->self, a->configuration->minting};
-    return replica_vector_get(&a->request->asked.seen, &self) >
-               replica_vector_get(&a->state->stored, &self) &&
-           !REPLICA_MUTANT(AWAIT_OWN_LOST_DOT);
+    quorum_count_want(a->attached, &a->request->asked.seen, NULL, a->update);
+    return a->quorum->time.now_ms >= a->request->since_ms + SEEN_MS && !REPLICA_MUTANT(AWAIT_LOST_DOT)
+               ? refuse(a, REPLICA_E_STALE)
+               : REPLICA_E_BUSY;
 }
 
 static int decide(struct attempt *a)
@@ -407,10 +409,8 @@ static int decide(struct attempt *a)
             return REPLICA_E_BUSY;
         request->blocker.seq = 0;
     }
-    if (!has_present(a, &a->state->stored, &asked->seen)) {
-        quorum_count_want(a->attached, &asked->seen, NULL, a->update);
-        return has_seen_lost_dot(a) ? refuse(a, REPLICA_E_STALE) : REPLICA_E_BUSY;
-    }
+    if (!has_present(a, &a->state->stored, &asked->seen))
+        return await_seen(a);
     a->update->reads += 2;
     rv = quorum_mint_resume(a->quorum, a->attached, a->configuration, &asked->commit, &asked->writer,
                             !request->is_forwarded, a->update);
@@ -496,6 +496,7 @@ static int enqueue(struct sequencer *sequencer, const struct quorum_sequence *as
         request = calloc(1, sizeof *request);
         if (request == NULL)
             return REPLICA_E_NOMEM;
+        request->since_ms = now_ms;
         replica_list_append(&sequencer->requests, &request->link);
     }
     request->until_ms = now_ms + REQUEST_MS;

@@ -99,12 +99,17 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
     /* A first round is progress, and one with other voters. One that a voter has sent back to be prepared
      * again is none: that voter alone could keep the commit from its deadline for ever. */
-    if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase < COMMIT_PREPARING)
+    if (!quorum_writer_prepare_is_current(commit, volume) || commit->phase < COMMIT_PREPARING ||
+        REPLICA_MUTANT(REPEATED_ROUND_IS_PROGRESS)) {
         commit->progress_at_ms = event->time.now_ms;
+        memset(commit->answers, 0, sizeof commit->answers);
+    }
+    for (struct commit_answer *answer = commit->answers; answer < commit->answers + GOSSIP_SEATS_MAX;
+         answer++)
+        *answer = (struct commit_answer){.was_ready = answer->was_ready, .progress = answer->progress};
     commit->phase = COMMIT_PREPARING;
     commit->epoch = volume->configuration.epoch;
     commit->config_phase = volume->configuration.phase;
-    memset(commit->answers, 0, sizeof commit->answers);
     commit->lacking_n = 0;
     replica_vector_clear(&commit->sequence.seen);
     commit->sequence.has_majority = false;
@@ -327,8 +332,8 @@ static void note_answer(struct commit *commit, int seat, const struct quorum_pre
 {
     struct commit_answer *answer = &commit->answers[seat];
     *ret_again = answer->any;
-    if (rises(commit, answer, prepared->arrived) || !answer->any ||
-        (prepared->verdict == QUORUM_VERDICT_READY && !answer->was_ready))
+    if (rises(commit, answer, prepared->arrived) ||
+        (!answer->was_ready && (!answer->any || prepared->verdict == QUORUM_VERDICT_READY)))
         commit->progress_at_ms = time.now_ms;
     answer->any = true;
     answer->ready = prepared->verdict == QUORUM_VERDICT_READY;

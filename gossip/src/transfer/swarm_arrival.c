@@ -9,6 +9,8 @@
 #include <assert.h>
 #include <string.h>
 
+#define DAMAGE_SAMPLES 256 /* Damage drops all chunks, and only a few can have arrived again since. */
+
 /* Resuming: which pieces an earlier life left here, in slices. */
 
 static void set_present(struct swarm_large *large, uint32_t chunk)
@@ -134,13 +136,16 @@ void swarm_arrival_note_damage(struct gossip_swarm *swarm, const struct replica_
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     if (fetch == NULL || fetch->large == NULL || REPLICA_MUTANT(FETCH_IGNORES_DAMAGE))
         return;
-    for (struct replica_piece chunk = {REPLICA_PIECE_CHUNK, 0}; chunk.index < fetch->large->chunks;
-         chunk.index++)
-        if (swarm_bit(fetch->large->have, chunk.index) &&
-            !replica_contents_has(swarm->contents, content, chunk)) {
+    for (uint32_t chunk = 0, sampled = 0; chunk < fetch->large->chunks && sampled < DAMAGE_SAMPLES; chunk++) {
+        if (!swarm_bit(fetch->large->have, chunk))
+            continue;
+        sampled++;
+        if (!replica_contents_has(swarm->contents, content,
+                                  (struct replica_piece){REPLICA_PIECE_CHUNK, chunk})) {
             swarm_arrival_restart(swarm, fetch, update);
             return;
         }
+    }
 }
 
 /* Ends */

@@ -32,7 +32,8 @@ enum commit_phase {
 /* What a seat last said of the proposal. */
 struct commit_answer {
     bool any, ready, refused;
-    bool was_ready; /* A voter that wants its lease renewed becomes ready again, which is no progress. */
+    bool has_answered; /* in any round under this configuration */
+    bool was_ready;    /* A voter that wants its lease renewed becomes ready again, which is no progress. */
     int code;
     uint64_t hlc,
         clock_ms;     /* the highest stamp that it knows, and its clock: the commit's stamp is made of them */

@@ -106,7 +106,10 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     }
     for (struct commit_answer *answer = commit->answers; answer < commit->answers + GOSSIP_SEATS_MAX;
          answer++)
-        *answer = (struct commit_answer){.was_ready = answer->was_ready, .progress = answer->progress};
+        *answer = (struct commit_answer){.has_answered = answer->has_answered,
+                                         .was_ready = answer->was_ready,
+                                         .arrived = answer->arrived,
+                                         .progress = answer->progress};
     commit->phase = COMMIT_PREPARING;
     commit->epoch = volume->configuration.epoch;
     commit->config_phase = volume->configuration.phase;
@@ -332,10 +335,10 @@ static void note_answer(struct commit *commit, int seat, const struct quorum_pre
 {
     struct commit_answer *answer = &commit->answers[seat];
     *ret_again = answer->any;
-    if (rises(commit, answer, prepared->arrived) ||
-        (!answer->was_ready && (!answer->any || prepared->verdict == QUORUM_VERDICT_READY)))
+    if (rises(commit, answer, prepared->arrived) || !answer->has_answered ||
+        (prepared->verdict == QUORUM_VERDICT_READY && !answer->was_ready))
         commit->progress_at_ms = time.now_ms;
-    answer->any = true;
+    answer->any = answer->has_answered = true;
     answer->ready = prepared->verdict == QUORUM_VERDICT_READY;
     answer->was_ready |= answer->ready;
     answer->refused = prepared->verdict == QUORUM_VERDICT_REFUSED;

@@ -181,6 +181,16 @@ static int purge_leases(const struct purge_step *step)
     return retention_leased_purge(step->retention, &job->volume, job->pass, &job->lease, step->update);
 }
 
+/* A scan does not list a content that has just been filled, until it is synced. */
+static int sync_contents(const struct purge_step *step)
+{
+    if (!REPLICA_MUTANT(PURGE_SKIPS_FILLED)) {
+        step->job->batch = step->retention->running->batch;
+        step->update->sync = true;
+    }
+    return 0;
+}
+
 static int finish_pass(const struct purge_step *step)
 {
     replica_purge_pass_finish(step->job->pass, &step->update->log);
@@ -204,6 +214,7 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
     [PURGE_LEASES] = purge_leases,
     [PURGE_LIST_FETCHES] = retention_purge_contents_list_fetches,
     [PURGE_FETCHES] = retention_purge_contents_await_fetches,
+    [PURGE_SYNC_CONTENTS] = sync_contents,
     [PURGE_CONTENTS] = retention_purge_contents,
     [PURGE_GARBAGE] = retention_purge_contents_collect,
     [PURGE_FINISH] = finish_pass,

@@ -220,6 +220,7 @@
     X(LEASE_WITHOUT_DATA, "a voter fetches the leased data that it lacks")                                   \
     X(LEASED_DATA_GIVEN_UP_ALONE, "a new voter that is cut off does not give up leased data")                \
     X(LEASES_NOT_HANDED_OVER, "a new voter copies the leases on open files")                                 \
+    X(PURGE_SKIPS_FILLED, "a purge also erases data that has arrived since the last sync")                   \
     X(PURGE_SPARES_LEASES, "a purge ends the leases on its files")                                           \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \

@@ -238,7 +238,7 @@ static void carry_out_failed(struct world *world, size_t at)
 /* Whether anything of it has to be durable or may wait for it. */
 static bool is_batch(const struct gossip_update *update)
 {
-    if (update->log.count > 0 || update->map.count > 0)
+    if (update->log.count > 0 || update->map.count > 0 || update->sync)
         return true;
     for (size_t i = 0; i < update->sends_n; i++)
         if (update->sends[i].durable)

@@ -18,6 +18,13 @@ def cut(path, _):
     os.truncate(path, os.path.getsize(path) * 2 // 3)
 
 
+def cut_start(path, _):
+    """Cuts the second record of a MANIFEST, which the last start wrote. The record of a later compaction is not needed while its input tables exist."""
+    with open(path, "r+b") as f:
+        header = f.read(7)  # checksum, length, type
+        f.truncate(2 * len(header) + int.from_bytes(header[4:6], "little"))
+
+
 def empty(path, _):
     os.truncate(path, 0)
 
@@ -61,7 +68,7 @@ REFUSED = {
     "GENERATION": (cut, empty, flip, remove),
     "log": (remove, older),
     "log/CURRENT": ALL,
-    "log/MANIFEST-*": ALL,
+    "log/MANIFEST-*": (cut_start, empty, flip, remove, older),
     "log/*.log": ALL,
     "log/*.ldb": (cut, empty, remove, older),  # a flipped bit is found when its block is read, which need not be at the start
 }

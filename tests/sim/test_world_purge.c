@@ -178,6 +178,49 @@ static void a_purged_version_is_not_fetched_again(void **state)
     end(&three);
 }
 
+static int hide_the_purge_from_the_cache(void *context, size_t from, size_t to, enum gossip_module module,
+                                         uint8_t type)
+{
+    (void)context;
+    (void)from;
+    (void)type;
+    return to == CACHE && module == GOSSIP_MODULE_REPLICATION;
+}
+
+static void offer_from_the_cache(struct test_three *three, size_t size)
+{
+    struct replica_content_id content;
+    const struct gossip_peer_request offer = {
+        .kind = GOSSIP_PEER_OFFER, .volume = three->volume, .offered = &content, .offered_n = 1};
+    replica_merkle_content(data_of(size), size, &content);
+    assert_int_equal(world_call_wait(three->world, world_call_request(three->world, CACHE, &offer)), 0);
+    world_run_for(three->world, 1000);
+}
+
+static void an_offer_that_has_missed_the_purge_is_ignored(void **state)
+{
+    const size_t other_size = SIZES[2] - 1;
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 13, NODES);
+    spread(&three, SIZES[2]);
+    put(&three, CACHE, WORLD_SECRET, SIZES[2]);
+    world_network_set_filter(three.world, hide_the_purge_from_the_cache, NULL);
+    purge(&three);
+    offer_from_the_cache(&three, SIZES[2]);
+    for (size_t voter = 0; voter < VOTERS; voter++)
+        expect_gone(&three, voter);
+
+    world_network_set_filter(three.world, NULL, NULL);
+    reload(&three, CACHE);
+    world_run_for(three.world, 15000);
+    put(&three, CACHE, "other", other_size);
+    offer_from_the_cache(&three, other_size);
+    assert_true(world_purge_finds(three.world, 0, data_of(other_size), other_size));
+    commit(&three, CACHE);
+    end(&three);
+}
+
 static void an_uncommitted_rename_does_not_bring_the_data_back(void **state)
 {
     (void)state;
@@ -465,6 +508,7 @@ int main(void)
         cmocka_unit_test(copies_and_hard_links_go_too),
         cmocka_unit_test(nodes_that_were_away_purge_when_they_return),
         cmocka_unit_test(a_purged_version_is_not_fetched_again),
+        cmocka_unit_test(an_offer_that_has_missed_the_purge_is_ignored),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),

@@ -12,7 +12,9 @@
 
 #include "gossip/scope.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/quorum/quorum_early.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <string.h>
@@ -38,6 +40,8 @@ void quorum_offer_broadcast(const struct gossip_quorum *quorum, const struct rep
     gossip_configuration_seats(&entry->configuration, &seats);
     message->epoch = entry->configuration.epoch;
     message->phase = entry->configuration.phase;
+    message->purges_n = quorum_purge_count(quorum, volume);
+    message->has_purges = true;
     QUORUM_SEND_EACH(update, seats.stores, quorum_wire_other_seats(quorum, &seats), QUORUM_OFFER, volume,
                      quorum_wire_offer, message, false);
 }
@@ -217,6 +221,9 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
         return 0;
     if (!replica_id_is_zero(&message.stream.salt))
         rv = quorum_early_voter_receive(quorum, volume, &event->message.from->store, &message.stream, update);
+    if (message.purges_n < quorum_purge_count(quorum, &volume->id) && !REPLICA_MUTANT(OFFER_PASSES_PURGE))
+        message.offered_n =
+            0; /* It may name purged data. PREPARE asks for whatever the commit still needs. */
     for (size_t i = 0; rv == 0 && i < message.offered_n; i++)
         rv = add_offer(quorum, event, &volume->id, &offered[i], update);
     for (size_t i = 0; rv == 0 && i < message.back_n; i++) { /* Only its writer may take an offer back. */

@@ -14,6 +14,12 @@
 /* Records of purges that are read for one proposal. Beyond them, only garbage collection removes the data of a lost race. */
 #define PURGES_MAX 128
 
+uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct replica_id *volume)
+{
+    const struct replica_volume *replica = attached_volume_replica(quorum->table, volume);
+    return replica == NULL ? 0 : replica_purge_state(replica)->records_n;
+}
+
 bool quorum_purge_is_fenced(const struct attached_volume *attached, const struct quorum_prepare *asked)
 {
     return asked->has_purges && asked->purges_n < replica_purge_state(attached->volume)->records_n &&

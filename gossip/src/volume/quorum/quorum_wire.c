@@ -165,6 +165,10 @@ void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer)
         offer->is_older = !replica_codec_has_more(c, true);
     if (!offer->is_older && replica_codec_has_value(c, !replica_id_is_zero(&offer->stream.salt)))
         code_stream(c, &offer->stream);
+    if (replica_codec_is_decoding(c))
+        offer->has_purges = record_has_field_of(c, REPLICA_PACK_INT, true);
+    if (offer->has_purges)
+        replica_codec_uint(c, &offer->purges_n, UINT64_MAX);
 }
 
 void quorum_wire_held(struct replica_codec *c, struct quorum_held *held)

@@ -117,7 +117,9 @@ struct quorum_offer {
     size_t offered_n, back_n;
     struct replica_content_id *offered, *back; /* Decoding needs room for OFFER_CONTENTS_MAX in each. */
     struct quorum_stream stream;
-    bool is_older; /* The message ends before the stream, which is otherwise nil if there is none. */
+    bool is_older;     /* The message ends before the stream, which is otherwise nil if there is none. */
+    uint64_t purges_n; /* that the writer has applied to its changes */
+    bool has_purges;
 };
 void quorum_wire_offer(struct replica_codec *c, struct quorum_offer *offer);
 

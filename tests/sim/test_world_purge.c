@@ -6,6 +6,7 @@
 #include "replica/merkle.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
+#include "sim/shared.h"
 #include "volume/quorum/quorum.h"
 
 #define ROOMY 120000
@@ -261,6 +262,47 @@ static void an_uncommitted_edit_is_discarded(void **state)
     end(&three);
 }
 
+/* The reload is the node's first contact with the voters after the purge. */
+static void a_reload_does_not_save_an_uncommitted_edit(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 14, NODES);
+    spread(&three, SIZES[0]);
+    put(&three, CACHE, WORLD_SECRET, SIZES[1]);
+    world_link_isolate(three.world, CACHE);
+    purge(&three);
+    world_link_rejoin(three.world, CACHE);
+    reload(&three, CACHE);
+    assert_int_equal(read_file(&three, CACHE, WORLD_SECRET), REPLICA_E_NOTFOUND);
+    commit(&three, CACHE);
+    end(&three);
+}
+
+static void a_refresh_does_not_save_an_uncommitted_edit(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 15, NODES);
+    spread(&three, SIZES[0]);
+    struct world_call *opening = world_shared_open_start(three.world, CACHE, &three.volume);
+    assert_int_equal(world_call_wait(three.world, opening), 0);
+    const struct replica_id *view = &three.views[CACHE];
+    three.views[CACHE] = world_view_opened(opening);
+    assert_int_equal(
+        world_call_wait(three.world, world_shared_write_start(three.world, CACHE, view, WORLD_SECRET,
+                                                              data_of(SIZES[1]), SIZES[1], NULL)),
+        0);
+    world_link_isolate(three.world, CACHE);
+    purge(&three);
+    world_link_rejoin(three.world, CACHE);
+    assert_int_equal(world_call_wait(three.world, world_shared_refresh_start(three.world, CACHE, view)), 0);
+    world_run_for(three.world, 15000);
+    assert_true(gossip_purge_take_discarded(world_peer(three.world, CACHE)));
+    assert_int_equal(read_file(&three, CACHE, WORLD_SECRET), REPLICA_E_NOTFOUND);
+    end(&three);
+}
+
 static int drop_mints(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     (void)context;
@@ -511,6 +553,8 @@ int main(void)
         cmocka_unit_test(an_offer_that_has_missed_the_purge_is_ignored),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
+        cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
+        cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),

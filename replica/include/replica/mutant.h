@@ -306,6 +306,7 @@
     X(IMAGE_HIDES_PURGED, "an image that skips stored deltas repeats the wipe of a purge")                   \
     X(FETCH_AFTER_PURGE, "a node does not fetch a version that it has purged")                               \
     X(OFFER_PASSES_PURGE, "a voter ignores an offer whose writer has missed a purge")                        \
+    X(RELOAD_PASSES_PURGE, "a view with changes is reloaded only after a purge has scanned them")            \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \

@@ -231,6 +231,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_open/a_lease_survives_the_replacement_of_all_voters",
     [REPLICA_MUTANT_FETCH_AFTER_PURGE] = "test_world_purge/a_purged_version_is_not_fetched_again",
     [REPLICA_MUTANT_OFFER_PASSES_PURGE] = "test_world_purge/an_offer_that_has_missed_the_purge_is_ignored",
+    [REPLICA_MUTANT_RELOAD_PASSES_PURGE] = "test_world_purge/a_reload_does_not_save_an_uncommitted_edit",
     [REPLICA_MUTANT_PURGE_SPARES_LEASES] = "test_world_open/a_purge_takes_its_own_open_file_and_no_other",
     [REPLICA_MUTANT_BELIEVE_UNSYNCED_DRAFTS] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_BELIEVE_UNSYNCED_CHUNKS] = "test_draft_crash/power_fails_in_the_life_of_a_changed_file",

@@ -1,4 +1,4 @@
-/* Proposals that race with a purge (docs/internals/protocol-purge.md, "The fence").
+/* Proposals, offers and reloads that race with a purge (docs/internals/protocol-purge.md, "The fence").
  *
  * A writer that has missed a purge may propose the purged data. If it can still change its commit, the voter stores nothing.
  * A tag or a stamped commit passes that fence, and brings the data back even if it never gets a dot. */
@@ -18,6 +18,19 @@ uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct rep
 {
     const struct replica_volume *replica = attached_volume_replica(quorum->table, volume);
     return replica == NULL ? 0 : replica_purge_state(replica)->records_n;
+}
+
+int quorum_purge_delays_reload(const struct gossip_quorum *quorum, const struct attached_volume *attached,
+                               const struct replica_view *view, bool *ret_delays)
+{
+    const struct replica_view_info *info = replica_view_info(view);
+    bool is_adopted = true;
+    const int rv = (info->dirty > 0 || info->commit == REPLICA_COMMIT_FROZEN) && quorum->failed == 0 &&
+                           !REPLICA_MUTANT(RELOAD_PASSES_PURGE)
+                       ? replica_purge_is_adopted(attached->volume, &is_adopted)
+                       : 0;
+    *ret_delays = !is_adopted;
+    return rv;
 }
 
 bool quorum_purge_is_fenced(const struct attached_volume *attached, const struct quorum_prepare *asked)

@@ -8,6 +8,7 @@
 #include "replica/view_sub.h"
 #include "replica/volume_mark.h"
 #include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -296,6 +297,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     struct covers_context context = {
         .volume = attached->volume, .applied = &target.vector, .own = &reload->own};
     const struct replica_view_info *info;
+    bool is_delayed;
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(!reload->open);
@@ -308,6 +310,9 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
         quorum_reader_end_remove(quorum, reload);
         return 0;
     }
+    rv = quorum_purge_delays_reload(quorum, attached, view, &is_delayed);
+    if (rv != 0 || is_delayed)
+        return rv;
     info = replica_view_info(view);
     quorum_reader_end_choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
     rv = follow_tag(quorum, reload, view, target.apply_seq, update);

@@ -116,6 +116,17 @@ int replica_purge_is_due(const struct replica_volume *volume, bool *ret_is)
     return rv;
 }
 
+int replica_purge_is_adopted(const struct replica_volume *volume, bool *ret_is)
+{
+    const struct volume_purge *purge = &volume->purge;
+    uint64_t n = purge->state.records_n;
+    const int rv = purge->is_checked && !purge->state.is_due
+                       ? 0
+                       : replica_map_children(&volume->map, PURGE_RECORDS, volume->state.applied_seq, &n);
+    *ret_is = n <= purge->state.records_n;
+    return rv;
+}
+
 int replica_purge_check(struct replica_volume *volume, struct replica_kv_batch *log)
 {
     bool is_due;

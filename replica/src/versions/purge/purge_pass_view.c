@@ -46,12 +46,14 @@ static int scan_overlay(struct overlay_scan *overlay,
     return rv;
 }
 
-/* In a view that has been reloaded past the purge, a change is deliberate. A following mount reloads without its user. */
+/* In a view that has been reloaded past the purge, a change is deliberate, because the reload of a view with changes waits
+ * for this scan. Following and shared mounts move on without their users. */
 static bool was_unknown(const struct overlay_scan *scan, const struct purge_digest *digest)
 {
     const struct replica_view_options *options = &scan->view->info.options;
     return digest != NULL && digest->seq > scan->pass->volume->purge.state.loaded_seq &&
-           (options->snapshot < digest->seq || (options->flags & REPLICA_VIEW_FOLLOWS) != 0);
+           (options->snapshot < digest->seq ||
+            (options->flags & (REPLICA_VIEW_FOLLOWS | REPLICA_VIEW_SHARED)) != 0);
 }
 
 static bool copies_purged_file(const struct overlay_scan *scan)

@@ -117,13 +117,16 @@ static int add_referenced(void *context, const struct replica_location *location
 {
     struct sum *sum = context;
     const struct replica_content_id *content = &location->extent.content;
-    if (replica_content_id_equal(content, &sum->last))
-        return 0;
-    if (is_referenced(sum->place, content))
-        sum->bytes += content->length;
-    else
+    if (!is_referenced(sum->place, content)) {
         sum->has_need = sum->has_need || is_needed(sum->place, content);
+        return 0;
+    }
+    if (!replica_content_id_equal(content, &sum->last))
+        sum->bytes += content->length;
     sum->last = *content;
+    /* The collector keeps an object with an earlier part of a chunk if moving that chunk would upload about as much as it frees. */
+    sum->bytes += location->extent.prefix.n *
+                  (content->length < REPLICA_CHUNK_SIZE ? content->length : REPLICA_CHUNK_SIZE);
     return 0;
 }
 

@@ -169,13 +169,15 @@ static int compare_op(void *context, const struct replica_op *op)
     return 0;
 }
 
+/* A conditional commit whose first dot was lost can get another stamp with its second. */
 static void each_users_op(struct comparison *comparison, bool of_included,
                           int (*visit)(void *context, const struct replica_op *op))
 {
     const struct volume_watched *watched = place_watched(comparison->place);
     for (size_t i = watched->deltas_n; i > 0; i--) {
         comparison->delta = watched->deltas[i - 1];
-        if (!comparison->delta->is_catalog && is_included(comparison, comparison->delta) == of_included)
+        if (!comparison->delta->is_catalog && !(of_included && comparison->delta->lost) &&
+            is_included(comparison, comparison->delta) == of_included)
             ledger_each_op(comparison->delta, visit, comparison);
     }
 }

@@ -33,11 +33,13 @@ static struct path_seen *seen_at(struct sight *sight, struct replica_path path)
     return hash_table_put(&sight->paths, &key);
 }
 
-/* False: the ledger lacks the op list of a delta in the snapshot. */
+/* False: the ledger lacks the op list of a delta in the snapshot, or the base that a recovery has imported. */
 static bool visit_ledger(struct sight *sight, bool is_covered_only,
                          int (*visit)(void *context, const struct replica_op *op))
 {
     const struct volume_watched *watched = &sight->world->oracle->volumes[sight->volume];
+    if (watched->data.bucket.epoch > 1)
+        return false;
     for (size_t i = 0; i < watched->deltas_n; i++) {
         const struct delta_seen *delta = sight->delta = watched->deltas[i];
         const bool is_covered =

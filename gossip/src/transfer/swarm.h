@@ -171,6 +171,7 @@ struct swarm_peer {
     uint32_t round_trip_ms; /* the shortest time that it took to answer; UINT32_MAX: not measured */
     bool full;              /* of small pieces: first a part of them must come */
     uint64_t progress_ms;   /* last answer */
+    uint64_t serving_ms;    /* last sign that requested pieces are coming */
     uint64_t paused_until_ms;
     struct replica_list outgoing; /* requests that are not in a message yet: empty between steps */
     struct replica_list requests; /* sent, oldest first */
@@ -734,7 +735,8 @@ void swarm_peer_drop(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_expire(struct gossip_swarm *swarm);
 void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer);
 void swarm_peer_dirty(struct gossip_swarm *swarm, struct swarm_peer *peer);
-void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store); /* it answered */
+/* The store has answered. is_serving: with a piece, a turn or a keepalive, and not just with what it has or lacks. */
+void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store, bool is_serving);
 /* It has said something of its own accord: it is not dead, unless it has left. */
 void swarm_peer_revive(const struct gossip_swarm *swarm, struct swarm_peer *peer);
 struct swarm_request *swarm_peer_request_add(struct gossip_swarm *swarm, struct swarm_holder *holder,

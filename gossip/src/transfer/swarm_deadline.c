@@ -1,6 +1,7 @@
 /* Requests that are not answered in time, or that another could answer sooner. */
 #include "transfer/swarm.h"
 
+#include "replica/mutant.h"
 #include "replica/number.h"
 
 #define REQUEST_MS_MAX    120000 /* longest deadline, whatever was measured */
@@ -36,12 +37,15 @@ static uint64_t deadline_ms(const struct gossip_swarm *swarm, const struct swarm
     return ms < REQUEST_MS_MAX ? ms : REQUEST_MS_MAX;
 }
 
-/* A peer that sends pieces is not silent, only slow; but one piece may have been lost. */
+/* A peer that sends pieces is not silent, only slow; but one piece may have been lost. Its answers about other
+ * contents do not extend the deadline of a piece, because a search for a missing content gets one every few seconds. */
 static bool is_expired(const struct gossip_swarm *swarm, const struct swarm_peer *peer,
                        const struct swarm_request *request)
 {
     uint64_t deadline = deadline_ms(swarm, peer, request);
-    uint64_t since = peer->progress_ms > request->asked_ms ? peer->progress_ms : request->asked_ms;
+    const bool any_answer_counts =
+        request->kind == SWARM_PIECE_CONNECT || REPLICA_MUTANT(REFUSAL_IS_PROGRESS);
+    uint64_t since = replica_max(any_answer_counts ? peer->progress_ms : peer->serving_ms, request->asked_ms);
     if (request->holder->is_member)
         return swarm_route_is_expired(swarm, request);
     if (request->lost_ms > 0)

@@ -58,7 +58,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     struct swarm_holder *holder;
     if (REPLICA_DECODE(reader->data, reader->size, swarm_wire_map, &map) != 0)
         return REPLICA_E_MALFORMED;
-    swarm_peer_heard(swarm, &from->store);
+    swarm_peer_heard(swarm, &from->store, false);
     fetch = swarm_fetch_find(swarm, &map.content);
     holder = fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, &from->store);
     if (holder == NULL)
@@ -182,7 +182,7 @@ static int on_refuse(struct gossip_swarm *swarm, const struct gossip_principal *
     struct swarm_refusal refusal = {.items = swarm->items};
     if (REPLICA_DECODE(reader->data, reader->size, swarm_wire_refuse, &refusal) != 0)
         return REPLICA_E_MALFORMED;
-    swarm_peer_heard(swarm, &from->store);
+    swarm_peer_heard(swarm, &from->store, refusal.n == 0 /* a keepalive */);
     for (size_t i = 0; i < refusal.n; i++) {
         const struct swarm_item item = swarm->items[i];
         struct swarm_fetch *fetch = refusal.others.n == 0 ? NULL : swarm_fetch_find(swarm, &item.content);
@@ -225,7 +225,7 @@ static int on_turn(struct gossip_swarm *swarm, const struct gossip_principal *fr
     struct swarm_given given = {0};
     if (REPLICA_DECODE(reader->data, reader->size, swarm_wire_turn, &given) != 0)
         return REPLICA_E_MALFORMED;
-    swarm_peer_heard(swarm, &from->store);
+    swarm_peer_heard(swarm, &from->store, true);
     if (given.news.n > 0)
         take_news(swarm, &from->store, &given.turn.content, &given.news);
     swarm_wish_on_turn(swarm, &from->store, &given.turn, update);

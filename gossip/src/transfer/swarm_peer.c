@@ -117,13 +117,15 @@ void swarm_peer_revive(const struct gossip_swarm *swarm, struct swarm_peer *peer
 }
 
 /* A dead one that speaks is not dead. */
-void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store)
+void swarm_peer_heard(struct gossip_swarm *swarm, const struct replica_id *store, bool is_serving)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, store);
     if (peer == NULL || is_leaving(swarm, peer))
         return;
     peer->dead = false;
     peer->progress_ms = swarm->now_ms;
+    if (is_serving)
+        peer->serving_ms = swarm->now_ms;
 }
 
 /* Requests */

@@ -409,7 +409,7 @@ void swarm_route_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm_
 void swarm_route_on_wait(struct gossip_swarm *swarm, const struct replica_id *from)
 {
     struct swarm_peer *peer = swarm_peer_find(swarm, from);
-    swarm_peer_heard(swarm, from);
+    swarm_peer_heard(swarm, from, true);
     if (peer != NULL)
         peer->group.wait_heard_ms = swarm->now_ms;
 }

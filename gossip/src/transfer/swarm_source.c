@@ -270,7 +270,7 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
     swarm_import_on_piece(swarm, fetch, is_imported);
     /* Pieces may go on arriving for seconds after their sender has gone. */
     if (swarm_holder_is_alive(swarm, &event->source))
-        swarm_peer_heard(swarm, &event->source);
+        swarm_peer_heard(swarm, &event->source, true);
     swarm_route_on_piece(swarm, event);
     if (event->code == 0) {
         swarm->received_bytes += event->bytes - event->saved_bytes;

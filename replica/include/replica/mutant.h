@@ -84,6 +84,7 @@
     X(FOLLOW_LAGGING_VOTER, "a rescue holds no commit of the restored voters")                               \
     X(AWAIT_LOST_DOT, "a sequencer stops waiting for a dot that its voter has lost")                         \
     X(REPEATED_ROUND_IS_PROGRESS, "a commit times out although a voter keeps sending it back")               \
+    X(REFUSAL_IS_PROGRESS, "a lost piece is requested again while its source refuses others")                \
     X(FETCH_IGNORES_DAMAGE, "a running fetch forgets the chunks that were dropped as damaged")               \
     X(SEQUENCE_BEFORE_CUT, "a new sequencer first applies what its predecessors have left")                  \
     X(SEQUENCE_WITHOUT_SEEN, "conditions are checked against all that a majority held")                      \

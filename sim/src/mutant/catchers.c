@@ -348,6 +348,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_AWAIT_LOST_DOT] = "test_saved_plans/voter-loses-a-seen-dot.plan",
     [REPLICA_MUTANT_REPEATED_ROUND_IS_PROGRESS] =
         "test_world_condition/a_commit_times_out_behind_a_lagging_sequencer",
+    [REPLICA_MUTANT_REFUSAL_IS_PROGRESS] =
+        "test_swarm_sources/refusals_of_another_content_do_not_hide_a_lost_request",
     [REPLICA_MUTANT_PURGE_SKIPS_FILLED] = "test_saved_plans/purge-unsynced-content.plan",
     [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_saved_plans/damage-during-a-fetch.plan",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",

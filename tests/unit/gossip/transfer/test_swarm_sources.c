@@ -136,6 +136,24 @@ static void silent_source(void **state)
         }
 }
 
+static void refusals_of_another_content_do_not_hide_a_lost_request(void **state)
+{
+    struct swarm_net *net = swarm_net_new(3, 1, NULL);
+    const struct replica_content_id id = swarm_net_put(net, 0, 3, 100),
+                                    absent = swarm_net_put(net, 1, 4, 100);
+    (void)state;
+    net->loss_percent = 100;
+    swarm_net_want(net, 2, &id, 0, 7);
+    swarm_net_run(net, 100);
+    net->loss_percent = 0;
+    for (uint64_t token = 8; net->now_ms < 3000 /* The deadline is 2 s. */; token++) {
+        swarm_net_want(net, 2, &absent, 0, token);
+        swarm_net_run(net, 500);
+    }
+    assert_true(swarm_net_is_filled(net, 2, &id));
+    swarm_net_destroy(&net);
+}
+
 /* One silent source holds up thousands of contents no longer than one. */
 static void silent_source_of_many(void **state)
 {
@@ -249,11 +267,17 @@ static void late_piece_revives_nobody(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(liar_is_excluded),          cmocka_unit_test(only_holder_may_heal),
-        cmocka_unit_test(habitual_liar_is_avoided),  cmocka_unit_test(only_liar_means_absent),
-        cmocka_unit_test(dying_source_is_replaced),  cmocka_unit_test(silent_source),
-        cmocka_unit_test(silent_source_of_many),     cmocka_unit_test(slow_source_is_relieved),
-        cmocka_unit_test(absent_is_not_unreachable), cmocka_unit_test(unknown_members_are_unavailable_soon),
+        cmocka_unit_test(liar_is_excluded),
+        cmocka_unit_test(only_holder_may_heal),
+        cmocka_unit_test(habitual_liar_is_avoided),
+        cmocka_unit_test(only_liar_means_absent),
+        cmocka_unit_test(dying_source_is_replaced),
+        cmocka_unit_test(silent_source),
+        cmocka_unit_test(refusals_of_another_content_do_not_hide_a_lost_request),
+        cmocka_unit_test(silent_source_of_many),
+        cmocka_unit_test(slow_source_is_relieved),
+        cmocka_unit_test(absent_is_not_unreachable),
+        cmocka_unit_test(unknown_members_are_unavailable_soon),
         cmocka_unit_test(late_piece_revives_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,6 +4,7 @@
 #include "gossip/scope.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
+#include "sim/purge.h"
 #include "world/inside.h"
 
 #include <stdio.h>
@@ -186,6 +187,25 @@ static void a_repeated_offer_of_an_unconfined_writer_needs_no_proof(void **state
         assert_int_equal(quorum_offer_refers(&world_peer(scene.world, 0)->quorum, &scene.own, &content),
                          from.every_volume);
     }
+    end_scene(&scene);
+}
+
+static void a_purge_ends_the_admissions_of_its_volume(void **state)
+{
+    struct replica_content_id content;
+    struct scene scene;
+    (void)state;
+    begin_scene(&scene, 1);
+    world_network_set_filter(scene.world, drop_abandons, NULL);
+    publish_file(&scene, 0, &scene.own_view, 100);
+    replica_merkle_content(bytes_of(SMALL), SMALL, &content);
+    send_claim(&scene, &scene.scoped, AS_FILE, &content);
+    assert_int_equal(world_view_reload(scene.world, 0, &scene.own_view), 0);
+    assert_non_null(world_peer(scene.world, 0)->quorum.admissions.first);
+    assert_int_equal(world_call_wait(scene.world, world_purge_start(scene.world, 0, &scene.own_view, "100")),
+                     0);
+    world_run_for(scene.world, 5000);
+    assert_null(world_peer(scene.world, 0)->quorum.admissions.first);
     end_scene(&scene);
 }
 
@@ -442,6 +462,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_content_id_gives_no_access),
         cmocka_unit_test(a_repeated_offer_of_an_unconfined_writer_needs_no_proof),
+        cmocka_unit_test(a_purge_ends_the_admissions_of_its_volume),
         cmocka_unit_test(a_scoped_voter_without_a_seat_is_checked_too),
         cmocka_unit_test(a_chunk_id_gives_no_access),
         cmocka_unit_test(a_chunk_of_the_own_volume_needs_no_proof),

@@ -452,6 +452,28 @@ static void lose_map(struct test_three *three, size_t node)
     world_node_boot(three->world, node);
 }
 
+/* The first purge truncates the cache's log, so only an image can replace its map. */
+static void a_lost_map_does_not_save_an_uncommitted_rename(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 16, NODES);
+    spread(&three, SIZES[1]);
+    purge(&three);
+    spread(&three, SIZES[0]);
+    assert_int_equal(
+        world_call_wait(three.world, world_edit_rename_start(three.world, CACHE, &three.views[CACHE],
+                                                             WORLD_SECRET, "moved")),
+        0);
+    world_link_isolate(three.world, CACHE);
+    purge(&three);
+    lose_map(&three, CACHE);
+    world_link_rejoin(three.world, CACHE);
+    world_run_for(three.world, 30000);
+    commit(&three, CACHE);
+    end(&three);
+}
+
 static void a_single_voter_rebuilds_its_map_after_purges(void **state)
 {
     (void)state;
@@ -562,6 +584,7 @@ int main(void)
         cmocka_unit_test(a_file_that_the_plan_has_missed_is_reported),
         cmocka_unit_test(a_copy_that_is_overwritten_after_the_plan_keeps_its_new_version),
         cmocka_unit_test(the_credential_of_a_cache_cannot_purge),
+        cmocka_unit_test(a_lost_map_does_not_save_an_uncommitted_rename),
         cmocka_unit_test(a_single_voter_rebuilds_its_map_after_purges),
         cmocka_unit_test(a_rescue_loses_the_file),
         cmocka_unit_test(restored_voters_bring_the_file_back_until_it_is_purged_again),

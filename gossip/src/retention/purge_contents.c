@@ -4,17 +4,21 @@
 
 #include "replica/mutant.h"
 #include "transfer/swarm_fetches.h"
+#include "volume/quorum/quorum_admission.h"
 #include "volume/quorum/quorum_early.h"
 
 #define PURGE_STEP_CONTENTS 100     /* Each costs a few reads. */
 #define PURGE_GARBAGE_MAX   1000000 /* 40 MB. With more, the scan pauses until these have been removed. */
 #define PURGE_GARBAGE_MS    10000   /* A writer references new data within this time, as in collect.c. */
 
-/* Offers promise nothing, but they keep their contents for minutes after the commit. */
+/* Offers promise nothing, but they keep their contents for minutes after the commit. An admission has passed the fence
+ * before the purge, and keeps an op list that no stage searches. */
 int retention_purge_contents_forget_offers(const struct purge_step *step)
 {
     if (replica_purge_state(step->attached->volume)->needs_wipe) {
         quorum_offer_forget(step->retention->quorum, &step->job->volume, step->update);
+        if (!REPLICA_MUTANT(PURGE_SPARES_ADMISSIONS))
+            quorum_admission_forget(step->retention->quorum, &step->job->volume, step->update);
         return quorum_early_purge(step->retention->quorum, &step->job->volume, step->update);
     }
     return 0;

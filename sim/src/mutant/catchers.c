@@ -350,6 +350,9 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_condition/a_commit_times_out_behind_a_lagging_sequencer",
     [REPLICA_MUTANT_REFUSAL_IS_PROGRESS] =
         "test_swarm_sources/refusals_of_another_content_do_not_hide_a_lost_request",
+    [REPLICA_MUTANT_LOST_MAP_HIDES_PURGE] = "test_world_purge/a_lost_map_does_not_save_an_uncommitted_rename",
+    [REPLICA_MUTANT_PURGE_SPARES_ADMISSIONS] =
+        "test_world_isolation/a_purge_ends_the_admissions_of_its_volume",
     [REPLICA_MUTANT_PURGE_SKIPS_FILLED] = "test_saved_plans/purge-unsynced-content.plan",
     [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_saved_plans/damage-during-a-fetch.plan",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",

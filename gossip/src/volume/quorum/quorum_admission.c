@@ -520,6 +520,14 @@ void quorum_admission_abandon(struct gossip_quorum *quorum, const struct replica
         end_admission(quorum, admission, update);
 }
 
+void quorum_admission_forget(struct gossip_quorum *quorum, const struct replica_id *volume,
+                             struct gossip_update *update)
+{
+    REPLICA_LIST_EACH (struct admission, each, &quorum->admissions, link)
+        if (replica_id_equal(&each->proposal.volume, volume))
+            end_admission(quorum, each, update);
+}
+
 bool quorum_admission_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                              const struct replica_content_id *content)
 {

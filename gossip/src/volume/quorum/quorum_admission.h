@@ -36,6 +36,9 @@ void quorum_admission_on_vouched(struct gossip_quorum *quorum, const struct repl
                                  struct gossip_update *update);
 void quorum_admission_abandon(struct gossip_quorum *quorum, const struct replica_id *writer,
                               const struct replica_id *commit, struct gossip_update *update);
+/* Ends all admissions of the volume. Their writers repeat PREPARE. */
+void quorum_admission_forget(struct gossip_quorum *quorum, const struct replica_id *volume,
+                             struct gossip_update *update);
 /* Whether the content is an accepted op list of that volume (NULL: of any). */
 bool quorum_admission_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                              const struct replica_content_id *content);

@@ -20,15 +20,15 @@ uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct rep
     return replica == NULL ? 0 : replica_purge_state(replica)->records_n;
 }
 
-int quorum_purge_delays_reload(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                               const struct replica_view *view, bool *ret_delays)
+int quorum_purge_delays_reload(const struct attached_volume *attached, const struct replica_view *view,
+                               bool *ret_delays)
 {
     const struct replica_view_info *info = replica_view_info(view);
     bool is_adopted = true;
-    const int rv = (info->dirty > 0 || info->commit == REPLICA_COMMIT_FROZEN) && quorum->failed == 0 &&
-                           !REPLICA_MUTANT(RELOAD_PASSES_PURGE)
-                       ? replica_purge_is_adopted(attached->volume, &is_adopted)
-                       : 0;
+    const int rv =
+        (info->dirty > 0 || info->commit == REPLICA_COMMIT_FROZEN) && !REPLICA_MUTANT(RELOAD_PASSES_PURGE)
+            ? replica_purge_is_adopted(attached->volume, &is_adopted)
+            : 0;
     *ret_delays = !is_adopted;
     return rv;
 }

@@ -8,8 +8,8 @@
 uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct replica_id *volume);
 /* Whether a reload of the view has to wait. Once a view has moved past a purge, its changes count as deliberate, so the pass has to
  * see them first. Errors: CORRUPT, IO, NOMEM. */
-int quorum_purge_delays_reload(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                               const struct replica_view *view, bool *ret_delays);
+int quorum_purge_delays_reload(const struct attached_volume *attached, const struct replica_view *view,
+                               bool *ret_delays);
 /* Whether the proposal must not be stored. The writer then applies the purge to its changes, and proposes them again. */
 bool quorum_purge_is_fenced(const struct attached_volume *attached, const struct quorum_prepare *asked);
 /* Call it before a proposal is kept. It repeats the pass and the wipe if the proposal may bring purged data back. */

@@ -527,6 +527,11 @@ static void expire(struct gossip_quorum *quorum, struct reload *reload, struct g
                                "this node's history of the volume has diverged from that of its voters; "
                                "`remora doctor` says what to do",
                                update);
+    else if (reload->awaits_purge)
+        quorum_reader_end_fail(
+            quorum, reload, REPLICA_E_UNAVAILABLE,
+            "this node has not finished applying a purge to the view's uncommitted changes; try again",
+            update);
     else if (is_unheard_of(quorum, reload))
         quorum_reader_end_fail(quorum, reload, REPLICA_E_NOTFOUND,
                                "no reachable voter has the token's commit; the view keeps its snapshot",

@@ -297,7 +297,6 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     struct covers_context context = {
         .volume = attached->volume, .applied = &target.vector, .own = &reload->own};
     const struct replica_view_info *info;
-    bool is_delayed;
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(!reload->open);
@@ -310,8 +309,8 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
         quorum_reader_end_remove(quorum, reload);
         return 0;
     }
-    rv = quorum_purge_delays_reload(quorum, attached, view, &is_delayed);
-    if (rv != 0 || is_delayed)
+    rv = quorum_purge_delays_reload(attached, view, &reload->awaits_purge);
+    if (rv != 0 || reload->awaits_purge)
         return rv;
     info = replica_view_info(view);
     quorum_reader_end_choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);

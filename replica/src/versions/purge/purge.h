@@ -47,8 +47,8 @@ bool purge_digest_matches(const struct purge_digests *digests, const struct repl
 /* Adds the records with these digests to an op list. Errors: as replica_op_list_add. */
 int purge_digest_write(const struct purge_digests *digests, const struct replica_id *id,
                        struct replica_op_list *ops);
-/* Adds the digests of a record. A malformed record has none. Errors: NOMEM. */
-int purge_digest_read(struct purge_digests *digests, const struct replica_version *record);
+/* Adds the digests of a record that this store has applied at seq. A malformed record has none. Errors: NOMEM. */
+int purge_digest_read(struct purge_digests *digests, const struct replica_version *record, uint64_t seq);
 
 /* purge_scan.c */
 

@@ -178,9 +178,9 @@ static int read_digests(void *context, const char *name, size_t name_n, const ui
     return rv;
 }
 
-int purge_digest_read(struct purge_digests *digests, const struct replica_version *record)
+int purge_digest_read(struct purge_digests *digests, const struct replica_version *record, uint64_t seq)
 {
-    struct record_reading reading = {digests, {.hlc = record->stamp.hlc, .seq = record->apply_seq}};
+    struct record_reading reading = {digests, {.hlc = record->stamp.hlc, .seq = seq}};
     const int rv = replica_entry_each_xattr(&record->entry, read_digests, &reading);
     return rv == REPLICA_E_MALFORMED ? 0 : rv;
 }

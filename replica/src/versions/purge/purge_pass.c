@@ -1,6 +1,8 @@
 /* The beginning and the end of a pass, and what its scans share. */
 #include "versions/purge/purge.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -34,6 +36,15 @@ bool replica_purge_pass_is_outdated(const struct replica_purge_pass *pass)
     return pass->volume->purge.lowest_hlc <= pass->next.hlc;
 }
 
+/* The image that replaces a lost map puts all records at the first place, also those that no view here has seen. */
+static uint64_t find_arrival(const struct replica_purge_pass *pass, const struct replica_version *record)
+{
+    return record->apply_seq == 1 && record->stamp.hlc > pass->volume->purge.state.hlc &&
+                   !REPLICA_MUTANT(LOST_MAP_HIDES_PURGE)
+               ? pass->seq
+               : record->apply_seq;
+}
+
 /* Only a rewind removes a record. */
 static int load_purge_record(void *context, const struct purge_item *item)
 {
@@ -46,7 +57,7 @@ static int load_purge_record(void *context, const struct purge_item *item)
         pass->next.digest.bytes[i] ^= name.bytes[i];
     if (item->version->stamp.hlc > pass->next.hlc)
         pass->next.hlc = item->version->stamp.hlc;
-    return purge_digest_read(&pass->digests, item->version);
+    return purge_digest_read(&pass->digests, item->version, find_arrival(pass, item->version));
 }
 
 int replica_purge_pass_load(struct replica_purge_pass *pass)

@@ -146,7 +146,7 @@ static void refusals_of_another_content_do_not_hide_a_lost_request(void **state)
     swarm_net_want(net, 2, &id, 0, 7);
     swarm_net_run(net, 100);
     net->loss_percent = 0;
-    for (uint64_t token = 8; net->now_ms < 3000 /* The deadline is 2 s. */; token++) {
+    for (uint64_t token = 8; token < 8 + 6 /* for 3 s; the deadline is 2 s */; token++) {
         swarm_net_want(net, 2, &absent, 0, token);
         swarm_net_run(net, 500);
     }

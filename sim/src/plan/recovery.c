@@ -139,6 +139,7 @@ static bool finish_recovery(struct run *run)
     return world_failure(heir) == NULL;
 }
 
+/* A deleted volume takes no commits either, and checks the claims only if it is undeleted. */
 static bool is_fenced_everywhere(void *context)
 {
     const struct run *run = context;
@@ -146,7 +147,7 @@ static bool is_fenced_everywhere(void *context)
         const struct gossip_peer *peer = world_peer(run->world, node);
         const struct gossip_volume *volume =
             peer == NULL ? NULL : gossip_control_volume(gossip_peer_control(peer), &run->recovery->origin);
-        if (volume == NULL || !volume->bucket.is_fenced)
+        if (volume == NULL || !(volume->bucket.is_fenced || volume->deleted))
             return false;
     }
     return true;

@@ -125,6 +125,22 @@ static bool is_purged_put(struct purged *purged, const struct world_call *put)
     return purged->is_covered && !purged->stays;
 }
 
+static bool has_unreported_put(const struct purged *purged)
+{
+    return world_purge_finds(purged->world, purged->node, purged->put->bytes, purged->put->size) &&
+           replica_purge_state(oracle_replica(purged->world, purged->node, purged->volume))->copies_n == 0;
+}
+
+/* An older copy of the writer's disk can have the file as a new one, and propose it after the purge like any later write. If that
+ * commit does not happen, its data stays until the proposal's lease ends. */
+static void outwait_repeated_put(const struct purged *purged)
+{
+    const uint64_t until_ms = world_now(purged->world) + GOSSIP_LEASE_MS;
+    while (node_at(purged->world, purged->put->node)->has_lost_store && !purged->world->failed &&
+           world_now(purged->world) < until_ms && has_unreported_put(purged))
+        world_run_for(purged->world, SURVEY_PAUSE_MS);
+}
+
 static void check_purged(struct purged *purged)
 {
     struct world *world = purged->world;
@@ -138,8 +154,8 @@ static void check_purged(struct purged *purged)
             continue;
         oracle_mark(world, WORLD_MARK_PURGED);
         check_bucket(purged);
-        if (world_purge_finds(world, purged->node, put->bytes, put->size) &&
-            replica_purge_state(oracle_replica(world, purged->node, purged->volume))->copies_n == 0)
+        outwait_repeated_put(purged);
+        if (has_unreported_put(purged))
             world_fail(world, "node %zu confirms a purge, but has the data of edit %llu", purged->node,
                        (unsigned long long)put->token);
     }

@@ -245,6 +245,32 @@ static void an_uncommitted_rename_does_not_bring_the_data_back(void **state)
     }
 }
 
+static void an_edited_and_renamed_file_is_reported(void **state)
+{
+    (void)state;
+    for (int edits_first = 0; edits_first < 2; edits_first++) {
+        struct test_three three;
+        test_three_default(&three, 17, NODES);
+        spread(&three, SIZES[1]);
+        if (edits_first)
+            put(&three, CACHE, WORLD_SECRET, SIZES[2]);
+        assert_int_equal(
+            world_call_wait(three.world, world_edit_rename_start(three.world, CACHE, &three.views[CACHE],
+                                                                 WORLD_SECRET, "moved")),
+            0);
+        if (!edits_first)
+            put(&three, CACHE, "moved", SIZES[2]);
+        purge(&three);
+        world_node_crash(three.world, CACHE, true);
+        world_node_boot(three.world, CACHE);
+        commit(&three, CACHE);
+        assert_int_equal(replica_purge_state(world_volume(three.world, CACHE, &three.volume))->copies_n, 1);
+        assert_int_equal(purge_on(&three, 0, "moved"), 0);
+        world_run_for(three.world, 15000);
+        end(&three);
+    }
+}
+
 static void an_uncommitted_edit_is_discarded(void **state)
 {
     struct test_three three;
@@ -574,6 +600,7 @@ int main(void)
         cmocka_unit_test(a_purged_version_is_not_fetched_again),
         cmocka_unit_test(an_offer_that_has_missed_the_purge_is_ignored),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
+        cmocka_unit_test(an_edited_and_renamed_file_is_reported),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),

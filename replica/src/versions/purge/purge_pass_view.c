@@ -4,6 +4,7 @@
  * the data of a purged file or changes one, and was made before this store knew of the purge. */
 #include "versions/purge/purge.h"
 
+#include "replica/mutant.h"
 #include "view/view.h"
 
 struct overlay_scan {
@@ -63,18 +64,18 @@ static bool copies_purged_file(const struct overlay_scan *scan)
            was_unknown(scan, purge_digest_find(&scan->pass->digests, purge_digest_of_data(entry)));
 }
 
-/* An edited file still has most of its base. A file without a base is new. */
-static int edits_purged_file(const struct overlay_scan *scan, const struct purge_item *item, bool *ret_edits)
+/* A record without a base is a new file. */
+static int replaces_purged_file(const struct overlay_scan *scan, const struct purge_item *item,
+                                bool *ret_replaces)
 {
     const struct view_record *record = &scan->record;
     const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &item->name);
     struct replica_stamp base = record->base;
     int rv = 0;
-    *ret_edits = record->entry.kind == REPLICA_KIND_FILE && (base.hlc > 0 || record->base_generation > 0) &&
-                 was_unknown(scan, &digest);
-    if (*ret_edits && record->base_generation > 0)
+    *ret_replaces = (base.hlc > 0 || record->base_generation > 0) && was_unknown(scan, &digest);
+    if (*ret_replaces && record->base_generation > 0)
         rv = view_own_stamp(scan->view, record->base_generation, &base);
-    *ret_edits = *ret_edits && base.hlc < digest.hlc;
+    *ret_replaces = *ret_replaces && base.hlc < digest.hlc;
     return rv;
 }
 
@@ -82,18 +83,38 @@ static int discard_record(void *context, const struct purge_item *item)
 {
     struct overlay_scan *scan = context;
     const bool is_frozen = view_record_is_frozen(scan->view, item->number);
-    bool is_edit = false;
+    struct purge_changes *changes = &scan->pass->changes;
+    bool replaces = false;
     int rv;
     if (is_frozen ? scan->view->info.commit != REPLICA_COMMIT_FROZEN : item->number < scan->view->dirty_low)
         return 0;
     rv = view_record_decode(item->value, item->value_n, &scan->record);
     if (rv == 0)
-        rv = edits_purged_file(scan, item, &is_edit);
-    if (rv != 0 || !(is_edit || copies_purged_file(scan)))
+        rv = replaces_purged_file(scan, item, &replaces);
+    if (rv != 0)
         return rv;
+    const bool has_file = scan->record.entry.kind == REPLICA_KIND_FILE, is_copy = copies_purged_file(scan);
+    const bool is_edit = replaces && has_file; /* It still has most of its base. */
+    changes->removals_n +=
+        replaces && scan->record.tombstone && scan->record.entry.kind != REPLICA_KIND_DIRECTORY;
+    changes->copies_n += is_copy && !scan->record.tombstone;
+    changes->others_n += has_file && !is_edit && !is_copy && !scan->record.tombstone && !scan->record.kept;
+    if (!is_edit && !is_copy)
+        return 0;
     erase_record(scan, item);
     scan->has_changed_commit = scan->has_changed_commit || is_frozen;
     return 0;
+}
+
+/* No record says where a renamed file came from. If a purged file has left its path and no copy of it was found, any file with new
+ * data may be that file after an edit. Discarding them all would lose unrelated work, so the node reports a copy. */
+static void note_moved_edit(struct replica_purge_pass *pass, const struct replica_id *view)
+{
+    /* A view is scanned again after its commit was reverted, and then has the tombstones of the first scan. */
+    if (!replica_id_equal(view, &pass->changes.last_view))
+        pass->next.has_moved_edit |= pass->changes.removals_n > pass->changes.copies_n &&
+                                     pass->changes.others_n > 0 && !REPLICA_MUTANT(MOVED_EDIT_UNREPORTED);
+    pass->changes = (struct purge_changes){.last_view = *view};
 }
 
 int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,
@@ -104,6 +125,8 @@ int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_v
     const int rv = scan_overlay(&scan, discard_record);
     if (log->count > count)
         invalidate_readers(view, log);
+    if (rv == 0)
+        note_moved_edit(pass, &view->info.options.id);
     *ret_changed = scan.has_changed_commit;
     return rv;
 }

@@ -25,7 +25,7 @@ static void print_reload(struct cli *cli, const struct remora_reload *reload)
         for (size_t i = 0; i < reload->changed_n; i++)
             printf("%s\n", reload->changed[i]);
         if (reload->more)
-            cli_say(cli, "and more");
+            cli_say(cli, reload->changed_n > 0 ? "and more" : "some paths may have changed");
         else if (reload->changed_n == 0)
             cli_say(cli, "nothing changed");
         return;

@@ -405,16 +405,12 @@ static const char *unknown_text(const struct node *node)
 static void say_lost(struct node *node, uint64_t token, int code, bool final)
 {
     struct gossip_answer answer = {.token = token, .code = code, .final = final};
-    struct replica_buffer payload;
     char text[512] = "the node is out of memory; try again later";
     assert(code != 0); /* nothing is said to be done before it is durable */
     if (node->failed != 0)
         (void)node_space_refuses(node, false, text, sizeof text);
-    replica_buffer_init(&payload);
-    replica_pack_array(&payload, 1);
-    replica_pack_cstr(&payload, code == REPLICA_E_INDETERMINATE ? unknown_text(node) : text);
-    node_request_answer(node, &answer, payload.data, payload.size);
-    replica_buffer_close(&payload);
+    const char *reason = code == REPLICA_E_INDETERMINATE ? unknown_text(node) : text;
+    node_request_answer(node, &answer, (const uint8_t *)reason, strlen(reason));
 }
 
 void node_request_lost(struct node *node, uint64_t token, int code, bool final)

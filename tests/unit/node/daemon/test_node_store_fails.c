@@ -69,6 +69,9 @@ static int commit_text(struct fixture *fixture, const char *text, int n)
     code = remora_commit(fixture->remora, &view, &done);
     if (code == 0)
         remora_commit_free(&done);
+    else
+        for (const char *at = remora_error(fixture->remora); *at != '\0'; at++)
+            assert_in_range(*at, ' ', '~');
     return code;
 }
 

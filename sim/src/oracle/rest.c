@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define QUIET_MS 3000 /* all must still be as it was after so long */
+#define FLOOR_MS 7200000 /* within which the shipped floor passes a stamp */
 
 bool rest_counts(const struct world *world, size_t node)
 {
@@ -267,6 +268,36 @@ static void calm_down(struct world *world)
     }
 }
 
+static bool has_no_copy(const struct world *world, const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < world->options.nodes; i++)
+        if (world->nodes[i].disk.contents != NULL &&
+            replica_contents_state(world->nodes[i].disk.contents, content) >= REPLICA_CONTENTS_FILLED)
+            return false;
+    return true;
+}
+
+/* A purge or an expiry can take the data of a stamped commit whose writer is away. No voter can mint it then, and only the floor
+ * proves that none has. A conditional commit has its sequencer for that. */
+static bool awaits_floor(const struct world *world, size_t node)
+{
+    const struct gossip_peer *peer = world->nodes[node].peer;
+    for (size_t i = 0; peer != NULL && i < peer->quorum.commits_n; i++) {
+        const struct commit *commit = peer->quorum.commits[i];
+        for (size_t k = 0; k < commit->lacking_n; k++)
+            if (!replica_stamp_is_zero(&commit->stamp) && commit->conditions.size == 0 &&
+                commit->lacking[k].seats != 0 && has_no_copy(world, &commit->lacking[k].content))
+                return true;
+    }
+    return false;
+}
+
+static bool run_until_quiet(struct world *world, struct quiet *quiet, uint64_t ms)
+{
+    return world_run_until(world, is_quiet, quiet, ms) ||
+           (awaits_floor(world, quiet->node) && world_run_until(world, is_quiet, quiet, FLOOR_MS + ms));
+}
+
 /* Voters may still change by themselves, once candidates have been there for a while, and what nobody had
  * read may be damaged: then it comes to rest again. */
 void rest_reach(struct world *world, uint64_t ms)
@@ -277,7 +308,7 @@ void rest_reach(struct world *world, uint64_t ms)
     calm_down(world);
     do {
         do {
-            if (!world->failed && !world_run_until(world, is_quiet, &quiet, ms))
+            if (!world->failed && !run_until_quiet(world, &quiet, ms))
                 world_fail(world, "it does not come to rest: node %zu: %s", quiet.node, quiet.why);
         } while (!world->failed && come_upon_damage(world));
         if (world->failed)

@@ -280,6 +280,10 @@ void bounds_end(struct world *world);
  * the others stay as they are. */
 bool rest_counts(const struct world *world, size_t node);
 bool rest_counts_all(const struct world *world);
+/* Whether a stored delta has to stay uncommitted until its coordinator is replaced. That voter has lost its disk after minting, and
+ * the only other one with the data has ended the proposal's lease before it heard of the dot. */
+bool rest_is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
+                    const struct replica_dot *dot);
 /* Ends all faults of those who count, and runs until nothing is under way among them. ms: for each wait. What
  * does not come to rest is the world's failure. */
 void rest_reach(struct world *world, uint64_t ms);

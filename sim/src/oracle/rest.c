@@ -69,13 +69,65 @@ static bool has_cluster(const struct gossip_peer *peer)
     return !replica_id_is_zero(&cluster);
 }
 
+static bool has_no_copy(const struct world *world, const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < world->options.nodes; i++)
+        if (world->nodes[i].disk.contents != NULL &&
+            replica_contents_state(world->nodes[i].disk.contents, content) >= REPLICA_CONTENTS_FILLED)
+            return false;
+    return true;
+}
+
+struct orphan {
+    const struct world *world;
+    bool lacks_data;
+};
+
+static int note_missing_data(void *context, const struct replica_op *op)
+{
+    struct orphan *orphan = context;
+    orphan->lacks_data |= !op->tombstone && op->entry.blob.kind == REPLICA_BLOB_CONTENT &&
+                          has_no_copy(orphan->world, &op->entry.blob.content);
+    return 0;
+}
+
+bool rest_is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
+                    const struct replica_dot *dot)
+{
+    if (replica_vector_covers_dot(committed, dot))
+        return false;
+    const struct replica_dot first = {dot->actor, replica_vector_get(committed, &dot->actor) + 1};
+    const struct delta_seen *delta = ledger_find(world->oracle, volume, &first);
+    struct orphan orphan = {.world = world};
+    for (size_t i = 0; i < world->options.nodes; i++)
+        if (replica_id_equal(&world->nodes[i].disk.store, &dot->actor.store))
+            return false;
+    if (delta != NULL)
+        ledger_each_op(delta, note_missing_data, &orphan);
+    return orphan.lacks_data;
+}
+
+static bool has_committed_all(const struct world *world, size_t volume,
+                              const struct replica_volume_state *state)
+{
+    if (replica_vector_covers(&state->committed, &state->stored))
+        return true;
+    for (size_t i = 0; i < state->stored.n; i++) {
+        const struct replica_dot last = {state->stored.entries[i].actor, state->stored.entries[i].seq};
+        if (!replica_vector_covers_dot(&state->committed, &last) &&
+            !rest_is_orphan(world, volume, &state->committed, &last))
+            return false;
+    }
+    return state->committed.since >= state->stored.since;
+}
+
 /* What a node has of a volume that is not deleted, and the same everywhere. */
 static bool replica_is_quiet(struct quiet *quiet, size_t node, size_t volume)
 {
     const struct replica_volume_state *state =
         replica_volume_state(oracle_replica(quiet->world, node, volume));
     quiet->why = "not everything stored is committed";
-    if (!replica_vector_covers(&state->committed, &state->stored))
+    if (!has_committed_all(quiet->world, volume, state))
         return false;
     quiet->why = "not everything committed is applied";
     if (!replica_vector_equal(&state->applied, &state->committed))
@@ -266,15 +318,6 @@ static void calm_down(struct world *world)
         if (!world_node_is_up(world, i))
             world_node_boot(world, i);
     }
-}
-
-static bool has_no_copy(const struct world *world, const struct replica_content_id *content)
-{
-    for (size_t i = 0; i < world->options.nodes; i++)
-        if (world->nodes[i].disk.contents != NULL &&
-            replica_contents_state(world->nodes[i].disk.contents, content) >= REPLICA_CONTENTS_FILLED)
-            return false;
-    return true;
 }
 
 /* A purge or an expiry can take the data of a stamped commit whose writer is away. No voter can mint it then, and only the floor

@@ -146,6 +146,7 @@ static void note_configuration(struct world *world, size_t volume,
     world_trace(world, "volume %zu: epoch %llu is %s", volume, (unsigned long long)configuration->epoch,
                 phases[configuration->phase]);
     watched->phase = configuration->phase;
+    watched->newest = *configuration;
     if (configuration->phase == GOSSIP_PHASE_FINAL && configuration->minting < configuration->epoch)
         oracle_mark(world, WORLD_MARK_CHANGE_GIVEN_UP);
 }

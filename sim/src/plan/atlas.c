@@ -2,6 +2,7 @@
  * far. */
 #include "plan/atlas.h"
 
+#include "oracle/promises.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -70,12 +71,23 @@ static bool asked_survive(const struct run *run, int64_t nodes)
     return true;
 }
 
+/* All nodes that know a volume's newest voters may be down. */
+static bool newest_survive(const struct run *run, int64_t nodes)
+{
+    for (size_t v = 0; v < run->world->oracle->volumes_n; v++) {
+        const struct gossip_configuration *newest = &run->world->oracle->volumes[v].newest;
+        if (newest->epoch != 0 && !volume_survives(run, newest, nodes))
+            return false;
+    }
+    return true;
+}
+
 /* As every node that is up knows the configurations: some may be behind, and what they know may still be in
  * force. */
 bool atlas_decides_without(const struct run *run, int64_t nodes)
 {
     bool is_known = false;
-    if (!asked_survive(run, nodes))
+    if (!asked_survive(run, nodes) || !newest_survive(run, nodes))
         return false;
     for (size_t i = 0; i < run->nodes; i++) {
         const struct gossip_control *control =

@@ -1,4 +1,5 @@
 """Writers that die in a commit and never return leave nothing behind on the voters."""
+import concurrent.futures
 import json
 import os
 import unittest
@@ -64,6 +65,22 @@ class DeadWriters(unittest.TestCase):
                             60 * remora.SLOW)
             self.assertEqual(cluster[1].cli("cat", "v", "/f").stdout, data)
             self.assertEqual(status(cluster[1])["orphaned_proposals"], 0)
+
+    def test_a_half_finished_upload_counts_for_its_dead_writer(self):
+        cluster = remora.Cluster(1)
+        writer = cluster.add("writer", "--upload-limit", "256K")
+        with cluster, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            writer.cli("wait", "--volume", "v")
+            pool.submit(writer.cli, "put", "v", "-", "/f", input=os.urandom(7 * MIB), check=None)
+            with voter.api() as api:
+                remora.wait_for("the space is reserved", lambda: api.call("cluster.status")["contents"]["bytes"] >= 7 * MIB)
+            remora.wait_for("the voter keeps the proposal", lambda: status(voter)["proposals"] == 1)
+            writer.kill()
+            space = json.loads(voter.cli("volume", "info", "v", "--space", "--json").stdout)
+            self.assertEqual((space["reasons"]["pending"], space["reasons"]["overhead"]), (7 * MIB, 0))
+            self.assertEqual([(holder["reason"], holder["node"]) for holder in space["holders"]], [("pending", "writer")])
 
     @remora.full("five nodes begin thousands of commits")
     def test_a_full_table_of_proposals_heals_after_a_restart(self):

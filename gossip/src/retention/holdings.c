@@ -1,14 +1,17 @@
-/* A scan has four stages, of which only a voter of the volume needs the first three:
+/* A scan has five stages, of which only a voter of the volume needs the first three:
  *
  *   ASKING    learns what the open views of all nodes show
  *   VIEWING   walks the volume's old versions, and notes the contents that one of these views shows
  *   LEASES    notes the contents of open files
- *   COUNTING  visits each page of each content in the store */
+ *   COUNTING  visits each page of each content in the store
+ *   FETCHES   counts the large contents that are arriving, with the space that is reserved for them */
 #include "retention/holdings.h"
 
+#include "replica/number.h"
 #include "replica/set.h"
 #include "replica/sharing.h"
 #include "replica/tag.h"
+#include "transfer/swarm_fetches.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +25,7 @@
 #define PAGE_READS     4
 #define ITEMS_PER_READ 8
 #define TAG_READS      100
+#define FETCHES_READS_MAX 16384 /* about 1,000 fetches, in one step; further ones get no reason */
 
 #define OPEN_FILE SIZE_MAX
 
@@ -47,7 +51,14 @@ struct shared {
 struct gossip_holdings {
     const struct gossip_retention *retention;
     struct replica_id volume;
-    enum { HOLDINGS_ASKING, HOLDINGS_VIEWING, HOLDINGS_LEASES, HOLDINGS_COUNTING, HOLDINGS_DONE } stage;
+    enum {
+        HOLDINGS_ASKING,
+        HOLDINGS_VIEWING,
+        HOLDINGS_LEASES,
+        HOLDINGS_COUNTING,
+        HOLDINGS_FETCHES,
+        HOLDINGS_DONE
+    } stage;
     bool has_failed; /* for lack of memory */
 
     struct retention_viewers viewers;
@@ -231,24 +242,37 @@ static struct gossip_holding describe(const struct gossip_holdings *holdings, co
     return holding;
 }
 
+static int choose_account(struct gossip_holdings *holdings, const struct replica_content_id *content,
+                          size_t *reads)
+{
+    struct holdings_reason reason;
+    const struct viewed *viewed = replica_set_find(&holdings->viewed, content);
+    const struct gossip_holding viewer =
+        viewed != NULL ? describe(holdings, viewed) : (struct gossip_holding){0};
+    const int rv = retention_holdings_reason_find(holdings->retention, &holdings->volume, content,
+                                                  viewed != NULL ? &viewer : NULL, reads, &reason);
+    if (rv == 0)
+        holdings->account = find_account(holdings, &reason, reads);
+    return rv;
+}
+
+static bool is_arriving(const struct gossip_retention *retention, const struct replica_content_id *content)
+{
+    return content->length > REPLICA_CHUNK_SIZE && gossip_swarm_is_fetching(retention->swarm, content) &&
+           replica_contents_state(retention->contents, content) == REPLICA_CONTENTS_PARTIAL;
+}
+
 /* Errors: NOTFOUND (that was all), and those of the stores. */
 static int begin_content(struct gossip_holdings *holdings, size_t *reads)
 {
     struct replica_content_id content;
-    struct holdings_reason reason;
     int rv = retention_kept_next(holdings->retention, &holdings->pass, &content);
-    if (rv != 0)
+    if (rv != 0 || is_arriving(holdings->retention, &content))
         return rv;
-    const struct viewed *viewed = replica_set_find(&holdings->viewed, &content);
-    const struct gossip_holding viewer =
-        viewed != NULL ? describe(holdings, viewed) : (struct gossip_holding){0};
-    rv = retention_holdings_reason_find(holdings->retention, &holdings->volume, &content,
-                                        viewed != NULL ? &viewer : NULL, reads, &reason);
-    if (rv != 0)
-        return rv;
-    holdings->account = find_account(holdings, &reason, reads);
-    holdings->pages_left = replica_merkle_pages(content.length);
-    return 0;
+    rv = choose_account(holdings, &content, reads);
+    if (rv == 0)
+        holdings->pages_left = replica_merkle_pages(content.length);
+    return rv;
 }
 
 static int count_some(struct gossip_holdings *holdings)
@@ -257,6 +281,38 @@ static int count_some(struct gossip_holdings *holdings)
     for (size_t reads = 0; rv == 0 && reads < GOSSIP_STEP_READS_MAX;)
         rv = holdings->pages_left > 0 ? count_page(holdings, &reads) : begin_content(holdings, &reads);
     return rv == 0 ? REPLICA_E_AGAIN : rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+struct fetch_count {
+    struct gossip_holdings *holdings;
+    uint64_t left; /* bytes of the store that have no reason yet; shared chunks must not count twice */
+    size_t reads;
+};
+
+/* The store lists a content only after a sync, and a stalled transfer may never see one. */
+static int count_fetch(void *context, const struct replica_content_id *content)
+{
+    struct fetch_count *count = context;
+    const struct gossip_retention *retention = count->holdings->retention;
+    if (count->reads >= FETCHES_READS_MAX || !is_arriving(retention, content))
+        return 0;
+    const uint64_t bytes =
+        replica_min(count->left, replica_contents_part(retention->contents, content).claimed);
+    const int rv = choose_account(count->holdings, content, &count->reads);
+    if (rv == 0)
+        credit(count->holdings, count->holdings->account, bytes);
+    count->left -= bytes;
+    return rv;
+}
+
+static int count_fetches(struct gossip_holdings *holdings)
+{
+    const uint64_t counted = gossip_holdings_report(holdings).total;
+    struct replica_contents_totals totals;
+    replica_contents_totals(holdings->retention->contents, &totals);
+    struct fetch_count count = {.holdings = holdings,
+                                .left = totals.bytes - replica_min(counted, totals.bytes)};
+    return swarm_fetches_each(holdings->retention->swarm, count_fetch, &count);
 }
 
 int gossip_holdings_continue(struct gossip_holdings *holdings)
@@ -270,6 +326,8 @@ int gossip_holdings_continue(struct gossip_holdings *holdings)
         rv = note_leases(holdings);
     else if (holdings->stage == HOLDINGS_COUNTING)
         rv = count_some(holdings);
+    else if (holdings->stage == HOLDINGS_FETCHES)
+        rv = count_fetches(holdings);
     if (holdings->has_failed)
         return REPLICA_E_NOMEM;
     if (rv == 0 && holdings->stage != HOLDINGS_DONE)

@@ -56,6 +56,8 @@ struct node_mounts;
  * are between them ("mount:1000:1000:/data"), so that the mount can be made again as it was. */
 #define NODE_MOUNT_LABEL    "mount:"
 #define NODE_MOUNT_PATH_MAX (REPLICA_VIEW_LABEL_MAX - 6 - 22 /* "4294967295:4294967295:" */)
+/* The label of a view that keeps an earlier version of a mounted tag. The ids of the mount's view and of the tree follow, in hex. */
+#define NODE_MOUNT_VERSION_LABEL "version:"
 
 /* Every file and directory of a mount says by this extended attribute which view it belongs to, as 32 hex digits:
  * so its path need not be known to the node, which may see other paths. It is not listed. */

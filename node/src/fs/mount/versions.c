@@ -17,7 +17,6 @@
 #define CURRENT   "@current"
 #define HEX_SIZE  (2 * REPLICA_ID_SIZE)
 #define NAME_SIZE (1 + HEX_SIZE) /* of "@TREE" */
-#define LABEL     "version:"     /* The ids of the mount's view and of the tree follow, in hex. */
 #define UNUSED_MS 1000           /* The first lookup of the link may be under way during the switch. */
 
 struct mount_trees {
@@ -67,8 +66,8 @@ static bool find_owner(const struct replica_view *view, struct replica_id *ret_o
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
     return (options->flags & REPLICA_VIEW_FIXED) != 0 && options->version.kind == REPLICA_VIEW_TAG &&
-           strncmp(options->label, LABEL, strlen(LABEL)) == 0 &&
-           parse_hex(options->label + strlen(LABEL), ret_owner);
+           strncmp(options->label, NODE_MOUNT_VERSION_LABEL, strlen(NODE_MOUNT_VERSION_LABEL)) == 0 &&
+           parse_hex(options->label + strlen(NODE_MOUNT_VERSION_LABEL), ret_owner);
 }
 
 static bool is_shown_by(const struct node_mount *mount, const struct replica_view *view)
@@ -309,7 +308,7 @@ void mount_versions_keep(struct node_mount *mount, node_answer_fn answer, void *
     options->flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_FIXED;
     replica_id_format(&mount->origin.view, owner_text);
     replica_id_format(&tree, tree_text);
-    snprintf(options->label, sizeof options->label, LABEL "%s:%s", owner_text, tree_text);
+    snprintf(options->label, sizeof options->label, NODE_MOUNT_VERSION_LABEL "%s:%s", owner_text, tree_text);
     pthread_mutex_lock(&mount->inodes.lock);
     renew(mount, &tree);
     pthread_mutex_unlock(&mount->inodes.lock);

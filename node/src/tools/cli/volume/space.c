@@ -1,5 +1,6 @@
 #include "tools/cli/volume/space.h"
 
+#include "fs/mount/mount.h"
 #include "tools/cli/output/format.h"
 
 #include <stdio.h>
@@ -42,6 +43,9 @@ static void print_holder(const struct cli_value *holder)
         printf("open files");
     else if (has_text(holder, "mount"))
         printf("mount %s", cli_value_label(holder, "mount"));
+    else if (strncmp(cli_value_text(holder, "view"), NODE_MOUNT_VERSION_LABEL,
+                     strlen(NODE_MOUNT_VERSION_LABEL)) == 0)
+        printf("the previous @current of a mounted tag");
     else if (has_text(holder, "view"))
         printf("view %s", cli_value_label(holder, "view"));
     else

@@ -22,9 +22,9 @@
 #define VIEWED_MAX (1u << 19)
 #define SHARED_MAX (1u << 20)
 
-#define PAGE_READS     4
-#define ITEMS_PER_READ 8
-#define TAG_READS      100
+#define PAGE_READS        4
+#define ITEMS_PER_READ    8
+#define TAG_READS         100
 #define FETCHES_READS_MAX 16384 /* about 1,000 fetches, in one step; further ones get no reason */
 
 #define OPEN_FILE SIZE_MAX

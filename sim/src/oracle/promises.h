@@ -94,7 +94,7 @@ struct volume_watched {
     struct replica_seen *nodes;
     struct delta_seen **deltas; /* owned, in the order in which they were first seen */
     size_t deltas_n, deltas_capacity;
-    enum gossip_phase phase; /* the newest that any node has heard of */
+    enum gossip_phase phase;            /* the newest that any node has heard of */
     struct gossip_configuration newest; /* the same, in full; epoch 0: none yet */
     struct data_watched data;
 };

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define QUIET_MS 3000 /* all must still be as it was after so long */
+#define QUIET_MS 3000    /* all must still be as it was after so long */
 #define FLOOR_MS 7200000 /* within which the shipped floor passes a stamp */
 
 bool rest_counts(const struct world *world, size_t node)

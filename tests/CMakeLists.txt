@@ -115,7 +115,8 @@ const struct schedule_file SCHEDULES[] = {\n${rows}    {0},\n};\n")
   target_link_libraries(remora-sim-mutants PRIVATE sim replica_leveldb replica_files PkgConfig::CMOCKA)
   set_target_properties(remora-sim-mutants PROPERTIES RUNTIME_OUTPUT_DIRECTORY $<TARGET_FILE_DIR:remora-sim>)
   add_test(NAME sim.mutants COMMAND remora-sim mutants)
-  set_tests_properties(sim.mutants PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
+  # The catchers keep their short sizes in the long run, because each has a limit of CPU time.
+  set_tests_properties(sim.mutants PROPERTIES TIMEOUT 3600 LABELS sim ENVIRONMENT_MODIFICATION REMORA_TEST_LONG=unset:)
   # One that nobody notices is told, too: what this test looks at has nothing to do with it.
   add_test(NAME sim.mutants.missed COMMAND remora-sim mutants --only reload-from-one --test test_hlc/*)
   set_tests_properties(sim.mutants.missed PROPERTIES WILL_FAIL ON LABELS sim)

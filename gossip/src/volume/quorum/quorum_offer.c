@@ -221,9 +221,9 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
         return 0;
     if (!replica_id_is_zero(&message.stream.salt))
         rv = quorum_early_voter_receive(quorum, volume, &event->message.from->store, &message.stream, update);
+    /* An offer that has missed a purge may name its data. PREPARE asks for whatever the commit still needs. */
     if (message.purges_n < quorum_purge_count(quorum, &volume->id) && !REPLICA_MUTANT(OFFER_PASSES_PURGE))
-        message.offered_n =
-            0; /* It may name purged data. PREPARE asks for whatever the commit still needs. */
+        message.offered_n = 0;
     for (size_t i = 0; rv == 0 && i < message.offered_n; i++)
         rv = add_offer(quorum, event, &volume->id, &offered[i], update);
     for (size_t i = 0; rv == 0 && i < message.back_n; i++) { /* Only its writer may take an offer back. */

@@ -165,8 +165,8 @@ static void add_delta(struct world *world, size_t node, struct delta_seen *seen)
         seen->dot.actor.epoch < volume->minting; /* whatever the cut has, somebody had stored before */
     if (seen->ops == NULL)
         oracle_mark(world, WORLD_MARK_COMMIT_OF_MANY);
-    /* A former sequencer that has missed the cut may mint what its successor has refused. Nobody applies that dot. */
-    if (ledger_is_refused(world->oracle, &seen->stamp.commit) && !(seen->lost && seen->conditions != NULL))
+    /* A former sequencer or gatherer that has missed the cut may mint what the new voters have refused. Nobody applies that dot. */
+    if (ledger_is_refused(world->oracle, &seen->stamp.commit) && !seen->lost)
         world_fail(world, "node %zu stored a commit that had been given up, its drafts thawed", node);
     name_commit(world, node, seen);
     commit_minted(world, node, seen);

@@ -18,7 +18,7 @@ static struct purge_digests read_record(const uint8_t *xattrs, size_t n)
 {
     const struct replica_version record = {.entry = {.xattrs = xattrs, .xattrs_size = n}};
     struct purge_digests digests = {0};
-    (void)purge_digest_read(&digests, &record);
+    (void)purge_digest_read(&digests, &record, record.apply_seq);
     assert(digests.set.n <= n / REPLICA_ID_SIZE);
     return digests;
 }

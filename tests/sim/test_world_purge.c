@@ -245,30 +245,122 @@ static void an_uncommitted_rename_does_not_bring_the_data_back(void **state)
     }
 }
 
-static void an_edited_and_renamed_file_is_reported(void **state)
+#define ORIGINAL "old/" WORLD_SECRET
+
+struct move {
+    enum { RENAME, RENAME_WHOLE, EXCHANGE, LINK } how;
+    const char *from, *to;
+    const char *moved; /* where the file is afterwards */
+};
+
+static int run_move(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
+    const struct move *move = context;
+    const struct replica_path from = {move->from, strlen(move->from)}, to = {move->to, strlen(move->to)};
+    if (move->how == LINK)
+        return replica_view_link(view, from, to, &(struct replica_id){{7}}, log);
+    return move->how == EXCHANGE ? replica_view_exchange(view, from, to, 100, log)
+                                 : replica_view_rename(view, from, to, move->how == RENAME ? 100 : 0, log);
+}
+
+static void move_on_cache(struct test_three *three, struct move move)
+{
+    assert_int_equal(world_edit(three->world, CACHE, &three->views[CACHE], run_move, &move), 0);
+}
+
+static int write_in_place(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_entry entry = {
+        .kind = REPLICA_KIND_FILE,
+        .size = SIZES[0],
+        .blob = {.kind = REPLICA_BLOB_INLINE, .data = data_of(SIZES[0]), .size = SIZES[0]}};
+    return replica_view_write(view, (struct replica_path){context, strlen(context)}, &entry, log);
+}
+
+static void share_original(struct test_three *three)
+{
+    test_three_default(three, 17, NODES);
+    put(three, OTHER_CACHE, ORIGINAL, SIZES[1]);
+    test_put_text(three->world, OTHER_CACHE, &three->views[OTHER_CACHE], "other/" WORLD_SECRET, "unrelated");
+    commit(three, OTHER_CACHE);
+    reload(three, CACHE);
+}
+
+static void purge_original_during_a_crash(struct test_three *three)
+{
+    world_run_for(three->world, 15000);
+    world_node_crash(three->world, CACHE, true);
+    assert_int_equal(purge_on(three, 0, ORIGINAL), 0);
+    world_node_boot(three->world, CACHE);
+    world_run_for(three->world, 15000);
+}
+
+static void an_edited_and_moved_file_is_discarded(void **state)
+{
+    const struct move moves[] = {
+        {RENAME, ORIGINAL, WORLD_SECRET, WORLD_SECRET},
+        {RENAME, "old", "new", "new/" WORLD_SECRET},
+        {RENAME_WHOLE, "old", "new", "new/" WORLD_SECRET},
+        {EXCHANGE, ORIGINAL, "other/" WORLD_SECRET, "other/" WORLD_SECRET},
+        {EXCHANGE, "old", "other", "other/" WORLD_SECRET},
+        {LINK, ORIGINAL, WORLD_SECRET, WORLD_SECRET},
+    };
     (void)state;
-    for (int edits_first = 0; edits_first < 2; edits_first++) {
+    for (size_t i = 0; i < 2 * sizeof moves / sizeof *moves; i++) {
+        const struct move move = moves[i / 2];
+        const bool edits_first = i % 2 == 1;
         struct test_three three;
-        test_three_default(&three, 17, NODES);
-        spread(&three, SIZES[1]);
+        share_original(&three);
         if (edits_first)
-            put(&three, CACHE, WORLD_SECRET, SIZES[2]);
-        assert_int_equal(
-            world_call_wait(three.world, world_edit_rename_start(three.world, CACHE, &three.views[CACHE],
-                                                                 WORLD_SECRET, "moved")),
-            0);
-        if (!edits_first)
-            put(&three, CACHE, "moved", SIZES[2]);
-        purge(&three);
-        world_node_crash(three.world, CACHE, true);
-        world_node_boot(three.world, CACHE);
+            put(&three, CACHE, ORIGINAL, SIZES[2]);
+        move_on_cache(&three, move);
+        if (!edits_first && move.how == LINK) /* A put would replace the link with a new file. */
+            assert_int_equal(
+                world_edit(three.world, CACHE, &three.views[CACHE], write_in_place, WORLD_SECRET), 0);
+        else if (!edits_first)
+            put(&three, CACHE, move.moved, SIZES[2]);
+        test_put_text(three.world, CACHE, &three.views[CACHE], "unrelated", "kept");
+        purge_original_during_a_crash(&three);
+        assert_true(gossip_purge_take_discarded(world_peer(three.world, CACHE)));
+        assert_int_equal(read_file(&three, CACHE, move.moved), REPLICA_E_NOTFOUND);
         commit(&three, CACHE);
-        assert_int_equal(replica_purge_state(world_volume(three.world, CACHE, &three.volume))->copies_n, 1);
-        assert_int_equal(purge_on(&three, 0, "moved"), 0);
-        world_run_for(three.world, 15000);
+        test_see(&three, 1, "unrelated", "kept");
         end(&three);
     }
+}
+
+static void a_rotated_file_is_discarded_and_other_moved_files_stay(void **state)
+{
+    struct test_three three;
+    (void)state;
+    share_original(&three);
+    move_on_cache(&three, (struct move){RENAME, ORIGINAL, .to = "first"});
+    move_on_cache(&three, (struct move){RENAME, "first", .to = WORLD_SECRET});
+    put(&three, CACHE, WORLD_SECRET, SIZES[2]);
+    put(&three, CACHE, ORIGINAL, SIZES[0]);
+    move_on_cache(&three, (struct move){RENAME, "other/" WORLD_SECRET, .to = "moved"});
+    test_put_text(three.world, CACHE, &three.views[CACHE], "moved", "edited");
+    purge_original_during_a_crash(&three);
+    commit(&three, CACHE);
+    test_see(&three, 1, "moved", "edited");
+    end(&three);
+}
+
+static void a_moved_file_that_was_written_after_the_purge_stays(void **state)
+{
+    struct test_three three;
+    (void)state;
+    share_original(&three);
+    assert_int_equal(purge_on(&three, 0, ORIGINAL), 0);
+    test_publish(&three, 1, ORIGINAL, "later");
+    reload(&three, CACHE);
+    move_on_cache(&three, (struct move){RENAME, ORIGINAL, .to = "moved"});
+    test_put_text(three.world, CACHE, &three.views[CACHE], "moved", "edited");
+    assert_int_equal(purge_on(&three, 0, "other"), 0);
+    world_run_for(three.world, 15000);
+    commit(&three, CACHE);
+    test_see(&three, 1, "moved", "edited");
+    end(&three);
 }
 
 static void an_uncommitted_edit_is_discarded(void **state)
@@ -600,7 +692,9 @@ int main(void)
         cmocka_unit_test(a_purged_version_is_not_fetched_again),
         cmocka_unit_test(an_offer_that_has_missed_the_purge_is_ignored),
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
-        cmocka_unit_test(an_edited_and_renamed_file_is_reported),
+        cmocka_unit_test(an_edited_and_moved_file_is_discarded),
+        cmocka_unit_test(a_rotated_file_is_discarded_and_other_moved_files_stay),
+        cmocka_unit_test(a_moved_file_that_was_written_after_the_purge_stays),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),

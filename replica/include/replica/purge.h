@@ -34,8 +34,6 @@ struct replica_purge_state {
     /* Copies of the newest purges' data that stay, because they belong to other volumes or to later writes. */
     uint64_t copies_n;
     struct replica_content_id copy; /* one of them; length 0: none is a content */
-    /* An uncommitted change may be a purged file that was both edited and renamed. It counts as a copy until the next purge. */
-    bool has_moved_edit;
 };
 /* Borrowed until the next call that writes. */
 const struct replica_purge_state *replica_purge_state(const struct replica_volume *volume);

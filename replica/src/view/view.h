@@ -163,7 +163,13 @@ struct replica_views {
     uint64_t wall_ms; /* as it was last told */
 };
 
-/* An overlay record. bytes back the entry. The tombstone of a directory keeps its entry; so does that of a
+/* The committed version that a file was before it was moved. An empty path: the file is new, or was not moved. */
+struct view_origin {
+    struct replica_path path;
+    uint64_t hlc; /* 0: the version had no stamp yet */
+};
+
+/* An overlay record. bytes back the entry and the origin. The tombstone of a directory keeps its entry; so does that of a
  * file that was moved away, if the volume has its bytes: should nobody have them any more, the move is undone
  * at both ends. */
 struct view_record {
@@ -179,6 +185,7 @@ struct view_record {
     struct replica_stamp base;
     /* Not 0: it is a write (replica/view_shared.h), and this is one more than the snapshot of the file's first write. */
     uint64_t write_since;
+    struct view_origin origin;
     struct replica_entry entry;
 };
 /* Whether the records of that generation are certainly in no commit yet. */
@@ -251,6 +258,25 @@ int view_record_forget_dirty(struct replica_view *view, const struct replica_tar
 /* Writes one record into the newest generation (staged: into the stage), with its base and its indexes. */
 int view_record_stage(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
                       const struct replica_entry *entry, bool kept, struct replica_kv_batch *log);
+/* Writes what is shown at `from` to another name, or to the object of a first hard link. */
+int view_record_arrive(struct replica_view *view, const struct replica_target_name *name,
+                       struct replica_path from, const struct replica_version *shown,
+                       struct replica_kv_batch *log);
+int view_record_stage_arrival(struct replica_view *view, const struct replica_target_name *name,
+                              struct replica_path from, const struct replica_version *shown,
+                              struct replica_kv_batch *log);
+
+/* Origins. view_origin.c */
+struct view_origin_copy {
+    struct view_origin origin;
+    char text[REPLICA_PATH_MAX + 1];
+};
+/* Finds the origin for a record that is written over the given one. */
+int view_origin_of_edit(struct replica_view *view, struct replica_path path, const struct view_record *record,
+                        struct view_origin_copy *ret_copy);
+/* Finds the origin for a record that takes over the file at `from`. */
+int view_origin_of_move(struct replica_view *view, struct replica_path from,
+                        struct view_origin_copy *ret_copy);
 
 /* Directories that move name by name. view_stage.c */
 

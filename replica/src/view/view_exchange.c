@@ -39,8 +39,7 @@ static int give(struct replica_view *view, const struct side *from, const struct
                 struct replica_kv_batch *log)
 {
     const struct replica_target_name name = view_name_of(to->full);
-    const struct replica_entry entry = view_rename_entry(&from->shown);
-    return view_record_move(view, &name, false, &entry, view_rename_is_kept(&from->shown), log);
+    return view_record_arrive(view, &name, from->full, &from->shown, log);
 }
 
 /* A name in the volume's root that nobody has. */

@@ -25,6 +25,7 @@ int view_record_decode(const uint8_t *data, size_t n, struct view_record *record
         return REPLICA_E_NOMEM;
     record->kept = record->derived = false;
     record->write_since = 0;
+    record->origin = (struct view_origin){0};
     return REPLICA_RECORD_DECODE(record->bytes.data, n, view_record_code, record);
 }
 
@@ -35,10 +36,15 @@ void view_record_code(struct replica_codec *c, struct view_record *record)
     replica_codec_uint(c, &record->base_generation, UINT64_MAX);
     replica_codec_stamp(c, &record->base);
     replica_entry_code_optional(c, &record->entry);
-    if (replica_codec_has_more(c, record->kept || record->write_since != 0))
+    const bool has_origin = record->origin.path.size > 0;
+    if (replica_codec_has_more(c, record->kept || record->write_since != 0 || has_origin))
         replica_codec_bool(c, &record->kept);
-    if (replica_codec_has_more(c, record->write_since != 0))
+    if (replica_codec_has_more(c, record->write_since != 0 || has_origin))
         replica_codec_uint(c, &record->write_since, UINT64_MAX);
+    if (replica_codec_has_more(c, has_origin)) {
+        replica_codec_str(c, &record->origin.path.text, &record->origin.path.size, REPLICA_PATH_MAX);
+        replica_codec_uint(c, &record->origin.hlc, UINT64_MAX);
+    }
     replica_codec_end_exact(c);
 }
 
@@ -357,27 +363,45 @@ static uint64_t find_write_since(const struct replica_view *view, const struct v
                                                                      : view->info.options.snapshot + 1;
 }
 
-static int put_record(struct replica_view *view, uint64_t generation, const struct replica_target_name *name,
-                      bool tombstone, const struct replica_entry *entry, bool kept,
+struct record_change {
+    const struct replica_target_name *name;
+    const struct replica_entry *entry;
+    bool tombstone, kept;
+    struct replica_path from; /* not empty: the file moves here from that path */
+};
+
+/* beneath: what the overlay has at the target, or NULL. */
+static int find_origin(struct replica_view *view, const struct record_change *change,
+                       const struct view_record *beneath, struct view_origin_copy *ret_copy)
+{
+    ret_copy->origin = (struct view_origin){0};
+    if (change->tombstone || change->entry->kind != REPLICA_KIND_FILE)
+        return 0;
+    if (change->from.size > 0)
+        return view_origin_of_move(view, change->from, ret_copy);
+    return beneath != NULL ? view_origin_of_edit(view, change->name->path, beneath, ret_copy) : 0;
+}
+
+static int put_record(struct replica_view *view, uint64_t generation, const struct record_change *change,
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
-    struct view_record record, beneath;
+    struct view_record record = {
+        .generation = generation, .tombstone = change->tombstone, .kept = change->kept};
+    struct view_record beneath = {0};
+    struct view_origin_copy origin;
     struct map_key overlay;
-    int rv, found;
     assert(view->now == NULL); /* the past is for reading */
     assert(!view->closing);    /* nobody would forget it */
-    assert(tombstone || entry != NULL);
-    view_record_init(&record);
-    view_record_init(&beneath);
-    record.tombstone = tombstone;
-    record.kept = kept;
-    view_record_key(view, name, &overlay);
-    found = view_record_find(view, name, &beneath);
-    record.generation = generation;
+    assert(change->tombstone || change->entry != NULL);
+    view_record_key(view, change->name, &overlay);
+    const int found = view_record_find(view, change->name, &beneath);
+    int rv = find_origin(view, change, found == 0 ? &beneath : NULL, &origin);
+    record.origin = origin.origin;
     record.write_since = find_write_since(view, found == 0 ? &beneath : NULL);
-    rv = set_entry(view, entry, &record);
     if (rv == 0)
-        rv = find_base(view, name, generation, found, &beneath, &record);
+        rv = set_entry(view, change->entry, &record);
+    if (rv == 0)
+        rv = find_base(view, change->name, generation, found, &beneath, &record);
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
     if (rv == 0 && !*ret_added) /* what this generation already says about the target goes: its indexes too */
         view_index(view, &overlay, generation, &beneath.entry, false, log);
@@ -388,20 +412,14 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
 
-int view_record_put(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
-                    const struct replica_entry *entry, struct replica_kv_batch *log)
-{
-    return view_record_move(view, name, tombstone, entry, false, log);
-}
-
-int view_record_move(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
-                     const struct replica_entry *entry, bool kept, struct replica_kv_batch *log)
+static int put_newest(struct replica_view *view, const struct record_change *change,
+                      struct replica_kv_batch *log)
 {
     size_t size = 0;
     bool added;
     int rv;
     view_part_limit_generation(view, log);
-    rv = put_record(view, view->generation, name, tombstone, entry, kept, log, &added, &size);
+    rv = put_record(view, view->generation, change, log, &added, &size);
     if (rv == 0 && added)
         view->info.dirty++;
     view->written += size;
@@ -414,16 +432,52 @@ int view_record_move(struct replica_view *view, const struct replica_target_name
 }
 
 /* A target is staged once. */
-int view_record_stage(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
-                      const struct replica_entry *entry, bool kept, struct replica_kv_batch *log)
+static int put_staged(struct replica_view *view, const struct record_change *change,
+                      struct replica_kv_batch *log)
 {
     size_t size;
     bool added;
     int rv;
     assert(view->stage != 0);
     assert(view->move != NULL);
-    rv = put_record(view, view->stage, name, tombstone, entry, kept, log, &added, &size);
+    rv = put_record(view, view->stage, change, log, &added, &size);
     if (rv == 0)
         view->move->records++;
     return rv;
+}
+
+int view_record_put(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
+                    const struct replica_entry *entry, struct replica_kv_batch *log)
+{
+    return view_record_move(view, name, tombstone, entry, false, log);
+}
+
+int view_record_move(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
+                     const struct replica_entry *entry, bool kept, struct replica_kv_batch *log)
+{
+    return put_newest(view, &(struct record_change){name, entry, .tombstone = tombstone, .kept = kept}, log);
+}
+
+int view_record_stage(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
+                      const struct replica_entry *entry, bool kept, struct replica_kv_batch *log)
+{
+    return put_staged(view, &(struct record_change){name, entry, .tombstone = tombstone, .kept = kept}, log);
+}
+
+int view_record_arrive(struct replica_view *view, const struct replica_target_name *name,
+                       struct replica_path from, const struct replica_version *shown,
+                       struct replica_kv_batch *log)
+{
+    const struct replica_entry entry = view_rename_entry(shown);
+    return put_newest(
+        view, &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from}, log);
+}
+
+int view_record_stage_arrival(struct replica_view *view, const struct replica_target_name *name,
+                              struct replica_path from, const struct replica_version *shown,
+                              struct replica_kv_batch *log)
+{
+    const struct replica_entry entry = view_rename_entry(shown);
+    return put_staged(
+        view, &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from}, log);
 }

@@ -30,7 +30,7 @@ static int move_file(struct replica_view *view, struct replica_path from, struct
         return 0; /* rename(2): two names of one file stay as they are */
     rv = view_write_end_object(view, replaced, log);
     if (rv == 0)
-        rv = view_record_move(view, &target, false, &entry, view_rename_is_kept(shown), log);
+        rv = view_record_arrive(view, &target, from, shown, log);
     if (rv == 0)
         rv = view_write_remove_name(view, from, &entry, view_rename_is_kept(shown), log);
     return rv;

@@ -50,12 +50,11 @@ static void end_move(struct replica_view *view)
     view->move = NULL;
 }
 
-static int stage_shown(struct replica_view *view, struct replica_path path,
+static int stage_shown(struct replica_view *view, struct replica_path from, struct replica_path to,
                        const struct replica_version *shown, struct replica_kv_batch *log)
 {
-    const struct replica_target_name name = view_name_of(path);
-    const struct replica_entry entry = view_rename_entry(shown);
-    return view_record_stage(view, &name, false, &entry, view_rename_is_kept(shown), log);
+    const struct replica_target_name name = view_name_of(to);
+    return view_record_stage_arrival(view, &name, from, shown, log);
 }
 
 int view_stage_begin(struct replica_view *view, struct replica_path from, struct replica_path to,
@@ -81,9 +80,9 @@ int view_stage_begin(struct replica_view *view, struct replica_path from, struct
     view->move = move;
     view->stage = view->generation + 1;
     view_save(view, log); /* so that a restart knows what to forget */
-    rv = stage_shown(view, to, source, log);
+    rv = stage_shown(view, from, to, source, log);
     if (rv == 0)
-        rv = other != NULL ? stage_shown(view, from, other, log)
+        rv = other != NULL ? stage_shown(view, to, from, other, log)
                            : view_record_stage(view, &from_name, true, &source->entry, false, log);
     move->error = rv;
     return REPLICA_E_AGAIN;
@@ -170,7 +169,7 @@ static int stage_entry(void *context, struct replica_path key, struct replica_pa
     if (rv == 0)
         rv = target_of(move, name, to_text, &to);
     if (rv == 0)
-        rv = stage_shown(walk->view, to, version, walk->log);
+        rv = stage_shown(walk->view, from, to, version, walk->log);
     if (rv == 0)
         rv = stage_left(walk, from, to, version);
     walk->moved++;

@@ -408,7 +408,7 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
     }
     if (rv == 0 && replica_id_is_zero(&version.object)) { /* its first second name */
         name = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = *object};
-        rv = view_record_move(view, &name, false, &version.entry, view_rename_is_kept(&version), log);
+        rv = view_record_arrive(view, &name, from_full, &version, log);
         name = view_name_of(from_full);
         if (rv == 0)
             rv = view_record_put(view, &name, false, &link, log);

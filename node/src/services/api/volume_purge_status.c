@@ -66,8 +66,8 @@ static const char *explain_state(const struct gossip_survey_node *node)
     if (report == NULL)
         return "it has not answered";
     if (node->state == GOSSIP_SURVEY_COPIES)
-        return "another volume, a newer commit or an uncommitted change has the data or the path, or may be "
-               "the file after an edit and a rename; purge that too";
+        return "another volume, a newer commit or an uncommitted change has the data or the path; purge that "
+               "too";
     if (node->state == GOSSIP_SURVEY_CONFIRMED && report->store.has_quarantine)
         return "except for its contents/quarantine, which has files of other or unknown paths; inspect and "
                "delete them";

@@ -35,8 +35,6 @@ static void code_purge_state(struct replica_codec *c, struct replica_purge_state
     replica_codec_bool(c, &state->needs_wipe);
     replica_codec_uint(c, &state->copies_n, UINT64_MAX);
     replica_codec_content_id(c, &state->copy);
-    if (replica_codec_has_more(c, state->has_moved_edit))
-        replica_codec_bool(c, &state->has_moved_edit);
     replica_codec_end_exact(c);
 }
 

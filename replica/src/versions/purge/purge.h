@@ -77,14 +77,6 @@ struct purge_ops {
     size_t offset;
 };
 
-/* Uncommitted records of the view whose changes are being discarded. */
-struct purge_changes {
-    size_t removals_n;           /* of purged files, or renames away from their paths */
-    size_t copies_n;             /* with the unchanged data of a purged file */
-    size_t others_n;             /* files with new data, which stay */
-    struct replica_id last_view; /* whose scan ended last */
-};
-
 struct replica_purge_pass {
     struct replica_volume *volume;
     uint64_t seq;
@@ -93,7 +85,6 @@ struct replica_purge_pass {
     struct map_key position;         /* of the running scan */
     struct map_newest newest;        /* tells the targets of a scan apart */
     struct purge_ops ops;
-    struct purge_changes changes;
     uint64_t log_seq;              /* the next place to examine, going backwards */
     bool is_among_losers;          /* The scan of the map has finished the versions that won. */
     struct replica_id last_erased; /* the digest of the bytes that the scan of the map erased last */

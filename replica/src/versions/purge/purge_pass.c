@@ -81,7 +81,6 @@ void replica_purge_pass_adopt(struct replica_purge_pass *pass, struct replica_kv
     state->hlc = pass->next.hlc;
     state->loaded_seq = state->erased_seq = pass->seq;
     state->needs_wipe = true;
-    state->has_moved_edit = pass->next.has_moved_edit;
     purge_save(pass->volume, log);
 }
 
@@ -143,7 +142,7 @@ void replica_purge_pass_finish(struct replica_purge_pass *pass, struct replica_k
     struct replica_purge_state *state = &pass->volume->purge.state;
     assert(!replica_purge_pass_is_outdated(pass));
     state->is_due = false;
-    state->copies_n = pass->next.copies_n + state->has_moved_edit;
+    state->copies_n = pass->next.copies_n;
     state->copy = pass->next.copy;
     purge_save(pass->volume, log);
 }

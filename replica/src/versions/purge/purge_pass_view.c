@@ -1,7 +1,7 @@
 /* Erases purged data in the overlays of views.
  *
  * A committed record is a version like any other. An uncommitted record is a user's write, and is discarded only if it has
- * the data of a purged file or changes one, and was made before this store knew of the purge. */
+ * the data of a purged file, or changes or moves one, and was made before this store knew of the purge. */
 #include "versions/purge/purge.h"
 
 #include "replica/mutant.h"
@@ -64,6 +64,16 @@ static bool copies_purged_file(const struct overlay_scan *scan)
            was_unknown(scan, purge_digest_find(&scan->pass->digests, purge_digest_of_data(entry)));
 }
 
+static bool moves_purged_file(const struct overlay_scan *scan)
+{
+    const struct view_origin *origin = &scan->record.origin;
+    const struct replica_target_name name = view_name_of(origin->path);
+    if (origin->path.size == 0 || REPLICA_MUTANT(PURGE_SPARES_MOVED_EDIT))
+        return false;
+    const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &name);
+    return was_unknown(scan, &digest) && origin->hlc < digest.hlc;
+}
+
 /* A record without a base is a new file. */
 static int replaces_purged_file(const struct overlay_scan *scan, const struct purge_item *item,
                                 bool *ret_replaces)
@@ -83,7 +93,6 @@ static int discard_record(void *context, const struct purge_item *item)
 {
     struct overlay_scan *scan = context;
     const bool is_frozen = view_record_is_frozen(scan->view, item->number);
-    struct purge_changes *changes = &scan->pass->changes;
     bool replaces = false;
     int rv;
     if (is_frozen ? scan->view->info.commit != REPLICA_COMMIT_FROZEN : item->number < scan->view->dirty_low)
@@ -93,28 +102,13 @@ static int discard_record(void *context, const struct purge_item *item)
         rv = replaces_purged_file(scan, item, &replaces);
     if (rv != 0)
         return rv;
-    const bool has_file = scan->record.entry.kind == REPLICA_KIND_FILE, is_copy = copies_purged_file(scan);
-    const bool is_edit = replaces && has_file; /* It still has most of its base. */
-    changes->removals_n +=
-        replaces && scan->record.tombstone && scan->record.entry.kind != REPLICA_KIND_DIRECTORY;
-    changes->copies_n += is_copy && !scan->record.tombstone;
-    changes->others_n += has_file && !is_edit && !is_copy && !scan->record.tombstone && !scan->record.kept;
-    if (!is_edit && !is_copy)
+    const bool is_edit =
+        replaces && scan->record.entry.kind == REPLICA_KIND_FILE; /* It still has most of its base. */
+    if (!is_edit && !copies_purged_file(scan) && !moves_purged_file(scan))
         return 0;
     erase_record(scan, item);
     scan->has_changed_commit = scan->has_changed_commit || is_frozen;
     return 0;
-}
-
-/* No record says where a renamed file came from. If a purged file has left its path and no copy of it was found, any file with new
- * data may be that file after an edit. Discarding them all would lose unrelated work, so the node reports a copy. */
-static void note_moved_edit(struct replica_purge_pass *pass, const struct replica_id *view)
-{
-    /* A view is scanned again after its commit was reverted, and then has the tombstones of the first scan. */
-    if (!replica_id_equal(view, &pass->changes.last_view))
-        pass->next.has_moved_edit |= pass->changes.removals_n > pass->changes.copies_n &&
-                                     pass->changes.others_n > 0 && !REPLICA_MUTANT(MOVED_EDIT_UNREPORTED);
-    pass->changes = (struct purge_changes){.last_view = *view};
 }
 
 int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,
@@ -125,8 +119,6 @@ int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_v
     const int rv = scan_overlay(&scan, discard_record);
     if (log->count > count)
         invalidate_readers(view, log);
-    if (rv == 0)
-        note_moved_edit(pass, &view->info.options.id);
     *ret_changed = scan.has_changed_commit;
     return rv;
 }

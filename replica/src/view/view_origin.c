@@ -1,0 +1,89 @@
+/* Origins: which committed file an uncommitted record has its data from, if that file had another name.
+ *
+ * After a rename and an edit, neither the name nor the data of a record tell that. A purge needs to know. */
+#include "view/view.h"
+
+#include "replica/error.h"
+
+#include <string.h>
+
+static void set_origin(struct replica_path path, uint64_t hlc, struct view_origin_copy *ret_copy)
+{
+    memmove(ret_copy->text, path.text, path.size);
+    ret_copy->origin = (struct view_origin){{ret_copy->text, path.size}, hlc};
+}
+
+static bool is_uncommitted(const struct replica_view *view, const struct view_record *record)
+{
+    return view_record_is_uncommitted(view->now != NULL ? view->now : view, record->generation);
+}
+
+static int trace_snapshot(struct replica_view *view, struct replica_path path,
+                          struct view_origin_copy *ret_copy)
+{
+    const struct replica_target_name name = view_name_of(path);
+    const struct replica_map map = view_map(view);
+    struct replica_version version = {0};
+    const int rv = replica_map_get(&map, &name, view->info.options.snapshot, &version);
+    if (rv == 0 && !version.tombstone)
+        set_origin(path, version.stamp.hlc, ret_copy);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* The record is committed, or changes the version at its own path. A record without a base is a new file. */
+static int trace_record(const struct replica_view *view, struct replica_path path,
+                        const struct view_record *record, struct view_origin_copy *ret_copy)
+{
+    const uint64_t generation = is_uncommitted(view, record) ? record->base_generation : record->generation;
+    struct replica_stamp stamp = record->base;
+    const int rv =
+        generation > 0 ? view_own_stamp(view->now != NULL ? view->now : view, generation, &stamp) : 0;
+    if (rv == 0 && (generation > 0 || stamp.hlc > 0))
+        set_origin(path, stamp.hlc, ret_copy);
+    return rv;
+}
+
+static int trace_graft(struct replica_view *view, struct replica_path path, struct view_origin_copy *ret_copy)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path dir, last, source;
+    struct replica_view *past;
+    replica_path_split(path, &dir, &last);
+    struct view_graft *graft = view_graft_over(view, dir);
+    int rv = view_graft_origin(graft, path, text, &source);
+    if (rv == 0)
+        rv = view_graft_past(view, graft, &past);
+    return rv != 0 ? rv : view_origin_of_move(past, source, ret_copy);
+}
+
+int view_origin_of_edit(struct replica_view *view, struct replica_path path, const struct view_record *record,
+                        struct view_origin_copy *ret_copy)
+{
+    ret_copy->origin = (struct view_origin){0};
+    if (record->tombstone || !is_uncommitted(view, record))
+        return 0;
+    if (record->derived)
+        return trace_graft(view, path, ret_copy);
+    if (record->origin.path.size > 0)
+        set_origin(record->origin.path, record->origin.hlc, ret_copy);
+    return 0;
+}
+
+int view_origin_of_move(struct replica_view *view, struct replica_path from,
+                        struct view_origin_copy *ret_copy)
+{
+    const struct replica_target_name name = view_name_of(from);
+    struct view_record record = {0};
+    int rv = view_record_find(view, &name, &record);
+    ret_copy->origin = (struct view_origin){0};
+    if (rv == REPLICA_E_NOTFOUND) {
+        rv = trace_snapshot(view, from, ret_copy);
+    } else if (rv == 0 && !record.tombstone) {
+        rv = view_origin_of_edit(view, from, &record, ret_copy);
+        if (rv == 0 && ret_copy->origin.path.size == 0)
+            rv = trace_record(view, from, &record, ret_copy);
+    }
+    view_record_close(&record);
+    return rv;
+}

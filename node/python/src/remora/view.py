@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import logging
 import os
 import posixpath
 import threading
@@ -22,6 +23,7 @@ from .errors import Gone, Indeterminate, Unavailable
 
 LIST_MAX = 1000  # The maximum number of entries in one reply.
 
+_log = logging.getLogger("remora")
 _connections: dict[str, Connection] = {}
 _lock = threading.Lock()
 
@@ -222,6 +224,11 @@ class View:
     @property
     def has_drafts(self) -> bool:
         return self._writes > self._writes_committed
+
+    def warn_of_drafts(self) -> None:
+        """Runs when the view's owner is garbage-collected, or the program ends."""
+        if self._pid == os.getpid() and self.has_drafts:
+            _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
 
     @contextlib.contextmanager
     def committing(self) -> Iterator[tuple[Connection, bytes]]:

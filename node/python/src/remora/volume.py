@@ -9,6 +9,7 @@ import functools
 import io
 import os
 import secrets
+import weakref
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from pathlib import PurePosixPath
@@ -97,6 +98,7 @@ class Volume:
         self._socket = socket
         self._mount_options = mount_options or {}
         self._view = View(socket, volume=name)
+        weakref.finalize(self, self._view.warn_of_drafts)
         self._owner: View | None = None  # of a volume that goes when nobody has it any more
 
     def __reduce__(self) -> tuple[Any, ...]:

@@ -136,7 +136,8 @@ int replica_map_list(const struct replica_map *map, struct replica_path dir, str
                                   const struct replica_version *version),
                      void *context);
 
-/* All versions of a path, newest stamp first, losers included and marked. */
+/* All versions of a path, newest stamp first, losers included and marked. A LINK has its object's entry, and the changes that the
+ * object got under other names meanwhile are versions too. */
 int replica_map_history(const struct replica_map *map, struct replica_path path,
                         int (*visit)(void *context, const struct replica_version *version), void *context);
 
@@ -146,7 +147,7 @@ int replica_map_history_version_by(const struct replica_map *map, struct replica
                                    const struct replica_id *commit, struct replica_version *ret_version);
 
 /* All lost versions of the volume, by path: neither the winner nor named as base by any
- * version of that path. */
+ * version of that path. A link object's version is visited once, under one of its names. */
 int replica_map_history_lost(const struct replica_map *map,
                              int (*visit)(void *context, struct replica_path path,
                                           const struct replica_version *version),

@@ -11,6 +11,7 @@
 
 /* Of each kind: a file that is committed every five seconds has 121,000 in a week. */
 #define VERSIONS_MAX 200000
+#define NAMES_MAX    64 /* of a link object, that are searched for the one which a commit wrote */
 
 /* What tells whether a version is lost. The rest is read when it is wanted: a file that is written every few
  * seconds has a hundred thousand versions */
@@ -18,7 +19,8 @@ struct outline {
     struct replica_stamp stamp, base;
     uint64_t apply_seq;
     uint64_t replaced_hlc;
-    uint64_t likeness; /* equal for versions that differ at most in their mtime; 0: like no other */
+    uint64_t likeness;        /* equal for versions that differ at most in their mtime; 0: like no other */
+    struct replica_id object; /* not zero: the version is a name of that link object */
     char prefix;
     bool tombstone, directory, lost;
 };
@@ -50,14 +52,16 @@ static int add_version(struct versions *versions, char prefix, uint64_t seq,
 {
     if (replica_grow(&versions->items, versions->n, &versions->capacity, sizeof versions->items[0]) != 0)
         return REPLICA_E_NOMEM;
-    versions->items[versions->n++] =
-        (struct outline){.stamp = version->stamp,
-                         .base = version->base,
-                         .apply_seq = seq,
-                         .likeness = likeness_of(version),
-                         .prefix = prefix,
-                         .tombstone = version->tombstone,
-                         .directory = version->entry.kind == REPLICA_KIND_DIRECTORY};
+    versions->items[versions->n++] = (struct outline){
+        .stamp = version->stamp,
+        .base = version->base,
+        .apply_seq = seq,
+        .likeness = likeness_of(version),
+        .object = !version->tombstone && version->entry.kind == REPLICA_KIND_LINK ? version->entry.object
+                                                                                  : (struct replica_id){{0}},
+        .prefix = prefix,
+        .tombstone = version->tombstone,
+        .directory = version->entry.kind == REPLICA_KIND_DIRECTORY};
     return 0;
 }
 
@@ -163,92 +167,136 @@ static int read_version(const struct replica_map *map, const struct replica_targ
     return rv;
 }
 
-int replica_map_history(const struct replica_map *map, struct replica_path path,
-                        int (*visit)(void *context, const struct replica_version *version), void *context)
+/* The history of a file with hard links. A write changes the object and repeats only one of its names, so each name gets the
+ * versions that its object had while the name was its link. */
+
+struct file_walk {
+    const struct replica_map *map;
+    struct replica_target_name name, object;
+    struct versions object_versions;
+    size_t at; /* the newest of them that has not been passed */
+    int (*visit)(void *context, const struct replica_version *version);
+    void *context;
+    const struct replica_id *commit; /* not NULL: instead of any visit, its version is moved to `found` */
+    struct replica_version *found;
+};
+
+static bool is_wanted(const struct file_walk *walk, const struct outline *outline)
 {
-    struct replica_target_name name = {.target = REPLICA_TARGET_PATH, .path = path};
-    struct versions versions = {.items = NULL};
-    struct replica_version version;
-    int rv = gather(map, &name, &versions);
-    replica_version_init(&version);
-    for (size_t i = 0; i < versions.n && rv == 0; i++) {
-        rv = read_version(map, &name, &versions.items[i], &version);
-        if (rv == 0)
-            rv = visit(context, &version);
+    return walk->commit == NULL || replica_id_equal(&outline->stamp.commit, walk->commit);
+}
+
+static int deliver(const struct file_walk *walk, struct replica_version *version)
+{
+    if (walk->commit == NULL)
+        return walk->visit(walk->context, version);
+    replica_version_close(walk->found);
+    *walk->found = *version;
+    replica_version_init(version);
+    return 1;
+}
+
+/* link: the version of the name, or NULL if a commit has changed only the object. data: the version of the object, or NULL. */
+static int visit_file(const struct file_walk *walk, const struct outline *link, const struct outline *data)
+{
+    struct replica_version name = {0}, file = {0};
+    int rv = link != NULL ? read_version(walk->map, &walk->name, link, &name) : 0;
+    if (rv == 0 && data != NULL) {
+        rv = read_version(walk->map, &walk->object, data, &file);
+        file.tombstone =
+            file.tombstone && file.entry.kind == 0; /* Its remover may not have seen this name. */
+        file.object = walk->object.object;
     }
-    replica_version_close(&version);
+    if (rv == 0 && data != NULL && link != NULL) {
+        file.lost = name.lost || (file.lost && replica_id_equal(&file.stamp.commit, &name.stamp.commit));
+        file.stamp = name.stamp;
+        file.time_ms = name.time_ms;
+        file.node = name.node;
+    }
+    if (rv == 0)
+        rv = deliver(walk, data != NULL ? &file : &name);
+    replica_version_close(&name);
+    replica_version_close(&file);
+    return rv;
+}
+
+/* Visits the object's versions between a link and the name's next version (NULL: none), and then the link. */
+static int visit_link(struct file_walk *walk, const struct outline *link, const struct outline *next)
+{
+    struct versions *versions = &walk->object_versions;
+    int rv = 0;
+    if (!replica_id_equal(&link->object, &walk->object.object)) {
+        walk->object.object = link->object;
+        walk->at = versions->n = 0;
+        rv = gather(walk->map, &walk->object, versions);
+    }
+    for (; rv == 0 && walk->at < versions->n && by_stamp(&versions->items[walk->at], link) < 0; walk->at++) {
+        const struct outline *data = &versions->items[walk->at];
+        if (!data->tombstone && (next == NULL || by_stamp(data, next) > 0) && is_wanted(walk, data))
+            rv = visit_file(walk, NULL, data);
+    }
+    return rv != 0 || !is_wanted(walk, link)
+               ? rv
+               : visit_file(walk, link, walk->at < versions->n ? &versions->items[walk->at] : NULL);
+}
+
+static int walk_file(struct file_walk *walk, struct replica_path path)
+{
+    struct versions versions = {.items = NULL};
+    walk->name = (struct replica_target_name){.target = REPLICA_TARGET_PATH, .path = path};
+    walk->object = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT};
+    int rv = gather(walk->map, &walk->name, &versions);
+    for (size_t i = 0; i < versions.n && rv == 0; i++) {
+        const struct outline *outline = &versions.items[i];
+        if (!replica_id_is_zero(&outline->object))
+            rv = visit_link(walk, outline, i > 0 ? outline - 1 : NULL);
+        else if (is_wanted(walk, outline))
+            rv = visit_file(walk, outline, NULL);
+    }
+    free(walk->object_versions.items);
     free(versions.items);
     return rv;
 }
 
-/* What the commit wrote, or (object) the newest that is not newer than `upto`. */
-static int find_version(const struct replica_map *map, const struct replica_target_name *name,
-                        const struct replica_id *commit, const struct replica_stamp *upto,
-                        struct replica_version *ret_version)
+int replica_map_history(const struct replica_map *map, struct replica_path path,
+                        int (*visit)(void *context, const struct replica_version *version), void *context)
 {
-    struct versions versions = {.items = NULL};
-    int rv = gather(map, name, &versions);
-    size_t i = 0;
-    while (i < versions.n && (upto != NULL ? replica_stamp_compare(&versions.items[i].stamp, upto) > 0
-                                           : !replica_id_equal(&versions.items[i].stamp.commit, commit)))
-        i++;
-    if (rv == 0)
-        rv = i == versions.n ? REPLICA_E_NOTFOUND : read_version(map, name, &versions.items[i], ret_version);
-    free(versions.items);
-    return rv;
+    return walk_file(&(struct file_walk){.map = map, .visit = visit, .context = context}, path);
 }
 
 int replica_map_history_version_by(const struct replica_map *map, struct replica_path path,
                                    const struct replica_id *commit, struct replica_version *ret_version)
 {
-    struct replica_target_name name = {.target = REPLICA_TARGET_PATH, .path = path},
-                               object = {.target = REPLICA_TARGET_OBJECT};
-    struct replica_stamp stamp;
-    bool lost;
-    int rv = find_version(map, &name, commit, NULL, ret_version);
-    if (rv != 0 || ret_version->tombstone || ret_version->entry.kind != REPLICA_KIND_LINK)
-        return rv;
-    object.object = ret_version->entry.object;
-    stamp = ret_version->stamp;
-    lost = ret_version->lost;
-    rv = find_version(map, &object, commit, NULL, ret_version);
-    lost = lost || (rv == 0 && ret_version->lost);
-    if (rv == REPLICA_E_NOTFOUND)
-        rv = find_version(map, &object, commit, &stamp, ret_version);
-    if (rv == 0 && ret_version->entry.kind != 0)
-        ret_version->tombstone = false; /* removed by who had not seen this name */
-    ret_version->stamp = stamp;
-    ret_version->lost = lost;
-    ret_version->object = object.object;
-    return rv;
+    const int rv = walk_file(&(struct file_walk){.map = map, .commit = commit, .found = ret_version}, path);
+    if (rv <= 0)
+        return rv == 0 ? REPLICA_E_NOTFOUND : rv;
+    return !ret_version->tombstone && ret_version->entry.kind == REPLICA_KIND_LINK ? REPLICA_E_NOTFOUND : 0;
 }
+
+/* Lost versions */
 
 typedef int (*lost_visit_fn)(void *context, struct replica_path path, const struct replica_version *version);
 
-static int visit_lost(const struct replica_map *map, const struct replica_target_name *name,
-                      lost_visit_fn visit, void *context)
+struct losses {
+    const struct replica_map *map;
+    const struct replica_id
+        *commit; /* not NULL: only the targets at which it has a loss are visited, without a version */
+    lost_visit_fn visit;
+    void *context;
+};
+
+static size_t find_commit(const struct versions *versions, const struct replica_id *commit)
 {
-    struct versions versions = {.items = NULL};
-    struct replica_version version;
-    int rv = gather(map, name, &versions);
-    replica_version_init(&version);
-    for (size_t i = 0; i < versions.n && rv == 0; i++)
-        if (versions.items[i].lost) {
-            rv = read_version(map, name, &versions.items[i], &version);
-            if (rv == 0)
-                rv = visit(context, name->path, &version);
-        }
-    replica_version_close(&version);
-    free(versions.items);
-    return rv;
+    size_t i = 0;
+    while (i < versions->n && !replica_id_equal(&versions->items[i].stamp.commit, commit))
+        i++;
+    return i;
 }
 
 /* Whether the commit's own version is lost, or has replaced a lost version that its writer had not seen. */
 static bool has_loss(const struct versions *versions, const struct replica_id *commit)
 {
-    size_t own = 0;
-    while (own < versions->n && !replica_id_equal(&versions->items[own].stamp.commit, commit))
-        own++;
+    const size_t own = find_commit(versions, commit);
     for (size_t i = own; i < versions->n; i++)
         if (versions->items[i].lost &&
             (i == own || replica_stamp_compare(&versions->items[i].stamp, &versions->items[own].base) > 0))
@@ -256,29 +304,79 @@ static bool has_loss(const struct versions *versions, const struct replica_id *c
     return false;
 }
 
-static int visit_loss(const struct replica_map *map, const struct replica_target_name *name,
-                      const struct replica_id *commit, lost_visit_fn visit, void *context)
+/* The search for the name under which the loss of a link object is reported. */
+struct naming {
+    const struct losses *losses;
+    const struct replica_id *commit; /* that wrote the object */
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path; /* empty: the object has no name, or the loss is reported for the name itself */
+    size_t examined_n;
+};
+
+/* The name that the commit has repeated is best, and any other will do. */
+static int examine_name(void *context, const struct replica_target_name *name)
+{
+    struct naming *naming = context;
+    struct versions versions = {.items = NULL};
+    if (replica_tag_is_reserved(name->path))
+        return 0;
+    const int rv = gather(naming->losses->map, name, &versions);
+    const size_t own = find_commit(&versions, naming->commit);
+    const bool is_repeated = own < versions.n;
+    if (is_repeated &&
+        (naming->losses->commit != NULL ? has_loss(&versions, naming->commit) : versions.items[own].lost)) {
+        naming->path.size = 0;
+    } else if (is_repeated || naming->path.size == 0) {
+        memcpy(naming->text, name->path.text, name->path.size);
+        naming->path = (struct replica_path){naming->text, name->path.size};
+    }
+    free(versions.items);
+    return rv != 0 ? rv : is_repeated || ++naming->examined_n == NAMES_MAX;
+}
+
+/* outline: the lost version, or the version of the commit whose losses are visited. */
+static int visit_loss(const struct losses *losses, const struct replica_target_name *name,
+                      const struct outline *outline)
+{
+    struct naming naming = {.losses = losses, .commit = &outline->stamp.commit, .path = name->path};
+    struct replica_version version = {0};
+    int rv = 0;
+    if (name->target == REPLICA_TARGET_OBJECT) {
+        naming.path.size = 0;
+        rv = map_show_each_link(losses->map, &name->object, outline->apply_seq, examine_name, &naming);
+        if (rv < 0 || naming.path.size == 0)
+            return rv < 0 ? rv : 0;
+    }
+    rv = losses->commit == NULL ? read_version(losses->map, name, outline, &version) : 0;
+    if (rv == 0)
+        rv = losses->visit(losses->context, naming.path, losses->commit == NULL ? &version : NULL);
+    replica_version_close(&version);
+    return rv;
+}
+
+static int visit_target(const struct losses *losses, const struct replica_target_name *name)
 {
     struct versions versions = {.items = NULL};
-    int rv = gather(map, name, &versions);
-    if (rv == 0 && has_loss(&versions, commit))
-        rv = visit(context, name->path, NULL);
+    int rv = gather(losses->map, name, &versions);
+    if (rv == 0 && losses->commit != NULL && has_loss(&versions, losses->commit))
+        rv = visit_loss(losses, name, &versions.items[find_commit(&versions, losses->commit)]);
+    for (size_t i = 0; losses->commit == NULL && i < versions.n && rv == 0; i++)
+        if (versions.items[i].lost)
+            rv = visit_loss(losses, name, &versions.items[i]);
     free(versions.items);
     return rv;
 }
 
-/* Visits the targets named behind a prefix that are paths: their lost versions, or (commit) the losses of one commit. */
-static int each_target(const struct replica_map *map, const struct map_key *prefix,
-                       const struct replica_id *commit, lost_visit_fn visit, void *context)
+/* Visits the targets that are named behind a prefix. */
+static int each_target(const struct losses *losses, const struct map_key *prefix)
 {
-    struct replica_scan scan = MAP_SCAN(map->kv, *prefix, 1);
+    struct replica_scan scan = MAP_SCAN(losses->map->kv, *prefix, 1);
     while (replica_scan_next(&scan)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
         scan.rv = map_key_parse_target(scan.rest, scan.rest_n, text, &name);
-        if (scan.rv == 0 && name.target == REPLICA_TARGET_PATH && !replica_tag_is_reserved(name.path))
-            scan.rv = commit == NULL ? visit_lost(map, &name, visit, context)
-                                     : visit_loss(map, &name, commit, visit, context);
+        if (scan.rv == 0 && (name.target == REPLICA_TARGET_OBJECT || !replica_tag_is_reserved(name.path)))
+            scan.rv = visit_target(losses, &name);
     }
     return replica_scan_end(&scan);
 }
@@ -287,7 +385,7 @@ int replica_map_history_lost(const struct replica_map *map, lost_visit_fn visit,
 {
     struct map_key prefix;
     map_key_start(&prefix, 'x', &map->volume);
-    return each_target(map, &prefix, NULL, visit, context);
+    return each_target(&(struct losses){map, NULL, visit, context}, &prefix);
 }
 
 int replica_map_history_lost_by(const struct replica_map *map, const struct replica_id *commit,
@@ -296,5 +394,5 @@ int replica_map_history_lost_by(const struct replica_map *map, const struct repl
     struct map_key prefix;
     map_key_start(&prefix, 'j', &map->volume);
     map_key_append(&prefix, commit->bytes, sizeof commit->bytes);
-    return each_target(map, &prefix, commit, visit, context);
+    return each_target(&(struct losses){map, commit, visit, context}, &prefix);
 }

@@ -188,6 +188,28 @@ static void a_live_owner_needs_force_and_loses_nothing_archived(void **state)
     test_bucket_end(&test);
 }
 
+/* The same state exists when an owner has claimed a new epoch, after `cluster recover`. */
+static void an_owner_is_alive_before_its_first_sign(void **state)
+{
+    struct test_bucket test;
+    struct test_point_filter signs = {"alive/", WORLD_BUCKET_HOLD};
+    const struct world_object *object;
+    char owner[256];
+    (void)state;
+    begin(&test, 1);
+    struct world *other = test_bucket_other_cluster(&test, 2, 4);
+    world_bucket_set_filter(test.three.world, test_point_filter_puts, &signs);
+    while ((object = world_bucket_object(test.bucket, TEST_BUCKET "/alive/", 0)) != NULL)
+        assert_true(world_bucket_remove(test.bucket, object->path));
+    snprintf(owner, sizeof owner, "%s", world_bucket_object(test.bucket, TEST_BUCKET "/owners/", 1)->path);
+    world_bucket_write(test.bucket, owner, "", 0);
+    expect(other, start_recovery(other, 0, 0, false), REPLICA_E_REFUSED, "is alive");
+    world_destroy(&other);
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    world_bucket_release(test.three.world);
+    test_bucket_end(&test);
+}
+
 static void force_fences_an_owner_in_the_same_cluster(void **state)
 {
     struct test_bucket test;
@@ -499,6 +521,7 @@ int main(void)
         cmocka_unit_test(a_volume_comes_back_twice),
         cmocka_unit_test(a_time_selects_an_earlier_state),
         cmocka_unit_test(a_live_owner_needs_force_and_loses_nothing_archived),
+        cmocka_unit_test(an_owner_is_alive_before_its_first_sign),
         cmocka_unit_test(force_fences_an_owner_in_the_same_cluster),
         cmocka_unit_test(an_object_whose_deletion_is_announced_is_retired),
         cmocka_unit_test(failures_name_their_cause_and_claim_nothing),

@@ -24,7 +24,8 @@ enum owner_state { OWNER_UNKNOWN, OWNER_CONFIRMED, OWNER_LOST };
 struct bucket_owner {
     struct bucket_volume *volume;
     enum owner_state state;
-    uint64_t epoch; /* to which the state applies; a takeover moves the volume to the next one */
+    uint64_t epoch;        /* to which the state applies; a takeover moves the volume to the next one */
+    uint64_t signed_epoch; /* of the last sign that this voter has begun */
     bool is_signing, is_fencing;
     bool is_withdrawal; /* The last sign that this voter has begun is one. */
     uint64_t sign_at_ms, fence_at_ms;
@@ -187,13 +188,17 @@ static int on_signed(struct gossip_bucket *bucket, void *context, const struct b
 {
     struct bucket_owner *owner = context;
     const uint32_t period_ms = bucket->options.owner_ms;
+    const bool is_outdated = owner->signed_epoch != bucket_entry(bucket, owner->volume)->bucket.epoch;
     owner->is_signing = false;
-    if (answer->code != 0)
+    if (is_outdated)
+        owner->sign_at_ms = 0;
+    else if (answer->code != 0)
         owner->sign_at_ms = bucket->time.now_ms + (period_ms < RETRY_MS ? period_ms : RETRY_MS);
     else if (owner->is_withdrawal)
         owner->sign_at_ms = UINT64_MAX;
     if (owner->state != OWNER_LOST)
-        snprintf(owner->error, sizeof owner->error, "%s", answer->code == 0 ? "" : answer->reason);
+        snprintf(owner->error, sizeof owner->error, "%s",
+                 answer->code == 0 || is_outdated ? "" : answer->reason);
     bucket->update->again = true;
     return 0;
 }
@@ -217,6 +222,7 @@ static int sign_when_due(struct gossip_bucket *bucket, struct bucket_owner *owne
         return 0;
     }
     owner->is_signing = true;
+    owner->signed_epoch = bucket_entry(bucket, owner->volume)->bucket.epoch;
     owner->is_withdrawal = is_deleted;
     owner->sign_at_ms = bucket->time.now_ms + bucket->options.owner_ms;
     return bucket_owner_check(bucket, owner->volume, on_checked, owner);

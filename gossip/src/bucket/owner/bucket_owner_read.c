@@ -7,15 +7,23 @@ struct reading {
     uint64_t owned_epoch;
 };
 
+static uint64_t age_of(const struct gossip_bucket *bucket, uint64_t written_ms)
+{
+    return bucket->time.wall_ms > written_ms ? bucket->time.wall_ms - written_ms : 0;
+}
+
+/* A claim that has won counts as the first sign of its epoch, because the owner accepts commits before it writes one. */
 static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
 {
     struct reading *reading = job;
-    (void)bucket;
     if (listed->key.epoch > reading->ownership.epoch)
         reading->ownership.epoch = listed->key.epoch;
     if (listed->key.kind == BUCKET_KEY_OWNER && listed->key.epoch > reading->owned_epoch) {
         reading->owned_epoch = listed->key.epoch;
         reading->ownership.owner = listed->key.id;
+        reading->ownership.is_alive = age_of(bucket, listed->modified_ms) <
+                                      (uint64_t)BUCKET_OWNER_SIGN_PERIODS * bucket->options.owner_ms;
+        reading->ownership.sign_ms = listed->modified_ms;
     }
 }
 
@@ -26,10 +34,9 @@ static void visit_sign(struct gossip_bucket *bucket, void *job, const struct buc
     struct reading *reading = job;
     const uint64_t written_ms =
         listed->modified_ms > listed->key.time ? listed->modified_ms : listed->key.time;
-    const uint64_t age_ms = bucket->time.wall_ms > written_ms ? bucket->time.wall_ms - written_ms : 0;
     if (listed->key.epoch != reading->owned_epoch)
         return;
-    reading->ownership.is_alive = age_ms < listed->key.value;
+    reading->ownership.is_alive = age_of(bucket, written_ms) < listed->key.value;
     reading->ownership.sign_ms = listed->modified_ms;
 }
 

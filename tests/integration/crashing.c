@@ -5,13 +5,17 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/state.h"
+#include "fs/mountd/kernel.h"
+#include "fs/mountd/stuck.h"
 
 #include <limits.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -25,13 +29,34 @@ __typeof__(mount_requests_set_commit) __real_mount_requests_set_commit;
 __typeof__(mount_handles_open) __real_mount_handles_open;
 __typeof__(mount_handles_close) __real_mount_handles_close;
 __typeof__(mount_requests_can_resend) __real_mount_requests_can_resend;
+__typeof__(mountd_kernel_resend) __real_mountd_kernel_resend;
 
-static void crash_at(const char *point)
+static bool is_armed(const char *point)
 {
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s-%s", getenv("REMORA_CRASH"), point);
-    if (unlink(path) == 0)
+    return unlink(path) == 0;
+}
+
+static void crash_at(const char *point)
+{
+    if (is_armed(point))
         raise(SIGKILL);
+}
+
+/* The kill makes the kernel queue an interrupt for the node's own request. A child takes it, as a dying thread sometimes does. */
+static void crash_without_an_interrupt(const struct node_mount *mount)
+{
+    static char request[MOUNTD_REQUEST_MAX];
+    const int fuse = fuse_session_fd(mount->session);
+    const pid_t node = getpid();
+    if (syscall(SYS_clone, CLONE_FILES | SIGCHLD, NULL, NULL, NULL, NULL) !=
+        0) /* Closing copies would make requests. */
+        for (;;)
+            pause();
+    alarm(5);
+    kill(node, SIGKILL);
+    _exit(read(fuse, request, sizeof request) < 0);
 }
 
 void __wrap_mount_intent_declare(struct node_mount *mount, const struct record_intent *record,
@@ -47,6 +72,8 @@ void __wrap_mount_requests_begin(struct node_mount *mount, const struct fuse_in_
 {
     if (request->opcode == FUSE_RELEASE)
         crash_at("received");
+    if (request->opcode == FUSE_FLUSH && tgkill(getpid(), (pid_t)request->pid, 0) == 0 && is_armed("own"))
+        crash_without_an_interrupt(mount);
     __real_mount_requests_begin(mount, request);
 }
 
@@ -96,4 +123,9 @@ void __wrap_mount_handles_close(struct node_mount *mount, uint64_t id)
 bool __wrap_mount_requests_can_resend(const struct fuse_init_in *init)
 {
     return getenv("REMORA_OLD_KERNEL") == NULL && __real_mount_requests_can_resend(init);
+}
+
+int __wrap_mountd_kernel_resend(int fuse)
+{
+    return getenv("REMORA_OLD_KERNEL") == NULL ? __real_mountd_kernel_resend(fuse) : -1;
 }

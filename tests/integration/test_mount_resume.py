@@ -344,6 +344,22 @@ class Upgrade(ServiceTest):
 
 
 class OldKernel(ServiceTest):
+    def test_a_node_ends_after_it_has_read_its_own_request(self):
+        self.begin("--commit", "manual", program=CRASHING, REMORA_OLD_KERNEL="1")
+        file = self.open("f", "w+b")
+        file.write(b"x" * (1 << 20))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool, self.node.api() as api:
+            view = api.view("v")
+            open(f"{self.node.data}-own", "w").close()
+            pool.submit(api.call, "fs.put", fds=[file.fileno()], view=view, entries=[{"path": "copy", "fd": 0}])
+            try:
+                wait_for("the node does not end", self.service.statuses)
+            except AssertionError:
+                subprocess.run(["umount", "-f", self.top])
+                raise
+        self.node.wait_ready()
+        self.assertTrue(uncached(file) == b"x" * (1 << 20))
+
     def test_a_graceful_restart_completes_a_waiting_call_and_a_crash_fails_it(self):
         self.begin(program=CRASHING, REMORA_OLD_KERNEL="1")
         holder, other = self.open("f", "w+b"), self.open("f")

@@ -104,7 +104,7 @@ static void *run_guard(void *context)
     struct pollfd stop = {.fd = guard.stop, .events = POLLIN};
     while (poll(&stop, 1, GUARD_MS) != 1)
         REPLICA_LIST_EACH (struct carried, mount, &carried, link)
-            mountd_stuck_release(mount->held.fuse, getpid());
+            mountd_stuck_release(mount->held.fuse, mount->held.state[0], getpid());
     return context;
 }
 

@@ -1,5 +1,6 @@
 #include "fs/mount/journal.h"
 
+#include "fs/mountd/stuck.h"
 #include "replica/error.h"
 
 #include <string.h>
@@ -24,7 +25,8 @@ struct frame {
     uint32_t kind, size;
 };
 
-_Static_assert(HEADER_SIZE == 24 && sizeof(struct mount_journal_file) == 32792 && sizeof(struct frame) == 8,
+_Static_assert(HEADER_SIZE == MOUNTD_RECEIPTS_OFFSET && sizeof(struct mount_journal_file) == 32792 &&
+                   sizeof(struct frame) == 8,
                "the format is fixed");
 
 static void unmap_file(struct mount_journal *journal)

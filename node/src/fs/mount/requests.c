@@ -1,6 +1,7 @@
 #include "fs/mount/requests.h"
 #include "fs/mount/state.h"
 
+#include "fs/mountd/stuck.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -28,8 +29,9 @@ struct receipt {
     struct fuse_in_header header;
     struct fuse_release_in body;
 };
-#define RECEIPT_STRIDE 4096 /* The kernel locks each page that it writes, so threads do not share one. */
-_Static_assert(RECEIPT_STRIDE *MOUNT_THREADS_MAX == MOUNT_JOURNAL_INBOX_SIZE, "the format is fixed");
+_Static_assert(MOUNTD_RECEIPTS_MAX == MOUNT_THREADS_MAX &&
+                   MOUNT_JOURNAL_INBOX_SIZE == MOUNTD_RECEIPT_STRIDE * MOUNT_THREADS_MAX,
+               "the format is fixed");
 
 static _Thread_local struct receipt *own_receipt; /* NULL on a thread that only replays requests */
 
@@ -37,7 +39,7 @@ static struct receipt *receipt_at(const struct node_mount *mount, size_t index)
 {
     assert(mount->inodes.journal.inbox != NULL);
     assert(index < MOUNT_THREADS_MAX);
-    return (struct receipt *)(void *)(mount->inodes.journal.inbox + index * RECEIPT_STRIDE);
+    return (struct receipt *)(void *)(mount->inodes.journal.inbox + index * MOUNTD_RECEIPT_STRIDE);
 }
 
 static bool is_release(const struct fuse_in_header *header)

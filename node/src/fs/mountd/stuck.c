@@ -60,7 +60,22 @@ static uint64_t fail_unread(int fuse, pid_t node)
     return last;
 }
 
-void mountd_stuck_release(int fuse, pid_t node)
+/* Returns the id of the last request that the node has read, or 0. Only a memory file has seals, and reading one cannot block. */
+static uint64_t find_last_receipt(int state)
+{
+    struct fuse_in_header request;
+    uint64_t last = 0;
+    if (fcntl(state, F_GET_SEALS) < 0)
+        return 0;
+    for (off_t i = 0; i < MOUNTD_RECEIPTS_MAX; i++)
+        if (pread(state, &request, sizeof request, MOUNTD_RECEIPTS_OFFSET + i * MOUNTD_RECEIPT_STRIDE) ==
+                sizeof request &&
+            request.unique > last)
+            last = request.unique;
+    return last - last % ID_STEP;
+}
+
+void mountd_stuck_release(int fuse, int state, pid_t node)
 {
     const int flags = fcntl(fuse, F_GETFL);
     bool was_resent;
@@ -71,6 +86,8 @@ void mountd_stuck_release(int fuse, pid_t node)
     if ((!was_resent && !waits_for_reply(node)) || fcntl(fuse, F_SETFL, flags | O_NONBLOCK) != 0)
         return;
     id = fail_unread(fuse, node);
+    if (id == 0) /* A dying thread has read the interrupt too. */
+        id = find_last_receipt(state);
     (void)fcntl(fuse, F_SETFL, flags); /* The next node shares these flags. */
     (void)mountd_kernel_resend(fuse);  /* A program can be killed only while its request is unread. */
     for (int i = 0; !was_resent && i < READS_MAX && id > 0; i++, id -= ID_STEP)

@@ -11,12 +11,18 @@
 
 #define MOUNTD_REQUEST_MAX (2u << 20) /* The kernel wants room for the largest write, which has 1 MiB. */
 
+/* Before Linux 6.9, each thread of a node reads the header of a request into the mount's first state file (fs/mount/journal.h). */
+#define MOUNTD_RECEIPTS_OFFSET 24
+#define MOUNTD_RECEIPT_STRIDE                                                                                \
+    4096 /* The kernel locks each page that it writes, so threads do not share one. */
+#define MOUNTD_RECEIPTS_MAX 8
+
 /* Fails the requests of that process with EIO. Nobody else may be reading `fuse`. The next node answers the other
  * requests; before Linux 6.9 they fail too, but only if the process is stuck. node 0: it is in another PID namespace,
- * where its requests cannot be told from others, so nothing happens.
+ * where its requests cannot be told from others, so nothing happens. state: the first state file, or -1.
  *
  * Since Linux 6.9 the queue is read even if the process is merely slow to end. That consumes FORGETs, which are never resent, so
  * the next node keeps those inodes in memory until the mount ends. */
-void mountd_stuck_release(int fuse, pid_t node);
+void mountd_stuck_release(int fuse, int state, pid_t node);
 
 #endif

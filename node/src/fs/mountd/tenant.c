@@ -240,8 +240,8 @@ static void await_exit(struct tenant *tenant)
     if (poll(&connection, 1, CHECK_MS) == 1)
         serve_request(tenant);
     else if (getsockopt(connection.fd, SOL_SOCKET, SO_PEERCRED, &node, &size) == 0)
-        for (size_t i = 0; i < tenant->held_n; i++)
-            mountd_stuck_release(tenant->held[i].fds[0], node.pid);
+        for (const struct held *held = tenant->held; held < tenant->held + tenant->held_n; held++)
+            mountd_stuck_release(held->fds[0], held->fds_n > 1 ? held->fds[1] : -1, node.pid);
 }
 
 static void watch_mounts(struct tenant *tenant)

@@ -4,6 +4,7 @@
 #include "client/client_message.h"
 #include "replica/tag.h"
 #include "tools/cli/files/copy.h"
+#include "tools/cli/files/removals.h"
 #include "tools/cli/paths/entry.h"
 
 #include <string.h>
@@ -11,7 +12,8 @@
 #define TEXT           256
 #define DIRECTORY_MODE 0755
 #define COMMIT_TEXT    33
-#define VERSIONS_MAX   1000 /* the node tells no more at once */
+#define VERSIONS_MAX   1000  /* the node tells no more at once */
+#define REWRITE_MS     60000 /* Two versions of one node within this time may be steps of one write. */
 
 static int call_history(struct cli *cli, const char *volume, const struct cli_path *path, uint64_t limit,
                         struct cli_value **answer)
@@ -92,15 +94,48 @@ static int refuse_past(const struct past *past, const char *volume, const char *
     return cli_fail(CLI_FAILED, "%s: %s", cli_path_shown(path), reason);
 }
 
+static bool is_rewritten_soon(const struct cli_value *version, const struct cli_value *next)
+{
+    return next != NULL && !cli_value_bool(next, "deleted") &&
+           strcmp(cli_value_text(version, "node"), cli_value_text(next, "node")) == 0 &&
+           cli_value_number(next, "time_ms") < cli_value_number(version, "time_ms") + REWRITE_MS;
+}
+
+/* A program that overwrites a file truncates it first, and a mount can commit that by itself. next: the newer version. */
+static bool is_truncation(const struct cli_value *version, const struct cli_value *next)
+{
+    return !cli_value_bool(version, "deleted") && cli_value_number(version, "size") == 0 &&
+           version->next != NULL && cli_value_number(version->next, "size") > 0 &&
+           is_rewritten_soon(version, next);
+}
+
+static void choose_previous(struct cli *cli, const struct cli_value *version, const struct cli_value *next,
+                            struct past *past)
+{
+    const char *path = cli_value_text(version, "path"), *commit = cli_value_text(version, "commit");
+    if (is_truncation(version, next)) {
+        cli_warn("%s: an empty version was skipped, because it was overwritten at once; --at %s restores it",
+                 path, commit);
+        return;
+    }
+    snprintf(past->previous, sizeof past->previous, "%s", commit);
+    if (is_rewritten_soon(version, next) &&
+        cli_value_number(version, "size") < cli_value_number(next, "size"))
+        cli_say(cli,
+                "%s: the previous version has %s, and may be from the middle of a write; `remora log VOL "
+                "PATH` lists older ones",
+                path, CLI_SIZE(cli_value_number(version, "size")));
+}
+
 static int find_past(struct cli *cli, const struct cli_path *path, struct past *ret_past)
 {
     struct cli_value *result = NULL;
-    bool first = true, now = false; /* it is still as it is now */
+    const struct cli_value *next = NULL; /* the last version that was visited and is not lost */
+    bool now = false;                    /* it is still as it is now */
     int code = call_history(cli, cli->args.words[0], path, UINT64_MAX, &result);
     *ret_past = (struct past){.is_unknown = cli_value_count(result, "versions") == 0};
     CLI_EACH (version, result, "versions") {
-        bool deleted = cli_value_bool(version, "deleted");
-        char *commit = deleted ? ret_past->removal : ret_past->previous;
+        const bool deleted = cli_value_bool(version, "deleted"), first = next == NULL;
         if (ret_past->previous[0] == '\0' && cli_value_bool(version, "gap"))
             ret_past->has_gap = true;
         if (cli_value_bool(version, "lost")) {
@@ -110,9 +145,11 @@ static int find_past(struct cli *cli, const struct cli_path *path, struct past *
         if (!deleted)
             now = first || (now && cli_value_bool(version, "same"));
         ret_past->has_same = ret_past->has_same || (now && !first);
-        first = false;
-        if (commit[0] == '\0' && (deleted || !now))
-            snprintf(commit, COMMIT_TEXT, "%s", cli_value_text(version, "commit"));
+        if (deleted && ret_past->removal[0] == '\0')
+            snprintf(ret_past->removal, sizeof ret_past->removal, "%s", cli_value_text(version, "commit"));
+        if (!deleted && !now && ret_past->previous[0] == '\0')
+            choose_previous(cli, version, next, ret_past);
+        next = version;
     }
     cli_value_destroy(&result);
     if (code == 0 && (ret_past->previous[0] == '\0' || ret_past->has_gap))
@@ -172,6 +209,8 @@ static int restore_tree(struct cli *cli, const char *path, const char *removal)
     if (kept > 0)
         cli_warn("%s: existing entries were kept (%llu); to replace a file, specify its path", path,
                  (unsigned long long)kept);
+    if (code == 0)
+        cli_removals_warn_of_earlier(cli, path, removal);
     cli_value_destroy(&result);
     return code;
 }

@@ -82,6 +82,9 @@ class LeftOut(Trees):
         self.addCleanup(subprocess.run, ["umount", "-l", mounted])
         self.assertIn(f"{mounted} was skipped: it is a mounted volume", self.put(os.path.join(self.at, "tree"), "/tree"))
         self.assertEqual(self.names("tree"), ["tree/f"])
+        self.put(os.path.join(self.make("f"), "f"), "/tree/mounted/kept")
+        self.put(os.path.join(self.at, "tree"), "/tree", "--delete")
+        self.assertEqual(self.names("tree"), ["tree/f", "tree/mounted", "tree/mounted/kept"])
         self.put(mounted, "/copy")
         self.assertEqual(self.names("copy"), ["copy/d", "copy/d/f"])
 

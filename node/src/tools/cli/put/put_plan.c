@@ -62,9 +62,12 @@ static void settle_directory(struct cli_put_plan *plan, const char *path)
 static bool is_left_out(const struct cli_put_plan *plan, const struct cli_ignore_list *ignores,
                         const char *path, bool directory)
 {
-    size_t n = strlen(plan->target);
-    return path[n] != '\0' &&
-           cli_ignore_matches(&plan->source->ignore, ignores, path + n + (n > 0), directory);
+    const size_t n = strlen(plan->target);
+    if (path[n] == '\0')
+        return false;
+    const char *relative = path + n + (n > 0);
+    return cli_ignore_matches(&plan->source->ignore, ignores, relative, directory) ||
+           cli_source_has_skipped(plan->source, relative);
 }
 
 struct surplus {

@@ -139,6 +139,15 @@ static bool is_own(const struct cli_source *source, const char *path, const stru
     return what != NULL;
 }
 
+bool cli_source_has_skipped(const struct cli_source *source, const char *path)
+{
+    const char *paths = (const char *)source->skipped.data;
+    for (size_t at = 0; at < source->skipped.size; at += strlen(paths + at) + 1)
+        if (strcmp(paths + at, path) == 0)
+            return true;
+    return false;
+}
+
 /* Scanning */
 
 static int add_child(struct cli_source *source, size_t parent, const char *name)
@@ -164,7 +173,9 @@ static int add_child(struct cli_source *source, size_t parent, const char *name)
         return 0;
     }
     if (is_own(source, local, &info) || (item.followed && is_own(source, local, &target)))
-        return 0;
+        return replica_buffer_append(&source->skipped, path, strlen(path) + 1) == 0
+                   ? 0
+                   : cli_source_failed(local);
     code = add_item(source, &item, item.followed ? &target : &info);
     return code == 0 && S_ISLNK(info.st_mode) && !item.followed ? note_link(source, path, local) : code;
 }
@@ -254,6 +265,7 @@ int cli_source_scan(struct cli_source *source)
 
 void cli_source_close(struct cli_source *source)
 {
+    replica_buffer_close(&source->skipped);
     for (size_t i = 0; i < source->n; i++) {
         free(source->items[i].path);
         free(source->items[i].link);

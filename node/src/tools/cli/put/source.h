@@ -32,6 +32,8 @@ struct cli_source {
     struct cli_ids inodes;
     struct cli_ignore ignore;
     struct cli_own own;
+    struct replica_buffer
+        skipped; /* the relative paths that were found to be Remora's own, each with its NUL */
     bool follow;
     /* Symbolic links that will not lead where they lead here: those out of the tree, or with `follow` those that
      * could not be followed; the first as "LINK -> TARGET". */
@@ -46,6 +48,8 @@ int cli_source_open(const char *local, struct cli_source *ret_source);
 /* Finds what is there. What is left out without being asked for is said. 0 or an exit code. */
 int cli_source_scan(struct cli_source *source);
 void cli_source_close(struct cli_source *source);
+/* Whether the scan skipped that relative path as one of Remora's own. */
+bool cli_source_has_skipped(const struct cli_source *source, const char *path);
 
 /* The local path of an item, or of what it leads to. 0 or an exit code. size: at least PATH_MAX. */
 int cli_source_path(const struct cli_source *source, const struct cli_source_item *item, char *ret_path,

@@ -161,7 +161,11 @@ class Voters(unittest.TestCase):
     def test_leaving(self):
         with remora.Cluster(3) as cluster:
             cluster[1].cli("volume", "create", "v")
-            self.assertIn(b"this node cannot leave, and stays in the cluster: no other node can replace this voter", cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr)
+            with cluster[1].api() as api:
+                api.write(api.view("v", label="notes"), "f", b"uncommitted")
+                refusal = cluster[1].cli("cluster", "leave", "--timeout", "1", check=3).stderr
+            self.assertIn(b"this node cannot leave, and stays in the cluster: no other node can replace this voter", refusal)
+            self.assertIn(b"1 uncommitted change of volume v (notes) will stay only in this node's store", refusal)
             writer, left = remora.Writer(cluster[3]), []
             with remora.Threads(writer, lambda stop: left.append(cluster[1].cli("cluster", "leave", "--timeout", "300"))):
                 time.sleep(3)

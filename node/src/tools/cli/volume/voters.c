@@ -1,6 +1,8 @@
 /* remora volume voters, remora cluster leave: both wait until the cluster has done it. */
 #include "platform/process/loop.h"
+#include "replica/plural.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/view.h"
 
 #include <poll.h>
 #include <stdlib.h>
@@ -212,12 +214,27 @@ static int ask_to_leave(struct cli *cli, char ret_waiting[TEXT], bool *ret_stuck
     return code;
 }
 
+/* A node that stops commits only its automatic views. */
+static void warn_of_changes(void *context, const struct cli_value *view)
+{
+    const unsigned long long dirty = cli_value_number(view, "dirty");
+    (void)context;
+    if (dirty > 0 && (!cli_value_bool(view, "auto") || cli_value_bool(view, "held")))
+        cli_warn("%llu uncommitted %s of volume %s (%s) will stay only in this node's store; to keep them, "
+                 "start the node "
+                 "again and commit them before you delete the store",
+                 dirty, replica_plural(dirty, "change", "changes"), cli_value_label(view, "volume"),
+                 cli_value_label(view, "label"));
+}
+
 int cli_verb_cluster_leave(struct cli *cli)
 {
     char told[TEXT] = "", waiting[TEXT] = "";
     uint32_t stuck_ms = 0;
     bool stuck = false;
     int code = cli_connect(cli);
+    if (code == 0) /* If this fails, so does the next call, which reports it. */
+        (void)cli_view_each(cli, &(struct cli_view_query){0}, warn_of_changes, NULL);
     while (code == 0 && (code = ask_to_leave(cli, waiting, &stuck)) == 0) {
         if (waiting[0] == '\0') {
             cli_say(cli, "this node has left the cluster and is stopping");

@@ -24,6 +24,7 @@ function describe(holder) {
   if (holder.reason === "pending") return `written by ${holder.node}`;
   if (holder.file !== null) return `open ${holder.file === "" ? "files" : `file ${holder.file}`} on ${holder.node}`;
   if (holder.mount !== null) return `mount ${holder.mount} on ${holder.node}`;
+  if (holder.view?.startsWith("version:")) return `the previous @current of a mounted tag on ${holder.node}`;
   return holder.view === null ? `a view on ${holder.node}` : `view ${holder.view} on ${holder.node}`;
 }
 

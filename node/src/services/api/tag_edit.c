@@ -143,8 +143,7 @@ static void fail_edit(struct api_call *call, int code)
     const struct tagging *tagging = call->state;
     const char *volume = call->volume_name, *name = tagging->name;
     if (code == REPLICA_E_EXISTS)
-        fail_tagging(call, code, "the tag %s@%s already exists; use the force option to move it", volume,
-                     name);
+        fail_tagging(call, code, "the tag %s@%s already exists; --force moves it", volume, name);
     else if (code == REPLICA_E_CONFLICT)
         fail_tagging(call, code, "another command has just changed the tag %s@%s; it was not moved", volume,
                      name);

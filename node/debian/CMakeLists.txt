@@ -33,7 +33,7 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_REMORA_PACKAGE_NAME remora)
 set(CPACK_DEBIAN_REMORA_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_REMORA_PACKAGE_DEPENDS "adduser, libcurl4") # libcurl is loaded at first use, so it is not detected
-set(CPACK_DEBIAN_REMORA_PACKAGE_RECOMMENDS "ca-certificates, python3-msgpack")
+set(CPACK_DEBIAN_REMORA_PACKAGE_RECOMMENDS "ca-certificates, fuse3, python3-msgpack")
 set(CPACK_DEBIAN_REMORA_PACKAGE_CONTROL_EXTRA conffiles postinst prerm postrm)
 list(TRANSFORM CPACK_DEBIAN_REMORA_PACKAGE_CONTROL_EXTRA PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 set(CPACK_DEBIAN_REMORA_DESCRIPTION "Programs write ordinary files to a volume and commit them. Programs on other

@@ -114,19 +114,21 @@ static bool preserves(const struct outline *newer, const struct outline *older)
 }
 
 /* Marks the lost versions: all but the winner, which comes first, those that the next newer version preserves,
- * and those that another version names as its base. A directory is never lost while its name is a directory. */
-static void mark_lost(struct versions *versions)
+ * and those that another version names as its base. A directory is never lost while its name is a directory.
+ * The removal of an object keeps the last write, and its base depends on the order of application. */
+static void mark_lost(struct versions *versions, bool is_object)
 {
     assert(versions->n > 0);
     for (size_t i = 1; i < versions->n; i++)
         versions->items[i].lost = !versions->items[i].tombstone &&
+                                  !(is_object && versions->items[i - 1].tombstone) &&
                                   !preserves(&versions->items[i - 1], &versions->items[i]) &&
                                   !(versions->items[i].directory && versions->items[0].directory);
     for (size_t i = 0; i < versions->n; i++) {
         const struct outline base = {.stamp = versions->items[i].base};
         struct outline *found =
             bsearch(&base, versions->items, versions->n, sizeof versions->items[0], by_stamp);
-        if (found != NULL)
+        if (found != NULL && !(is_object && versions->items[i].tombstone))
             found->lost = false;
     }
 }
@@ -143,7 +145,7 @@ static int gather(const struct replica_map *map, const struct replica_target_nam
     qsort(versions->items, versions->n, sizeof versions->items[0], newest_first);
     for (size_t i = 1; i < versions->n; i++)
         versions->items[i].replaced_hlc = versions->items[i - 1].stamp.hlc;
-    mark_lost(versions);
+    mark_lost(versions, name->target == REPLICA_TARGET_OBJECT);
     return 0;
 }
 
@@ -203,8 +205,7 @@ static int visit_file(const struct file_walk *walk, const struct outline *link, 
     int rv = link != NULL ? read_version(walk->map, &walk->name, link, &name) : 0;
     if (rv == 0 && data != NULL) {
         rv = read_version(walk->map, &walk->object, data, &file);
-        file.tombstone =
-            file.tombstone && file.entry.kind == 0; /* Its remover may not have seen this name. */
+        file.tombstone &= file.entry.kind == 0; /* Its remover may not have seen this name. */
         file.object = walk->object.object;
     }
     if (rv == 0 && data != NULL && link != NULL) {
@@ -218,6 +219,16 @@ static int visit_file(const struct file_walk *walk, const struct outline *link, 
     replica_version_close(&name);
     replica_version_close(&file);
     return rv;
+}
+
+/* The newest write from that index on. Whether a removal keeps its entry depends on the order in which a replica has applied
+ * them, so a removal counts only if the writes have expired. NULL: there is neither. */
+static const struct outline *find_data(const struct versions *versions, size_t first)
+{
+    for (size_t i = first; i < versions->n; i++)
+        if (!versions->items[i].tombstone)
+            return &versions->items[i];
+    return first < versions->n ? &versions->items[first] : NULL;
 }
 
 /* Visits the object's versions between a link and the name's next version (NULL: none), and then the link. */
@@ -235,9 +246,7 @@ static int visit_link(struct file_walk *walk, const struct outline *link, const 
         if (!data->tombstone && (next == NULL || by_stamp(data, next) > 0) && is_wanted(walk, data))
             rv = visit_file(walk, NULL, data);
     }
-    return rv != 0 || !is_wanted(walk, link)
-               ? rv
-               : visit_file(walk, link, walk->at < versions->n ? &versions->items[walk->at] : NULL);
+    return rv != 0 || !is_wanted(walk, link) ? rv : visit_file(walk, link, find_data(versions, walk->at));
 }
 
 static int walk_file(struct file_walk *walk, struct replica_path path)
@@ -279,8 +288,8 @@ typedef int (*lost_visit_fn)(void *context, struct replica_path path, const stru
 
 struct losses {
     const struct replica_map *map;
-    const struct replica_id
-        *commit; /* not NULL: only the targets at which it has a loss are visited, without a version */
+    /* Not NULL: only the targets at which it has a loss are visited, without a version. */
+    const struct replica_id *commit;
     lost_visit_fn visit;
     void *context;
 };

@@ -119,5 +119,5 @@ PROGRAMS = {
 if __name__ == "__main__":
     values = PROGRAMS[sys.argv[1]](sys.argv[2])
     for _ in range(int(sys.argv[3])):
-        print(next(values), flush=True)
+        os.write(1, b"%d\n" % next(values))  # An unbuffered print makes two writes, which other programs can separate.
     os._exit(0)  # A close would fail if another program's write to the file has been set aside meanwhile.

@@ -390,7 +390,8 @@ class Failures(unittest.TestCase):
 
         def await_count(n):
             while (before := len(acknowledged())) < n:
-                wait_for("progress", lambda: len(acknowledged()) > before or any(program.poll() for program in programs), 4 * READY_S)
+                wait_for(lambda: f"no progress after {before}; exit codes: {[program.poll() for program in programs]}",
+                         lambda: len(acknowledged()) > before or any(program.poll() for program in programs), 4 * READY_S)
                 self.assertFalse(any(program.poll() for program in programs))
 
         for kill in range(1, kills + 1):

@@ -246,6 +246,7 @@ add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cach
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
 set_tests_properties(sim.test_world_age PROPERTIES TIMEOUT 14400) # 10,000 sidecars in the long run
+set_tests_properties(sim.seeds PROPERTIES TIMEOUT 3600) # 2,600 seeds in the long run
 set_tests_properties(integration.test_ageing PROPERTIES TIMEOUT 14400) # as does REMORA_AGEING_SECONDS
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
 set_tests_properties(integration.test_commits integration.test_hostile integration.test_mount_restarts integration.test_mount_shared_locks PROPERTIES TIMEOUT 5400) # half an hour in full sizes

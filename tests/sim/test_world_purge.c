@@ -9,6 +9,8 @@
 #include "sim/shared.h"
 #include "volume/quorum/quorum.h"
 
+#include <stdio.h>
+
 #define ROOMY 120000
 
 enum { VOTERS = 3, CACHE = VOTERS, OTHER_CACHE, NODES };
@@ -343,6 +345,62 @@ static void a_rotated_file_is_discarded_and_other_moved_files_stay(void **state)
     purge_original_during_a_crash(&three);
     commit(&three, CACHE);
     test_see(&three, 1, "moved", "edited");
+    end(&three);
+}
+
+static void a_new_file_that_passed_through_the_purged_path_stays(void **state)
+{
+    (void)state;
+    for (int is_renamed = 0; is_renamed < 2; is_renamed++) {
+        struct test_three three;
+        share_original(&three);
+        if (!is_renamed)
+            assert_int_equal(world_edit_remove(three.world, CACHE, &three.views[CACHE], ORIGINAL), 0);
+        test_put_text(three.world, CACHE, &three.views[CACHE], is_renamed ? WORLD_SECRET : ORIGINAL, "new");
+        if (is_renamed)
+            move_on_cache(&three, (struct move){RENAME, WORLD_SECRET, .to = ORIGINAL});
+        test_put_text(three.world, CACHE, &three.views[CACHE], ORIGINAL, "edited");
+        move_on_cache(&three, (struct move){RENAME, ORIGINAL, .to = "work"});
+        purge_original_during_a_crash(&three);
+        commit(&three, CACHE);
+        test_see(&three, 1, "work", "edited");
+        end(&three);
+    }
+}
+
+static int find_alias(void *context, struct replica_path name, const struct replica_version *version)
+{
+    if (version->entry.kind == REPLICA_KIND_FILE)
+        snprintf(context, REPLICA_NAME_MAX + 1, "%.*s", (int)name.size, name.text);
+    return 0;
+}
+
+static int list_root(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_path root = {"", 0};
+    size_t reads = 0;
+    bool has_more;
+    (void)log;
+    return replica_view_list(view, root, root, 10, &reads, &has_more, find_alias, context);
+}
+
+static void an_edited_file_that_was_moved_from_its_alias_is_discarded(void **state)
+{
+    char alias[REPLICA_NAME_MAX + 1] = "";
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 17, NODES);
+    test_publish(&three, 1, WORLD_SECRET "/" WORLD_SECRET, "in a directory");
+    put(&three, OTHER_CACHE, WORLD_SECRET, SIZES[1]);
+    commit(&three, OTHER_CACHE);
+    reload(&three, CACHE);
+    assert_int_equal(world_edit(three.world, CACHE, &three.views[CACHE], list_root, alias), 0);
+    assert_non_null(strstr(alias, ".remora-"));
+    move_on_cache(&three, (struct move){RENAME, alias, .to = "other"});
+    assert_int_equal(world_edit(three.world, CACHE, &three.views[CACHE], write_in_place, "other"), 0);
+    purge(&three);
+    assert_int_equal(read_file(&three, CACHE, "other"), REPLICA_E_NOTFOUND);
+    commit(&three, CACHE);
     end(&three);
 }
 
@@ -694,6 +752,8 @@ int main(void)
         cmocka_unit_test(an_uncommitted_rename_does_not_bring_the_data_back),
         cmocka_unit_test(an_edited_and_moved_file_is_discarded),
         cmocka_unit_test(a_rotated_file_is_discarded_and_other_moved_files_stay),
+        cmocka_unit_test(a_new_file_that_passed_through_the_purged_path_stays),
+        cmocka_unit_test(an_edited_file_that_was_moved_from_its_alias_is_discarded),
         cmocka_unit_test(a_moved_file_that_was_written_after_the_purge_stays),
         cmocka_unit_test(an_uncommitted_edit_is_discarded),
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),

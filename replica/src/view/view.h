@@ -163,11 +163,13 @@ struct replica_views {
     uint64_t wall_ms; /* as it was last told */
 };
 
-/* The committed version that a file was before it was moved. An empty path: the file is new, or was not moved. */
+/* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */
 struct view_origin {
     struct replica_path path;
-    uint64_t hlc; /* 0: the version had no stamp yet */
+    uint64_t hlc; /* 0 with a path: the version had no stamp yet */
 };
+#define VIEW_ORIGIN_NEW                                                                                      \
+    UINT64_MAX /* the hlc of a new file, which has nothing of the version that it replaces */
 
 /* An overlay record. bytes back the entry and the origin. The tombstone of a directory keeps its entry; so does that of a
  * file that was moved away, if the volume has its bytes: should nobody have them any more, the move is undone
@@ -271,6 +273,10 @@ struct view_origin_copy {
     struct view_origin origin;
     char text[REPLICA_PATH_MAX + 1];
 };
+static inline bool view_origin_is_set(const struct view_origin *origin)
+{
+    return origin->path.size > 0 || origin->hlc == VIEW_ORIGIN_NEW;
+}
 /* Finds the origin for a record that is written over the given one. */
 int view_origin_of_edit(struct replica_view *view, struct replica_path path, const struct view_record *record,
                         struct view_origin_copy *ret_copy);

@@ -60,11 +60,12 @@ static int trace_graft(struct replica_view *view, struct replica_path path, stru
 int view_origin_of_edit(struct replica_view *view, struct replica_path path, const struct view_record *record,
                         struct view_origin_copy *ret_copy)
 {
-    ret_copy->origin = (struct view_origin){0};
+    ret_copy->origin = (struct view_origin){.hlc = record->tombstone ? VIEW_ORIGIN_NEW : 0};
     if (record->tombstone || !is_uncommitted(view, record))
         return 0;
     if (record->derived)
         return trace_graft(view, path, ret_copy);
+    ret_copy->origin.hlc = record->origin.hlc;
     if (record->origin.path.size > 0)
         set_origin(record->origin.path, record->origin.hlc, ret_copy);
     return 0;
@@ -73,17 +74,23 @@ int view_origin_of_edit(struct replica_view *view, struct replica_path path, con
 int view_origin_of_move(struct replica_view *view, struct replica_path from,
                         struct view_origin_copy *ret_copy)
 {
-    const struct replica_target_name name = view_name_of(from);
+    char text[REPLICA_PATH_MAX + 1];
     struct view_record record = {0};
-    int rv = view_record_find(view, &name, &record);
+    struct replica_target_name name = view_name_of(from);
+    int rv = view_lookup_alias_target(view, from, text, &name.path);
     ret_copy->origin = (struct view_origin){0};
+    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
+        return rv;
+    rv = view_record_find(view, &name, &record);
     if (rv == REPLICA_E_NOTFOUND) {
-        rv = trace_snapshot(view, from, ret_copy);
-    } else if (rv == 0 && !record.tombstone) {
-        rv = view_origin_of_edit(view, from, &record, ret_copy);
-        if (rv == 0 && ret_copy->origin.path.size == 0)
-            rv = trace_record(view, from, &record, ret_copy);
+        rv = trace_snapshot(view, name.path, ret_copy);
+    } else if (rv == 0) {
+        rv = view_origin_of_edit(view, name.path, &record, ret_copy);
+        if (rv == 0 && !view_origin_is_set(&ret_copy->origin))
+            rv = trace_record(view, name.path, &record, ret_copy);
     }
+    if (!view_origin_is_set(&ret_copy->origin))
+        ret_copy->origin.hlc = VIEW_ORIGIN_NEW;
     view_record_close(&record);
     return rv;
 }

@@ -36,7 +36,7 @@ void view_record_code(struct replica_codec *c, struct view_record *record)
     replica_codec_uint(c, &record->base_generation, UINT64_MAX);
     replica_codec_stamp(c, &record->base);
     replica_entry_code_optional(c, &record->entry);
-    const bool has_origin = record->origin.path.size > 0;
+    const bool has_origin = view_origin_is_set(&record->origin);
     if (replica_codec_has_more(c, record->kept || record->write_since != 0 || has_origin))
         replica_codec_bool(c, &record->kept);
     if (replica_codec_has_more(c, record->write_since != 0 || has_origin))
@@ -396,12 +396,13 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     view_record_key(view, change->name, &overlay);
     const int found = view_record_find(view, change->name, &beneath);
     int rv = find_origin(view, change, found == 0 ? &beneath : NULL, &origin);
-    record.origin = origin.origin;
     record.write_since = find_write_since(view, found == 0 ? &beneath : NULL);
     if (rv == 0)
         rv = set_entry(view, change->entry, &record);
     if (rv == 0)
         rv = find_base(view, change->name, generation, found, &beneath, &record);
+    if (origin.origin.path.size > 0 || record.base_generation > 0 || !replica_stamp_is_zero(&record.base))
+        record.origin = origin.origin; /* Without a base, a file is new anyway. */
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
     if (rv == 0 && !*ret_added) /* what this generation already says about the target goes: its indexes too */
         view_index(view, &overlay, generation, &beneath.entry, false, log);

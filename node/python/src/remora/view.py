@@ -6,6 +6,7 @@ restart discards uncommitted changes, and the next call reports that once.
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import errno
 import logging
@@ -26,6 +27,7 @@ LIST_MAX = 1000  # The maximum number of entries in one reply.
 _log = logging.getLogger("remora")
 _connections: dict[str, Connection] = {}
 _lock = threading.Lock()
+_watched: weakref.WeakSet[View] = weakref.WeakSet()
 
 
 def _forget() -> None:
@@ -38,6 +40,12 @@ def _forget() -> None:
 
 
 os.register_at_fork(after_in_child=_forget)
+
+
+@atexit.register  # Handlers that a program registers after its import run earlier, and can still commit.
+def _warn_at_exit() -> None:
+    for view in list(_watched):
+        view.warn_of_drafts()
 
 
 def connection_to(socket_path: str) -> Connection:
@@ -88,6 +96,15 @@ class View:
         self.changed = Collector()  # by the reloads since its last `take`
         self._writes = 0  # that were answered
         self._writes_committed = 0
+        self._warns = False
+
+    def __del__(self) -> None:
+        self.warn_of_drafts()
+
+    def watch_drafts(self, warns: bool = True) -> None:
+        """Sets whether a warning is logged if this object or the program ends with uncommitted changes."""
+        self._warns = warns
+        _watched.add(self)
 
     def _is_open(self) -> bool:
         return self._connection is not None and not self._connection.is_lost()
@@ -226,8 +243,8 @@ class View:
         return self._writes > self._writes_committed
 
     def warn_of_drafts(self) -> None:
-        """Runs when the view's owner is garbage-collected, or the program ends."""
-        if self._pid == os.getpid() and self.has_drafts:
+        if self._warns and self.has_drafts and self._pid == os.getpid():
+            self._warns = False
             _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
 
     @contextlib.contextmanager

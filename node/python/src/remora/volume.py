@@ -9,7 +9,6 @@ import functools
 import io
 import os
 import secrets
-import weakref
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from pathlib import PurePosixPath
@@ -98,7 +97,7 @@ class Volume:
         self._socket = socket
         self._mount_options = mount_options or {}
         self._view = View(socket, volume=name)
-        weakref.finalize(self, self._view.warn_of_drafts)
+        self._view.watch_drafts()
         self._owner: View | None = None  # of a volume that goes when nobody has it any more
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -689,6 +688,7 @@ class EphemeralVolume:
         wanted = {} if self._version is None else {"version": self._version}
         call(self._socket, "volume.create", name=self._name, **wanted)
         volume = Volume(self._name, self._socket)
+        volume._view.watch_drafts(False)
         volume._owner = self._owner = View(self._socket, volume=self._name, owns_volume=True)
         self._owner.attach()  # from here on the volume goes with this process, however it ends
         return volume

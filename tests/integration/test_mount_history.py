@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import sys
 import unittest
@@ -22,6 +23,11 @@ class History(SharedMounts):
             write(f"{self.a}/f", data)
         self.assertIn(b"an empty version was skipped", self.cli("restore", "f").stderr)
         self.assertEqual(read(f"{self.b}/f"), b"good")
+        for clear in os.unlink, lambda path: write(path, b""):
+            clear(f"{self.a}/f")
+            write(f"{self.a}/f", b"bad")
+            self.cli("restore", "f")
+            self.assertEqual(read(f"{self.b}/f"), b"good")
 
     def test_a_file_that_another_node_had_emptied_is_restored_as_empty(self):
         write(f"{self.a}/f", b"good")
@@ -46,7 +52,7 @@ class History(SharedMounts):
         shutil.rmtree(f"{self.a}/d")
         warning = self.cli("restore", "d").stderr.decode()
         self.assertIn("earlier commits had already removed 4 of its entries", warning)
-        self.cluster[1].cli(*re.search("`remora (.*)`", warning)[1].split())
+        self.cluster[1].cli(*shlex.split(re.search("`remora (.*)`", warning)[1]))
         self.assertEqual([read(f"{self.b}/d/{name}") for name in ("1", "2", "sub/3")], [b"1", b"2", b"sub/3"])
 
     def test_a_directory_that_one_commit_removed_is_restored_without_a_warning(self):

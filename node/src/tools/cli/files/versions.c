@@ -101,12 +101,15 @@ static bool is_rewritten_soon(const struct cli_value *version, const struct cli_
            cli_value_number(next, "time_ms") < cli_value_number(version, "time_ms") + REWRITE_MS;
 }
 
-/* A program that overwrites a file truncates it first, and a mount can commit that by itself. next: the newer version. */
+/* A program that overwrites a file truncates or recreates it first, and a mount can commit that by itself. next: the newer version. */
 static bool is_truncation(const struct cli_value *version, const struct cli_value *next)
 {
-    return !cli_value_bool(version, "deleted") && cli_value_number(version, "size") == 0 &&
-           version->next != NULL && cli_value_number(version->next, "size") > 0 &&
-           is_rewritten_soon(version, next);
+    const struct cli_value *older = version->next;
+    if (cli_value_number(version, "size") > 0 || !is_rewritten_soon(version, next))
+        return false;
+    while (older != NULL && (cli_value_number(older, "size") == 0 || cli_value_bool(older, "lost")))
+        older = older->next;
+    return older != NULL;
 }
 
 static void choose_previous(struct cli *cli, const struct cli_value *version, const struct cli_value *next,

@@ -1,9 +1,11 @@
 /* A node for test_mount_resume.py. If the file $REMORA_CRASH-POINT exists when a mount reaches that point, the node deletes the
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
- * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. Creating the name "abort"
+ * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine, and with $REMORA_SLOW_MOUNT it mounts only after the node has begun to end.
+ * Creating the name "abort"
  * always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
 #include "fs/mount/handles.h"
 #include "fs/mount/requests.h"
+#include "fs/mount/session.h"
 #include "fs/mount/state.h"
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/stuck.h"
@@ -29,6 +31,7 @@ __typeof__(mount_requests_set_commit) __real_mount_requests_set_commit;
 __typeof__(mount_handles_open) __real_mount_handles_open;
 __typeof__(mount_handles_close) __real_mount_handles_close;
 __typeof__(mount_requests_can_resend) __real_mount_requests_can_resend;
+__typeof__(mount_session_begin) __real_mount_session_begin;
 __typeof__(mountd_kernel_resend) __real_mountd_kernel_resend;
 
 static bool is_armed(const char *point)
@@ -128,4 +131,12 @@ bool __wrap_mount_requests_can_resend(const struct fuse_init_in *init)
 int __wrap_mountd_kernel_resend(int fuse)
 {
     return getenv("REMORA_OLD_KERNEL") == NULL ? __real_mountd_kernel_resend(fuse) : -1;
+}
+
+int __wrap_mount_session_begin(struct node_mount *mount)
+{
+    while (getenv("REMORA_SLOW_MOUNT") != NULL &&
+           !__atomic_load_n(&mount->mounts->is_stopped, __ATOMIC_RELAXED))
+        usleep(1000);
+    return __real_mount_session_begin(mount);
 }

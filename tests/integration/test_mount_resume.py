@@ -15,7 +15,7 @@ import threading
 import unittest
 
 from mountd import descriptors_of, unmount_below
-from remora import READY_S, REMORA, Alone, Cluster, scratch, wait_for
+from remora import READY_S, REMORA, Alone, Cluster, Node, free_ports, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 from test_mount import FUSE, mounted
 from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
@@ -472,6 +472,17 @@ class WithoutANode(unittest.TestCase):
         write(f"{top}/other", b"not ours")
         node.stop()
         self.assertEqual(read(f"{top}/other"), b"not ours")
+
+    def test_a_stop_undoes_a_mount_that_completes_meanwhile(self):
+        node = Node(self.enterContext(scratch()), "n", free_ports(1)[0], [], {"REMORA_SLOW_MOUNT": "1"})
+        node.program = CRASHING
+        node.start().wait_cluster()
+        node.cli("volume", "create", "v")
+        top = f"{node.directory}/mnt"
+        os.mkdir(top)
+        node.cli("mount", "v", top, "--timeout", "1", check=3)
+        self.assertEqual(node.stop(), 0)
+        self.assertNotIn(top.encode(), read("/proc/self/mounts"))
 
     def test_a_kept_mount_whose_last_commit_fails_is_reported(self):
         """The store may be deleted next, as with a pod. The signal overtakes the release of the closed file."""

@@ -150,6 +150,11 @@ static void begun(struct node_job *job)
         fail(mount, mount->code);
         return;
     }
+    if (mount->mounts->is_stopped) { /* The workers are gone, so node_mounts_destroy undoes the mount. */
+        snprintf(mount->message, sizeof mount->message, "%s: the node is stopping", mount->path);
+        mounts_answer(mount, REPLICA_E_CANCELLED);
+        return;
+    }
     mount->state = MOUNT_LIVE;
     mount_shared_locks_holder_open(mount);
     mount->is_opening = false;

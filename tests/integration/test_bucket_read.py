@@ -24,15 +24,16 @@ class Gate(http_servers.Proxy):
     def __init__(self, upstream):
         super().__init__(upstream)
         self.refuses_presigned = False
-        self.passes = None  # a semaphore: how many downloads pass before the others wait for `released`
+        self.passes = {}  # for a volume: a semaphore of the caches' downloads that pass before the others wait for `released`
         self.released = threading.Event()
 
     def serve(self, handler):
         if self.refuses_presigned and "X-Amz-Signature" in handler.path:
             handler.send_head(403, [("Content-Length", 0)])
             return
-        if self.passes is not None and "/data/" in handler.path and not self.passes.acquire(blocking=False):
-            self.released.wait(remora.READY_S)
+        for volume, passes in list(self.passes.items()):
+            if f"/{volume}/data/" in handler.path and "X-Amz-Signature" in handler.path and not passes.acquire(blocking=False):
+                self.released.wait(remora.READY_S)
         super().serve(handler)
 
 
@@ -170,8 +171,7 @@ class Reads(unittest.TestCase):
     def test_transfers_name_the_bucket(self):
         self.publish({"a": os.urandom(12 * MIB)})
         reader = self.add_cache()
-        self.proxy.passes = threading.Semaphore(2)
-        self.addCleanup(setattr, self.proxy, "passes", None)
+        self.proxy.passes[self.volume] = threading.Semaphore(2)
 
         def sources():
             transfers = json.loads(self.cluster[1].cli("cluster", "transfers", "--json").stdout)["transfers"]

@@ -1,8 +1,7 @@
 /* A node for test_mount_resume.py. If the file $REMORA_CRASH-POINT exists when a mount reaches that point, the node deletes the
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
- * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine, and with $REMORA_SLOW_MOUNT it mounts only after the node has begun to end.
- * Creating the name "abort"
- * always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
+ * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. With $REMORA_SLOW_MOUNT, it mounts only after
+ * the node has begun to end. Creating the name "abort" always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
 #include "fs/mount/handles.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
@@ -53,8 +52,8 @@ static void crash_without_an_interrupt(const struct node_mount *mount)
     static char request[MOUNTD_REQUEST_MAX];
     const int fuse = fuse_session_fd(mount->session);
     const pid_t node = getpid();
-    if (syscall(SYS_clone, CLONE_FILES | SIGCHLD, NULL, NULL, NULL, NULL) !=
-        0) /* Closing copies would make requests. */
+    /* The child shares the descriptors, because closing copies of them would make requests. */
+    if (syscall(SYS_clone, CLONE_FILES | SIGCHLD, NULL, NULL, NULL, NULL) != 0)
         for (;;)
             pause();
     alarm(5);

@@ -168,8 +168,8 @@ struct view_origin {
     struct replica_path path;
     uint64_t hlc; /* 0 with a path: the version had no stamp yet */
 };
-#define VIEW_ORIGIN_NEW                                                                                      \
-    UINT64_MAX /* the hlc of a new file, which has nothing of the version that it replaces */
+/* The hlc of a new file, which has nothing of the version that it replaces. */
+#define VIEW_ORIGIN_NEW UINT64_MAX
 
 /* An overlay record. bytes back the entry and the origin. The tombstone of a directory keeps its entry; so does that of a
  * file that was moved away, if the volume has its bytes: should nobody have them any more, the move is undone
@@ -268,7 +268,7 @@ int view_record_stage_arrival(struct replica_view *view, const struct replica_ta
                               struct replica_path from, const struct replica_version *shown,
                               struct replica_kv_batch *log);
 
-/* Origins. view_origin.c */
+/* Origins. view_origin.c. A result's path points into its own `text`. Errors: CORRUPT, IO, NOMEM. */
 struct view_origin_copy {
     struct view_origin origin;
     char text[REPLICA_PATH_MAX + 1];

@@ -78,7 +78,6 @@ void cli_removals_warn_of_earlier(struct cli *cli, const char *path, const char 
     cli_value_destroy(&pages.page);
     if (search.removed_n > 0 && search.before[0] != '\0')
         cli_warn("%s: earlier commits had already removed %llu of its entries; `remora restore %s@%s '/%s'` "
-                 "makes the "
-                 "directory equal to its state before them, which deletes any newer entries",
+                 "makes the directory equal to its state before them, which deletes any newer entries",
                  path, (unsigned long long)search.removed_n, volume, search.before, path);
 }

@@ -32,8 +32,7 @@ struct cli_source {
     struct cli_ids inodes;
     struct cli_ignore ignore;
     struct cli_own own;
-    struct replica_buffer
-        skipped; /* the relative paths that were found to be Remora's own, each with its NUL */
+    struct replica_buffer skipped; /* relative paths that are Remora's own, each with its NUL */
     bool follow;
     /* Symbolic links that will not lead where they lead here: those out of the tree, or with `follow` those that
      * could not be followed; the first as "LINK -> TARGET". */

@@ -221,8 +221,7 @@ static void warn_of_changes(void *context, const struct cli_value *view)
     (void)context;
     if (dirty > 0 && (!cli_value_bool(view, "auto") || cli_value_bool(view, "held")))
         cli_warn("%llu uncommitted %s of volume %s (%s) will stay only in this node's store; to keep them, "
-                 "start the node "
-                 "again and commit them before you delete the store",
+                 "start the node again and commit them before you delete the store",
                  dirty, replica_plural(dirty, "change", "changes"), cli_value_label(view, "volume"),
                  cli_value_label(view, "label"));
 }

@@ -634,8 +634,9 @@ const struct cli_verb CLI_VERBS[] = {
      "does not have. The state before the restore stays in the history.\n\n"
      "`restore VOL PATH...` restores single paths.\n"
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
-     "of an overwritten file, or everything that a deleted directory contained, except entries that exist\n"
-     "again. No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
+     "of an overwritten file, or what a deleted directory contained at its removal, except entries that\n"
+     "exist again. It warns if earlier commits had emptied the directory, or if it skips an empty version.\n"
+     "No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
      RESTORE, 1, -1, cli_verb_restore},
     {"purge", "VOL [PATH]", "erase a file and all its versions from all nodes and the bucket",
      "A purge cannot be undone. If tags, other volumes or other paths have the same data, the command lists\n"

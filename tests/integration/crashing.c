@@ -10,17 +10,16 @@
 #include "fs/mountd/stuck.h"
 
 #include <limits.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
-#define FAULTING_SIZE 66666
+#define FAULTING_SIZE     66666
+#define INTERRUPT_WAIT_US 50000
 
 __typeof__(mount_intent_declare) __real_mount_intent_declare;
 __typeof__(mount_intent_resolve) __real_mount_intent_resolve;
@@ -52,13 +51,16 @@ static void crash_without_an_interrupt(const struct node_mount *mount)
     static char request[MOUNTD_REQUEST_MAX];
     const int fuse = fuse_session_fd(mount->session);
     const pid_t node = getpid();
-    /* The child shares the descriptors, because closing copies of them would make requests. */
-    if (syscall(SYS_clone, CLONE_FILES | SIGCHLD, NULL, NULL, NULL, NULL) != 0)
+    if (fork() != 0)
         for (;;)
             pause();
-    alarm(5);
+    dup2(fuse, STDIN_FILENO);
+    closefrom(STDIN_FILENO +
+              1); /* Closing a file of the mount needs the node, so it cannot wait until the exit. */
+    sigprocmask(SIG_SETMASK, &(sigset_t){0}, NULL);
+    ualarm(INTERRUPT_WAIT_US, 0);
     kill(node, SIGKILL);
-    _exit(read(fuse, request, sizeof request) < 0);
+    _exit(read(STDIN_FILENO, request, sizeof request) < 0);
 }
 
 void __wrap_mount_intent_declare(struct node_mount *mount, const struct record_intent *record,

@@ -214,6 +214,22 @@ static void an_expired_snapshot_fails_until_the_reload(void **state)
     end_scene(&scene);
 }
 
+static void an_expired_snapshot_of_a_deleted_volume_names_the_deletion(void **state)
+{
+    const struct gossip_control_request deletion = {.kind = GOSSIP_CONTROL_DELETE, .name = "v"};
+    struct scene scene = {.map = DROP, .forgets_soon = true};
+    (void)state;
+    begin(&scene);
+    open_on_layer(&scene, NULL);
+    change_files(&scene, 0);
+    world_run_for(scene.world, EXPIRY_MS);
+    assert_int_equal(world_call_wait(scene.world, world_cluster_control(scene.world, 0, &deletion)), 0);
+    world_run_for(scene.world, SETTLE_MS);
+    assert_int_equal(await_path(&scene, "d/b"), REPLICA_E_DELETED);
+    assert_int_equal(world_edit_put(scene.world, READER, &scene.view, "new", "text", 4), REPLICA_E_DELETED);
+    test_three_end(&scene.three);
+}
+
 static void an_open_file_outlives_its_tag(void **state)
 {
     static uint8_t bytes[2 * GOSSIP_CARRIED_MAX];
@@ -284,6 +300,7 @@ int main(void)
         cmocka_unit_test(another_voter_continues_the_snapshot),
         cmocka_unit_test(a_write_waits_and_the_view_keeps_its_snapshot),
         cmocka_unit_test(an_expired_snapshot_fails_until_the_reload),
+        cmocka_unit_test(an_expired_snapshot_of_a_deleted_volume_names_the_deletion),
         cmocka_unit_test(an_open_file_outlives_its_tag),
         cmocka_unit_test(the_reader_of_a_tag_notices_a_purge),
         cmocka_unit_test(a_late_slice_does_not_undo_a_purge),

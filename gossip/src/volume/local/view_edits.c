@@ -35,13 +35,25 @@ static bool is_paused(const struct view_edits *edits, const struct view_edit *ed
             !quorum_partial_is_whole(edits->quorum, view));
 }
 
+static struct partial_layer *find_layer(const struct view_edits *edits, const struct view_edit *edit)
+{
+    return quorum_partial_of_view(edits->quorum, replica_view_find(edits->quorum->views, &edit->view));
+}
+
+static bool is_stranded(const struct view_edits *edits, const struct view_edit *edit)
+{
+    const struct partial_layer *layer = find_layer(edits, edit);
+    return layer != NULL && quorum_partial_is_stranded(edits->quorum, layer);
+}
+
 /* A paused edit waits for the rest of a partial layer for as long as that makes progress. */
 static uint64_t await_view(struct view_edits *edits, const struct view_edit *edit,
                            struct gossip_update *update)
 {
     struct gossip_quorum *quorum = edits->quorum;
-    struct partial_layer *layer =
-        quorum_partial_of_view(quorum, replica_view_find(quorum->views, &edit->view));
+    struct partial_layer *layer = find_layer(edits, edit);
+    if (is_stranded(edits, edit))
+        return 0;
     if (layer != NULL)
         quorum_partial_hurry(quorum, layer, update);
     return replica_max(edit->came_ms, layer == NULL ? 0 : layer->progress_ms) + quorum->options.deadline_ms;
@@ -101,7 +113,7 @@ void view_edits_step(struct view_edits *edits, struct gossip_time time, struct g
     else if (edit->token == 0)
         rv = REPLICA_E_CANCELLED;
     else if (is_paused(edits, edit))
-        rv = REPLICA_E_UNAVAILABLE;
+        rv = is_stranded(edits, edit) ? REPLICA_E_DELETED : REPLICA_E_UNAVAILABLE;
     else
         rv = edit->edit(edit->context, view, &update->log);
     if (rv != REPLICA_E_AGAIN) {

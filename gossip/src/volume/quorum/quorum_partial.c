@@ -110,6 +110,12 @@ bool quorum_partial_is_whole(const struct gossip_quorum *quorum, const struct re
                                                &replica_view_info(view)->options.vector)));
 }
 
+bool quorum_partial_is_stranded(const struct gossip_quorum *quorum, const struct partial_layer *layer)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &layer->stored.volume);
+    return quorum->time.now_ms < layer->expired_ms && volume != NULL && volume->deleted;
+}
+
 void quorum_partial_hurry(struct gossip_quorum *quorum, struct partial_layer *layer,
                           struct gossip_update *update)
 {

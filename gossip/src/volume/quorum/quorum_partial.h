@@ -24,10 +24,6 @@
 #define PARTIAL_WAITERS_MAX 4096       /* Further requests are told BUSY. */
 #define PARTIAL_LOOKUP_SIZE (8 * 1024) /* of the slice for one name; it has about 50 of its neighbors too */
 
-#define PARTIAL_EXPIRED                                                                                      \
-    "this node has received only a part of the view's snapshot, and the voters no longer have the rest; "    \
-    "reload the view"
-
 enum {
     QUORUM_SNAPSHOT_ASK =
         40,          /* reader → voter: struct partial_question, with the vector to cover and the tag */
@@ -115,7 +111,9 @@ void quorum_partial_wake(struct attached_volume *attached, struct gossip_update 
 void quorum_partial_wake_soon(const struct gossip_quorum *quorum, struct attached_volume *attached);
 /* Whether any operation can use the view. */
 bool quorum_partial_is_whole(const struct gossip_quorum *quorum, const struct replica_view *view);
-/* An operation waits for that. */
+/* Whether the layer has expired and its volume is deleted, so that not even a reload can make its views whole. */
+bool quorum_partial_is_stranded(const struct gossip_quorum *quorum, const struct partial_layer *layer);
+/* An operation waits for the layer. */
 void quorum_partial_hurry(struct gossip_quorum *quorum, struct partial_layer *layer,
                           struct gossip_update *update);
 

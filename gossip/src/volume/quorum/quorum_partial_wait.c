@@ -69,6 +69,17 @@ static int try_request(struct gossip_quorum *quorum, const struct gossip_peer_re
     return rv != 0 ? rv : REPLICA_E_UNAVAILABLE;
 }
 
+static const char *explain_failure(int code)
+{
+    if (code == REPLICA_E_DELETED)
+        return "the volume was deleted, and this node had received only a part of the view's snapshot";
+    if (code == REPLICA_E_STALE)
+        return "this node has received only a part of the view's snapshot, and the voters no longer have the "
+               "rest; reload the view";
+    return "this node has not received all names of the volume yet, and no voter sent them in time; "
+           "`remora cluster status` shows which voters are offline";
+}
+
 static int end_waiter(struct gossip_quorum *quorum, struct partial_waiter *waiter, int code,
                       struct gossip_update *update)
 {
@@ -78,13 +89,7 @@ static int end_waiter(struct gossip_quorum *quorum, struct partial_waiter *waite
     else if (code == 0)
         gossip_update_answer(update, waiter->request.token, 0, NULL, false);
     else
-        quorum_answer_code(
-            update, waiter->request.token, code,
-            code == REPLICA_E_STALE
-                ? PARTIAL_EXPIRED
-                : "this node has not received all names of the volume yet, and no voter sent them in time; "
-                  "`remora cluster status` shows which voters are offline",
-            false);
+        quorum_answer_code(update, waiter->request.token, code, explain_failure(code), false);
     remove_waiter(quorum, waiter);
     return rv;
 }
@@ -108,7 +113,9 @@ static int continue_waiter(struct gossip_quorum *quorum, struct partial_waiter *
             return rv != 0 ? rv : end_waiter(quorum, waiter, 0, update);
     }
     if (now_ms < layer->expired_ms && waiter->tried_slices == layer->slices)
-        return end_waiter(quorum, waiter, REPLICA_E_STALE, update);
+        return end_waiter(quorum, waiter,
+                          quorum_partial_is_stranded(quorum, layer) ? REPLICA_E_DELETED : REPLICA_E_STALE,
+                          update);
     if (now_ms >= (is_fetch ? waiter->began_ms + FETCH_WAIT_MS
                             : replica_max(waiter->began_ms, layer->progress_ms) + request->timeout_ms))
         return end_waiter(quorum, waiter, REPLICA_E_UNAVAILABLE, update);

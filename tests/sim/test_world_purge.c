@@ -7,6 +7,7 @@
 #include "replica/purge.h"
 #include "sim/purge.h"
 #include "sim/shared.h"
+#include "sim/tag.h"
 #include "volume/quorum/quorum.h"
 
 #include <stdio.h>
@@ -508,6 +509,47 @@ static void a_commit_with_an_earlier_stamp_arrives_late(void **state)
     }
 }
 
+static void keep_only_voter(struct test_three *three, size_t node)
+{
+    const struct gossip_control_request request = {.kind = GOSSIP_CONTROL_VOTERS,
+                                                   .name = "models",
+                                                   .voters = {world_store(three->world, node)},
+                                                   .voters_n = 1};
+    assert_int_equal(world_call_wait(three->world, world_cluster_control(three->world, 0, &request)), 0);
+    test_converge(three->world, ROOMY);
+}
+
+static bool is_purging(void *context)
+{
+    const struct test_three *three = context;
+    return gossip_purge_progress(world_peer(three->world, 1), &three->volume) != GOSSIP_PURGE_DONE;
+}
+
+/* A repeated pass rewrites the store's files, which is too costly for every tag. */
+static void only_a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const bool has_seen = i & 1, changes_voters = i & 2;
+        struct test_three three;
+        test_three_default(&three, 14, NODES);
+        assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
+        test_publish(&three, CACHE, "other", "text");
+        reload(&three, CACHE);
+        purge(&three);
+        if (changes_voters)
+            keep_only_voter(&three, 1);
+        if (has_seen)
+            reload(&three, CACHE);
+        struct world_call *tag =
+            world_tag_start(three.world, CACHE, &three.views[CACHE], "t", REPLICA_TAG_MOVE, 1);
+        assert_int_equal(world_run_until(three.world, is_purging, &three, 15000), !has_seen);
+        assert_int_equal(world_call_wait(three.world, tag), 0);
+        world_run_for(three.world, 15000);
+        end(&three);
+    }
+}
+
 static void power_is_lost_at_any_write(void **state)
 {
     (void)state;
@@ -759,6 +801,7 @@ int main(void)
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
+        cmocka_unit_test(only_a_tag_that_has_missed_the_purge_repeats_the_pass),
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),
         cmocka_unit_test(data_that_another_volume_has_is_reported_until_it_goes),

@@ -495,25 +495,25 @@ static bool knows_all_tags(const struct gossip_quorum *quorum, const struct goss
 
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
-                         const uint8_t *record, size_t n, enum commit_role role, bool has_stamp,
-                         const struct replica_id *origin, const struct gossip_quorum_event *event,
-                         struct gossip_update *update)
+                         const struct quorum_prepare *asked, const struct replica_id *origin,
+                         const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_time time = event->time;
     struct attached_voting *voting = attached->voting;
+    const enum commit_role role = (enum commit_role)asked->role;
     struct prepare *prepare = find_prepare(voting, &delta->commit);
     int rv = 0;
     if (prepare == NULL) {
         rv = refusal(volume, delta);
         if (rv == 0)
-            rv = quorum_cover_refusal(volume, delta, event->message.from, has_stamp, time);
+            rv = quorum_cover_refusal(volume, delta, event->message.from, asked->has_stamp, time);
         if (rv == 0)
-            rv = quorum_tag_check(attached, delta, has_stamp, update);
+            rv = quorum_tag_check(attached, delta, asked->has_stamp, update);
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
-            rv = quorum_admission_check(quorum, event, delta, record, n, origin, update);
+            rv = quorum_admission_check(quorum, event, delta, asked->record, asked->record_n, origin, update);
         if (rv == 0) {
-            quorum_purge_note_proposal(attached, delta, has_stamp, update);
-            rv = keep_proposal(quorum, attached, delta, record, n, role, update);
+            quorum_purge_note_proposal(attached, delta, asked, update);
+            rv = keep_proposal(quorum, attached, delta, asked->record, asked->record_n, role, update);
         }
         if (rv == 0)
             rv = ingest_carried(quorum, delta, update);
@@ -524,7 +524,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
             return 0;
         }
         if (rv == 0)
-            rv = add_prepare(voting, delta, record, n, &prepare);
+            rv = add_prepare(voting, delta, asked->record, asked->record_n, &prepare);
         if (rv == 0)
             rv = start_limit_check(attached, volume, prepare);
     } else {
@@ -545,7 +545,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     }
     prepare->role = role;
     prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER &&
-                         (has_stamp || knows_all_tags(quorum, volume, &event->message.from->store));
+                         (asked->has_stamp || knows_all_tags(quorum, volume, &event->message.from->store));
     prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);
@@ -626,8 +626,7 @@ int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quo
                       update);
     return rv != REPLICA_E_NOTFOUND
                ? rv
-               : start_prepare(quorum, attached, volume, &delta, asked.record, asked.record_n,
-                               (enum commit_role)asked.role, asked.has_stamp, &origin, event, update);
+               : start_prepare(quorum, attached, volume, &delta, &asked, &origin, event, update);
 }
 
 /* Each closure is scanned on, and writers hear how far theirs has come. */

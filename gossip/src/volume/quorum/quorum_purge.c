@@ -9,15 +9,28 @@
 #include "replica/purge.h"
 #include "volume/quorum/quorum_proposals.h"
 
-#include <string.h>
-
 /* Records of purges that are read for one proposal. Beyond them, only garbage collection removes the data of a lost race. */
 #define PURGES_MAX 128
+
+static const struct replica_path RECORDS = {REPLICA_PURGE_RECORDS, sizeof REPLICA_PURGE_RECORDS - 1};
 
 uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct replica_id *volume)
 {
     const struct replica_volume *replica = attached_volume_replica(quorum->table, volume);
     return replica == NULL ? 0 : replica_purge_state(replica)->records_n;
+}
+
+uint64_t quorum_purge_count_seen(const struct gossip_quorum *quorum, const struct replica_id *volume,
+                                 const struct replica_view *view)
+{
+    const struct replica_volume *replica = attached_volume_replica(quorum->table, volume);
+    uint64_t n;
+    if (view == NULL || replica == NULL)
+        return quorum_purge_count(quorum, volume);
+    return replica_map_children(replica_volume_map(replica), RECORDS,
+                                replica_view_info(view)->options.snapshot, &n) == 0
+               ? n
+               : 0;
 }
 
 int quorum_purge_delays_reload(const struct attached_volume *attached, const struct replica_view *view,
@@ -58,22 +71,33 @@ static int is_unseen_purge(void *context, struct replica_path name, const struct
            (search->has_stamp && !replica_vector_covers(search->deps, &state->base));
 }
 
-void quorum_purge_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
-                                bool has_stamp, struct gossip_update *update)
+/* After a change of voters, the deps cover all that the former voters have minted, so only the writer's count shows such a purge.
+ * The deps are still needed, because the count is optional, and concurrent purges can make it too high. */
+static bool has_missed_purge(const struct replica_volume *volume, const struct replica_delta *proposal,
+                             const struct quorum_prepare *asked, size_t *reads)
 {
-    const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    const struct replica_path records = {REPLICA_PURGE_RECORDS, strlen(REPLICA_PURGE_RECORDS)};
-    size_t reads = 0;
+    const struct replica_volume_state *state = replica_volume_state(volume);
     bool more;
-    if ((proposal->tag.action == REPLICA_TAG_NONE && (!has_stamp || REPLICA_MUTANT(STAMP_PASSES_PURGE))) ||
+    if (asked->has_seen && asked->seen_purges_n < replica_purge_state(volume)->records_n &&
+        !REPLICA_MUTANT(PURGE_SEEN_BY_DEPS))
+        return true;
+    return !replica_vector_covers(&proposal->deps, &state->applied) &&
+           replica_map_list(replica_volume_map(volume), RECORDS, (struct replica_path){"", 0},
+                            state->applied_seq, PURGES_MAX, reads, &more, is_unseen_purge,
+                            &(struct purge_search){volume, &proposal->deps, asked->has_stamp}) > 0;
+}
+
+void quorum_purge_note_proposal(const struct attached_volume *attached, const struct replica_delta *proposal,
+                                const struct quorum_prepare *asked, struct gossip_update *update)
+{
+    size_t reads = 0;
+    if ((proposal->tag.action == REPLICA_TAG_NONE &&
+         (!asked->has_stamp || REPLICA_MUTANT(STAMP_PASSES_PURGE))) ||
         proposal->tag.action == REPLICA_TAG_CATALOG ||
         replica_purge_state(attached->volume)->records_n == 0 ||
-        replica_vector_covers(&proposal->deps, &state->applied) ||
         quorum_proposals_is_kept(attached->voting, &proposal->commit))
         return;
-    if (replica_map_list(replica_volume_map(attached->volume), records, (struct replica_path){"", 0},
-                         state->applied_seq, PURGES_MAX, &reads, &more, is_unseen_purge,
-                         &(struct purge_search){attached->volume, &proposal->deps, has_stamp}) > 0) {
+    if (has_missed_purge(attached->volume, proposal, asked, &reads)) {
         replica_purge_repeat_with_wipe(attached->volume, &update->log);
         update->again = true;
     }

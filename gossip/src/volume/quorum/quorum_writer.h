@@ -130,6 +130,7 @@ struct commit {
     uint64_t op_count, byte_count;
     struct commit_upload upload;
     struct replica_vector deps; /* beyond its view: its locations, or the deps of its parts */
+    uint64_t seen_purges_n;     /* the records of purges in its snapshot; 0 after a restart */
     uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */

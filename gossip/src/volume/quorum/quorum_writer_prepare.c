@@ -36,7 +36,9 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
                                      .record = commit->proposal.data,
                                      .record_n = commit->proposal.size,
                                      .has_stamp = !replica_stamp_is_zero(&commit->stamp),
-                                     .origin = commit->origin};
+                                     .origin = commit->origin,
+                                     .has_seen = configuration->minting > 1,
+                                     .seen_purges_n = commit->seen_purges_n};
     gossip_seat_set unready = 0;
     struct gossip_seats seats;
     size_t asked = quorum_asked(configuration, &seats);

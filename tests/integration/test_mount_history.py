@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 import shutil
+import subprocess
 import sys
 import unittest
 
@@ -54,6 +55,15 @@ class History(SharedMounts):
         self.assertIn("earlier commits had already removed 4 of its entries", warning)
         self.cluster[1].cli(*shlex.split(re.search("`remora (.*)`", warning)[1]))
         self.assertEqual([read(f"{self.b}/d/{name}") for name in ("1", "2", "sub/3")], [b"1", b"2", b"sub/3"])
+
+    def test_the_suggested_command_keeps_a_name_with_shell_syntax_as_one_word(self):
+        name = "Bob's $HOME; runs"
+        os.mkdir(f"{self.a}/{name}")
+        write(f"{self.a}/{name}/f", b"data")
+        shutil.rmtree(f"{self.a}/{name}")
+        command = re.search("`remora (.*)`", self.cli("restore", name).stderr.decode())[1]
+        self.cluster[1].cli(*subprocess.check_output(f"printf '%s\\n' {command}", shell=True, text=True).splitlines())
+        self.assertEqual(read(f"{self.b}/{name}/f"), b"data")
 
     def test_a_directory_that_one_commit_removed_is_restored_without_a_warning(self):
         self.cli("put", "-", "d/f", input=b"data")

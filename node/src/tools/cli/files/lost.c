@@ -1,5 +1,6 @@
 #include "tools/cli/files/lost.h"
 
+#include "tools/cli/output/quote.h"
 #include "tools/cli/view.h"
 
 #include <string.h>
@@ -60,9 +61,11 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
         }
         describe(meeting.won, commit->commit, won);
         describe(meeting.lost, commit->commit, lost);
-        cli_warn("%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s --at "
-                 "%s` restores that version",
-                 path, won, lost, state.volume, path, cli_value_label(meeting.lost, "commit"));
+        cli_warn(
+            "%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s%s --at "
+            "%s` restores that version",
+            path, won, lost, state.volume, path[0] == '-' ? "/" : "", cli_quote_path(path).text,
+            cli_value_label(meeting.lost, "commit"));
     }
     cli_value_destroy(&meeting.history);
 }

@@ -3,6 +3,7 @@
 #include "tools/cli/files/removals.h"
 
 #include "gossip/member.h"
+#include "tools/cli/output/quote.h"
 
 #include <string.h>
 
@@ -77,7 +78,8 @@ void cli_removals_warn_of_earlier(struct cli *cli, const char *path, const char 
             goes_on = goes_on && visit_commit(cli, &search, commit);
     cli_value_destroy(&pages.page);
     if (search.removed_n > 0 && search.before[0] != '\0')
-        cli_warn("%s: earlier commits had already removed %llu of its entries; `remora restore %s@%s '/%s'` "
+        cli_warn("%s: earlier commits had already removed %llu of its entries; `remora restore %s@%s /%s` "
                  "makes the directory equal to its state before them, which deletes any newer entries",
-                 path, (unsigned long long)search.removed_n, volume, search.before, path);
+                 path, (unsigned long long)search.removed_n, volume, search.before,
+                 cli_quote_path(path).text);
 }

@@ -3,6 +3,7 @@
 #include "fs/mount/mount.h"
 #include "replica/plural.h"
 #include "tools/cli/mount/mount.h"
+#include "tools/cli/output/quote.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -88,10 +89,10 @@ static void add_command(const struct choice *choice, struct group *group, const 
     const char *gap = at > 0 ? ", " : "";
     if (path != NULL && is_discard(choice)) /* A mounted view cannot be discarded. */
         snprintf(group->commands + at, size,
-                 "%s`remora umount %s` and then `remora discard %s --label \"%s\"`", gap, path, volume,
-                 label);
+                 "%s`remora umount %s` and then `remora discard %s --label \"%s\"`", gap,
+                 cli_quote_path(path).text, volume, label);
     else if (path != NULL)
-        snprintf(group->commands + at, size, "%s`remora %s %s`", gap, verb, path);
+        snprintf(group->commands + at, size, "%s`remora %s %s`", gap, verb, cli_quote_path(path).text);
     else
         snprintf(group->commands + at, size, "%s`remora %s %s --label \"%s\"`", gap, verb, volume, label);
     at = strlen(group->commands);

@@ -3,6 +3,7 @@
 #include "fs/mount/mount.h"
 #include "fs/mount/point.h"
 #include "tools/cli/mount/mount.h"
+#include "tools/cli/output/quote.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -82,7 +83,8 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
     if (probe.error == ENOTCONN || probe.error == ECONNABORTED ||
         (probe.error == EIO && mount_point_is_dead(path))) {
         snprintf(ret_text, size,
-                 "%s: the node that served this mount has exited; `remora umount %s` clears it", path, path);
+                 "%s: the node that served this mount has exited; `remora umount %s` clears it", path,
+                 cli_quote_path(path).text);
         return CLI_UNAVAILABLE;
     }
     if (probe.error != 0 && probe.error != ENODATA && probe.error != ENOTSUP) {

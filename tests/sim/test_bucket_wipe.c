@@ -3,9 +3,11 @@
 
 #include "gossip/bucket_recover.h"
 #include "gossip/bucket_wipe.h"
+#include "gossip/purge.h"
 #include "replica/purge.h"
 #include "replica/purge_bucket.h"
 #include "sim/purge.h"
+#include "sim/tag.h"
 #include "trials.h"
 
 #define MIB      ((size_t)1 << 20)
@@ -121,6 +123,31 @@ static void abandon_upload(struct test_bucket *test, uint8_t number)
     replica_catalog_object_key(&id, path + strlen(path));
     test_fill(bytes, SMALL, SMALL);
     world_bucket_write(test->bucket, path, bytes, SMALL);
+}
+
+static bool is_purging(void *context)
+{
+    const struct test_three *three = context;
+    return gossip_purge_progress(world_peer(three->world, 1), &three->volume) != GOSSIP_PURGE_DONE;
+}
+
+/* The tag's upload adds the purge to its deps, although its snapshot is older. */
+static void a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
+{
+    struct test_bucket test;
+    struct test_three *three = &test.three;
+    (void)state;
+    begin_cluster(&test, 1 /* seed */, 0);
+    test_bucket_publish(&test, WRITER, "other", LARGE, 1 /* seed */);
+    assert_int_equal(world_view_reload(three->world, READER, &three->views[READER]), 0);
+    purge(&test);
+    world_run_for(three->world, WIPED_MS);
+    assert_false(is_purging(three));
+    struct world_call *tag =
+        world_tag_start(three->world, READER, &three->views[READER], "t", REPLICA_TAG_MOVE, 1);
+    assert_true(world_run_until(three->world, is_purging, three, WIPED_MS));
+    assert_int_equal(world_call_wait(three->world, tag), 0);
+    test_bucket_end(&test);
 }
 
 static void all_versions_and_abandoned_uploads_go_and_clean_objects_stay(void **state)
@@ -340,6 +367,7 @@ static void versions_of_another_file_still_share_their_chunks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_tag_that_has_missed_the_purge_repeats_the_pass),
         cmocka_unit_test(all_versions_and_abandoned_uploads_go_and_clean_objects_stay),
         cmocka_unit_test(versions_that_had_expired_go_too),
         cmocka_unit_test(a_version_that_only_one_voter_keeps_is_moved),

@@ -71,7 +71,7 @@ static int is_unseen_purge(void *context, struct replica_path name, const struct
            (search->has_stamp && !replica_vector_covers(search->deps, &state->base));
 }
 
-/* After a change of voters, the deps cover all that the former voters have minted, so only the writer's count shows such a purge.
+/* The deps also cover all commits of former voters, and what an upload has seen. Only the writer's count shows such a purge.
  * The deps are still needed, because the count is optional, and concurrent purges can make it too high. */
 static bool has_missed_purge(const struct replica_volume *volume, const struct replica_delta *proposal,
                              const struct quorum_prepare *asked, size_t *reads)

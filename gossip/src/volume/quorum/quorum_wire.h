@@ -30,7 +30,7 @@ struct quorum_prepare {
     bool has_purges;
     uint64_t purges_n; /* the purges that the writer has applied to its changes */
     bool has_seen;
-    uint64_t seen_purges_n; /* as in struct commit; sent only after a change of voters */
+    uint64_t seen_purges_n; /* as in struct commit */
 };
 void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare);
 

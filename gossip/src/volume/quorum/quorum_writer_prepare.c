@@ -15,11 +15,21 @@
 /* The first retry of a copy between volumes. The voters of a clone ignore its PREPARE until they know the new volume. */
 #define NEW_VOLUME_RETRY_MS 20
 
+/* Voters judge only tags and stamped commits by their snapshot, and the deps tell them enough unless they can exceed it. */
+static bool needs_seen_purges(const struct gossip_quorum *quorum, const struct commit *commit)
+{
+    const struct gossip_volume *entry = gossip_control_volume(quorum->control, &commit->volume);
+    const bool is_tag = commit->tag.action != REPLICA_TAG_NONE && commit->tag.action != REPLICA_TAG_CATALOG;
+    return (is_tag || !replica_stamp_is_zero(&commit->stamp)) && entry != NULL &&
+           (entry->configuration.minting > 1 || entry->bucket.address[0] != '\0');
+}
+
 /* How many records of purges the commit's changes respect (replica/purge.h); nil if a purge would not change them. */
 static void set_purges(const struct gossip_quorum *quorum, const struct commit *commit,
                        struct quorum_prepare *prepare)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    prepare->has_seen = needs_seen_purges(quorum, commit);
     prepare->has_purges =
         attached != NULL && !commit->is_given && commit->role != COMMIT_MERGED && !prepare->has_stamp;
     if (prepare->has_purges)
@@ -37,7 +47,6 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
                                      .record_n = commit->proposal.size,
                                      .has_stamp = !replica_stamp_is_zero(&commit->stamp),
                                      .origin = commit->origin,
-                                     .has_seen = configuration->minting > 1,
                                      .seen_purges_n = commit->seen_purges_n};
     gossip_seat_set unready = 0;
     struct gossip_seats seats;

@@ -77,7 +77,7 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
                  "%s: the mount is waiting for its node; start the node, or run `remora umount %s`. A shared "
                  "mount "
                  "also waits for a majority of the voters",
-                 path, path);
+                 path, cli_quote_path(path).text);
         return cli_interrupted() ? CLI_INTERRUPTED : CLI_UNAVAILABLE;
     }
     if (probe.error == ENOTCONN || probe.error == ECONNABORTED ||

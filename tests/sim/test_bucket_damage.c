@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#define LAGGARD   2
 #define WRITER    3
 #define READER    4
 #define NODES     5
@@ -17,6 +18,8 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
 {
     test_bucket_configure(context, node, options);
     options->bucket.collect_ms = options->bucket.grace_ms = 3600000;
+    if (node == LAGGARD) /* It leaves even a file that no proposal can carry to the voters. */
+        options->bucket.direct_bytes = 2 * LARGE;
 }
 
 static struct world *begin(struct test_bucket *test)
@@ -72,7 +75,8 @@ static void lose_file(struct test_bucket *test, size_t size, bool removes)
     test_bucket_publish(test, WRITER, "a", size, 1 /* seed */);
     damage_only_object(test, removes);
     for (size_t node = 0; node < NODES; node++)
-        release_cache(test, node);
+        if (world_peer(test->three.world, node) != NULL)
+            release_cache(test, node);
     assert_int_equal(status_of(test).lost_files, 0);
     assert_int_not_equal(read_file(test, "a"), 0);
     world_run_for(test->three.world, REPAIR_MS);
@@ -143,6 +147,44 @@ static void a_lost_file_is_renamed_and_written_again(void **state)
     test_bucket_see(&test, READER, "b", MEDIUM, 1 /* seed */);
     world_run_for(test.three.world, 5 * TEST_BUCKET_ARCHIVE_MS);
     assert_int_equal(status_of(&test).lost_files, 0);
+    test_bucket_end(&test);
+}
+
+static int withhold_commits(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)type;
+    return from != to && to == LAGGARD && module == GOSSIP_MODULE_REPLICATION;
+}
+
+static void keep_only_voter(struct world *world, size_t node)
+{
+    const struct gossip_control_request change = {
+        .kind = GOSSIP_CONTROL_VOTERS, .name = "models", .voters = {world_store(world, node)}, .voters_n = 1};
+    assert_int_equal(world_call_wait(world, world_cluster_control(world, 0, &change)), 0);
+    world_run_for(world, REPAIR_MS);
+}
+
+/* After a change of voters, a proposal's deps cover the loss even if its writer has not applied it. */
+static void a_writer_that_has_missed_a_loss_and_a_change_of_voters_uploads_the_data(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    struct world *world = begin(&test);
+    keep_only_voter(world, 0);
+    world_node_crash(world, LAGGARD, false);
+    lose_file(&test, LARGE, true);
+    keep_only_voter(world, 1);
+    world_network_set_filter(world, withhold_commits, NULL);
+    world_node_boot(world, LAGGARD);
+    world_run_for(world, REPAIR_MS);
+    test_bucket_put(&test, LAGGARD, "c", LARGE, 1 /* seed */);
+    struct world_call *commit = world_view_commit_start(world, LAGGARD, &test.three.views[LAGGARD]);
+    world_run_for(world, 1000);
+    world_network_set_filter(world, NULL, NULL);
+    assert_int_equal(world_call_wait(world, commit), 0);
+    world_node_crash(world, LAGGARD, true);
+    test_bucket_see(&test, READER, "c", LARGE, 1 /* seed */);
     test_bucket_end(&test);
 }
 
@@ -339,6 +381,7 @@ int main(void)
         cmocka_unit_test(a_failed_read_reports_missing_and_wrong_data),
         cmocka_unit_test(a_read_repairs_the_object_that_it_has_found_damaged),
         cmocka_unit_test(a_lost_file_is_renamed_and_written_again),
+        cmocka_unit_test(a_writer_that_has_missed_a_loss_and_a_change_of_voters_uploads_the_data),
         cmocka_unit_test(data_that_was_lost_before_its_upload_stops_no_points),
         cmocka_unit_test(a_voter_that_the_others_contradict_writes_nothing),
         cmocka_unit_test(a_file_is_written_again_while_its_loss_is_recorded),

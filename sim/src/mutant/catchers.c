@@ -355,6 +355,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_isolation/a_purge_ends_the_admissions_of_its_volume",
     [REPLICA_MUTANT_PURGE_SPARES_MOVED_EDIT] = "test_world_purge/an_edited_and_moved_file_is_discarded",
     [REPLICA_MUTANT_PURGE_SEEN_BY_DEPS] = "test_world_purge/only_a_tag_that_has_missed*",
+    [REPLICA_MUTANT_BUCKET_SCAN_BEFORE_CUT] = "test_bucket_damage/a_writer_that_has_missed*",
     [REPLICA_MUTANT_PURGE_SKIPS_FILLED] = "test_saved_plans/purge-unsynced-content.plan",
     [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_saved_plans/damage-during-a-fetch.plan",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",

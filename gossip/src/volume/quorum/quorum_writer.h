@@ -71,6 +71,7 @@ struct lacking {
 struct commit_upload {
     size_t offset;                     /* The ops before this byte have been added to the stage. */
     uint64_t bytes, total_bytes;       /* its progress */
+    uint64_t steps;                    /* of the replica, while the stage waits for it */
     char *failure;                     /* why it failed, for users; NULL: it did not */
     bool is_complete;                  /* No new data has to go to the voters. */
     bool may_insist;                   /* If the voters have no space, another attempt may upload more. */

@@ -133,6 +133,35 @@ int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commi
     return quorum_writer_end_fail(quorum, commit, code, reason, update);
 }
 
+static bool covers_former_voters(const struct gossip_volume *entry, const struct replica_vector *vector)
+{
+    return replica_vector_covers_causes(vector, entry->configuration.minting,
+                                        &(struct replica_vector){.n = 0}, &entry->configuration.cut) ||
+           REPLICA_MUTANT(BUCKET_SCAN_BEFORE_CUT);
+}
+
+/* The proposal's deps will cover all commits of former voters, and so their claims and losses. The stage has to see those, or
+ * the voters would count data that nobody uploads. Errors: AGAIN. */
+static int await_former_voters(struct gossip_quorum *quorum, struct commit *commit,
+                               const struct gossip_volume *entry, struct gossip_update *update)
+{
+    struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    if (attached == NULL || covers_former_voters(entry, &replica_volume_state(attached->volume)->applied))
+        return 0;
+    const uint64_t steps = replica_volume_state(attached->volume)->applied_seq + attached->partial_steps;
+    if (steps != commit->upload.steps)
+        commit->progress_at_ms = quorum->time.now_ms;
+    commit->upload.steps = steps;
+    if (!replica_vector_covers(&attached->target, &entry->configuration.cut) ||
+        attached->quiet_until_ms != 0) {
+        (void)replica_vector_join(&attached->target, &entry->configuration.cut);
+        attached->quiet_until_ms = 0;
+        gossip_update_note(update, GOSSIP_NOTE_PULL, &commit->volume, &(struct replica_id){{0}}, NULL);
+    }
+    report(quorum, commit, &(struct bucket_upload_progress){.is_moving = false}, update);
+    return REPLICA_E_AGAIN;
+}
+
 int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
 {
     const struct gossip_volume *entry = gossip_control_volume(quorum->control, &commit->volume);
@@ -146,6 +175,8 @@ int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, st
     rv = quorum_writer_upload_refusal(entry, &reason);
     if (rv != 0)
         return quorum_writer_end_fail(quorum, commit, rv, reason, update);
+    if (commit->upload.offset == 0 && await_former_voters(quorum, commit, entry, update) != 0)
+        return REPLICA_E_AGAIN;
     rv = commit->upload.offset < commit->ops.size ? add_ops(quorum, commit, volume, update) : 0;
     if (rv == REPLICA_E_AGAIN) {
         commit->progress_at_ms = quorum->time.now_ms;
@@ -157,7 +188,13 @@ int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, st
         report(quorum, commit, &status.progress, update);
         return REPLICA_E_AGAIN;
     }
-    rv = note_result(quorum, commit, entry, &status, update);
+    if (covers_former_voters(entry, &status.deps)) {
+        rv = note_result(quorum, commit, entry, &status, update);
+    } else { /* The voters have changed meanwhile, so a new stage follows. */
+        commit->upload.offset = 0;
+        update->again = true;
+        rv = REPLICA_E_AGAIN;
+    }
     quorum->bucket_ops->stage_end(quorum->bucket, volume, &commit->id);
     return rv;
 }

@@ -249,7 +249,7 @@ set_tests_properties(sim.test_world_age PROPERTIES TIMEOUT 14400) # 10,000 sidec
 set_tests_properties(sim.seeds PROPERTIES TIMEOUT 3600) # 2,600 seeds in the long run
 set_tests_properties(integration.test_ageing PROPERTIES TIMEOUT 14400) # as does REMORA_AGEING_SECONDS
 set_tests_properties(integration.test_mount_differential PROPERTIES TIMEOUT 14400) # as does REMORA_DIFFERENTIAL_SECONDS
-set_tests_properties(integration.test_commits integration.test_hostile integration.test_mount_restarts integration.test_mount_shared_locks PROPERTIES TIMEOUT 5400) # half an hour in full sizes
+set_tests_properties(integration.test_commits integration.test_hostile integration.test_mount_endurance integration.test_mount_restarts integration.test_mount_shared_locks PROPERTIES TIMEOUT 5400) # half an hour in full sizes
 # In full sizes, each of these needs 10 to 25 GiB of disk space.
 set_tests_properties(integration.test_bucket_voters integration.test_bucket_writes integration.test_cache PROPERTIES RESOURCE_LOCK disk)
 # They compare times with a limit, in their full sizes: `sh tests/run.sh full` runs them one after the other.

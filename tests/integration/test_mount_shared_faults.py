@@ -9,8 +9,9 @@ import sys
 import unittest
 
 from remora import READY_S, Cluster, Threads, full, scale, wait_for
+from restarts import needs_resend
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
-from test_mount import FUSE, mounted
+from test_mount import FUSE, KERNEL, mounted
 from test_mount_waits import status
 
 OLDER = os.environ.get("REMORA_PREVIOUS") or os.environ.get("REMORA_OLDER")
@@ -151,6 +152,7 @@ class Restarts(SharedMounts):
             self.assertEqual(os.stat(f"{self.a}/{name}").st_ino, number)
         self.assertRegex(self.cluster[1].cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared ")
 
+    @needs_resend
     def test_a_resent_append_is_not_mistaken_for_that_of_another_node(self):
         """The append waits behind a change that has no quorum, and the kernel's size lacks the other node's equal record."""
         for name in "log", "other":
@@ -193,7 +195,7 @@ class Restarts(SharedMounts):
         for i in range(scale(2, 40)):
             n = len(os.listdir(self.b))
             wait_for("progress", lambda: len(os.listdir(self.b)) > n or child.poll() is not None)
-            self.restart(i % 2 == 0)
+            self.restart(i % 2 == 0 and KERNEL >= (6, 9))  # Older kernels do not resend the calls of a killed node.
         n = int(child.communicate(timeout=READY_S)[0] or 0)
         self.assertEqual(child.returncode, 0, self.cluster[1].tail())
         self.assertEqual([os.listdir(f"{self.b}/{i}") for i in range(n)], [["h"]] * n)

@@ -41,7 +41,7 @@ void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare
     if (replica_codec_has_value(c, prepare->has_purges) && prepare->has_purges)
         replica_codec_uint(c, &prepare->purges_n, UINT64_MAX);
     if (replica_codec_is_decoding(c))
-        prepare->has_seen = replica_codec_has_more(c, true);
+        prepare->has_seen = record_has_field_of(c, REPLICA_PACK_INT, true);
     if (prepare->has_seen)
         replica_codec_uint(c, &prepare->seen_purges_n, UINT64_MAX);
 }

@@ -129,7 +129,8 @@ class Waiting(Case):
     def test_a_change_of_voters_is_not_awaited_while_the_new_voter_copies_nothing(self):
         self.voter.cli("put", "v", "-", "/file", input=os.urandom(8 << 20))
         self.add("other", "--vote", "--capacity", "4M")
-        self.assertIn(b"the change is stalled", self.voter.cli("volume", "voters", "v", "--set", "other", *TIMEOUT, check=3).stderr)
+        timeout = remora.scale(TIMEOUT, ("--timeout", "15"))  # The new voter tries again every ten seconds.
+        self.assertIn(b"the change is stalled", self.voter.cli("volume", "voters", "v", "--set", "other", *timeout, check=3).stderr)
 
     @remora.full("a restarted voter pauses for ten seconds")
     def test_freeing_history_waits_for_a_voter_that_has_only_just_started(self):

@@ -72,10 +72,13 @@ uint64_t quorum_learn_lacking(const struct attached_volume *attached)
     return learning->done < learning->bytes ? learning->bytes - learning->done + 1 : 1;
 }
 
+/* Repeating a walk that was in vain is no progress. If the repetition gets data, the swarm counts that. */
 uint64_t quorum_learn_progress(const struct attached_volume *attached, uint64_t now_ms)
 {
     const struct learning *learning = attached->voting->learning;
-    return learning == NULL ? 0 : learning->done + (learning->next_ms > now_ms ? now_ms : learning->next_ms);
+    if (learning == NULL || attached->voting->vain)
+        return 0;
+    return learning->done + (learning->next_ms > now_ms ? now_ms : learning->next_ms);
 }
 
 bool quorum_learn_is_needed(const struct attached_volume *attached)

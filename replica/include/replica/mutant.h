@@ -311,8 +311,8 @@
     X(LOST_MAP_HIDES_PURGE, "a purge that comes with a replaced map discards changes too")                   \
     X(PURGE_SPARES_ADMISSIONS, "a purge ends the proposals that are held back")                              \
     X(PURGE_SPARES_MOVED_EDIT, "a purge discards a file that was edited and renamed")                        \
-    X(PURGE_SEEN_BY_DEPS, "only its deps tell whether a proposal has seen a purge")                          \
-    X(BUCKET_SCAN_BEFORE_CUT, "a writer decides on uploads before it has the former voters' commits")        \
+    X(PURGE_SEEN_BY_DEPS, "a voter notices a missed purge even if the deps cover it")                        \
+    X(BUCKET_SCAN_BEFORE_CUT, "a writer applies the former voters' commits before it uploads")               \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \

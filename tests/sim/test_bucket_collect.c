@@ -243,6 +243,34 @@ static void full_packs_of_tiny_files_are_left_alone(void **state)
     bucket_census_clear(&census);
 }
 
+static void one_of_two_copies_that_are_split_differently_is_in_use(void **state)
+{
+    static const uint32_t SPANS[][2] = {{0, 4}, {4, 4}, {8, 4}, {0, 2},
+                                        {2, 4}, {6, 4}, {10, 2}}; /* first slot, count */
+    enum { N = sizeof SPANS / sizeof *SPANS, SLOTS = 12 };
+    const struct replica_content_id content = {.length = (SLOTS - 1 /* page of ids */) * REPLICA_CHUNK_SIZE};
+    (void)state;
+    for (uint64_t seed = 0; seed < 100; seed++) {
+        struct bucket_census census = {0};
+        struct replica_location locations[N];
+        uint32_t used_slots = 0;
+        for (size_t i = 0; i < N; i++) {
+            struct bucket_tally *tally;
+            locations[i] = (struct replica_location){
+                .extent = {.content = content, .first = SPANS[i][0], .count = SPANS[i][1]}};
+            test_fill(locations[i].object.bytes, REPLICA_ID_SIZE, seed * N + i);
+            assert_int_equal(bucket_census_add(&census, &locations[i].object, &tally), 0);
+        }
+        assert_int_equal(
+            bucket_census_count(&census, &(struct bucket_group){locations, N}, true /* referenced */, 0), 0);
+        for (size_t i = 0; i < N; i++)
+            used_slots +=
+                bucket_census_find(&census, &locations[i].object)->used_n * locations[i].extent.count;
+        assert_int_equal(used_slots, SLOTS);
+        bucket_census_clear(&census);
+    }
+}
+
 static int count_location(void *context, const struct replica_location *location)
 {
     (void)location;
@@ -504,6 +532,7 @@ int main(void)
         cmocka_unit_test(many_small_objects_are_merged),
         cmocka_unit_test(an_object_stays_while_any_voter_has_prepared_a_commit_with_it),
         cmocka_unit_test(full_packs_of_tiny_files_are_left_alone),
+        cmocka_unit_test(one_of_two_copies_that_are_split_differently_is_in_use),
         cmocka_unit_test(the_locations_of_old_versions_of_an_edited_file_go),
         cmocka_unit_test(a_false_claim_does_not_replace_a_true_one),
         cmocka_unit_test(nothing_is_deleted_while_a_voter_is_away),

@@ -69,47 +69,84 @@ bool bucket_census_is_missing(const struct bucket_census *census, const struct r
 
 /* Counting */
 
-/* Verified locations first, and then by object, so that all contents of duplicate packs prefer the same pack. */
+/* Verified locations come first. The object breaks ties, so that all contents of duplicate packs prefer the same pack. */
 static int compare_preference(const void *a, const void *b)
 {
     const struct replica_location *x = a, *y = b;
     int order = replica_id_compare(&x->claimant, &y->claimant);
     if (order == 0)
-        order = replica_id_compare(&x->object, &y->object);
-    return order != 0 ? order : (x->extent.first > y->extent.first) - (x->extent.first < y->extent.first);
+        order = (x->extent.first > y->extent.first) - (x->extent.first < y->extent.first);
+    return order != 0 ? order : replica_id_compare(&x->object, &y->object);
 }
 
-/* Marks the slots of an extent. False: all were marked before. */
-static bool mark_slots(uint8_t *marks, const struct replica_extent *extent)
+static void mark_slots(uint8_t *marks, const struct replica_extent *extent)
 {
-    const bool is_new = memchr(marks + extent->first, 0, extent->count) != NULL;
     memset(marks + extent->first, 1, extent->count);
-    return is_new;
+}
+
+static bool is_usable(const struct bucket_census *census, const struct replica_location *location)
+{
+    return !location->is_retired && !bucket_census_is_missing(census, location);
+}
+
+static void count_location(struct bucket_census *census, const struct replica_location *location,
+                           bool is_used)
+{
+    for (uint32_t part = 0; part < replica_catalog_parts(location); part++) {
+        struct bucket_tally *tally = bucket_census_find_part(census, location, part);
+        if (tally == NULL)
+            continue;
+        tally->has_locations = true;
+        tally->used_n += is_used;
+        tally->used_bytes += is_used ? bucket_usage_moved_bytes(location, part) : 0;
+    }
+}
+
+/* Chooses a location for the first unmarked slot of `from`: that of the same claimant which reaches furthest. This greedy rule
+ * covers the content with the fewest locations, even if its copies are split at different slots. NULL: `from` adds nothing. */
+static const struct replica_location *choose(const struct bucket_census *census, const uint8_t *marks,
+                                             const struct replica_location *from,
+                                             const struct replica_location *end)
+{
+    const uint8_t *gap = memchr(marks + from->extent.first, 0, from->extent.count);
+    const struct replica_location *best = from;
+    if (gap == NULL || !is_usable(census, from))
+        return NULL;
+    for (const struct replica_location *at = from + 1;
+         at < end && marks + at->extent.first <= gap && replica_id_equal(&at->claimant, &from->claimant);
+         at++)
+        if (at->extent.first + at->extent.count > best->extent.first + best->extent.count &&
+            is_usable(census, at))
+            best = at;
+    return best;
+}
+
+static int count_cover(struct bucket_census *census, struct bucket_group *group)
+{
+    const struct replica_location *const end = group->locations + group->n;
+    uint8_t *marks = calloc(replica_extent_slots(group->locations[0].extent.content.length), 1);
+    if (marks == NULL)
+        return REPLICA_E_NOMEM;
+    qsort(group->locations, group->n, sizeof group->locations[0], compare_preference);
+    for (const struct replica_location *at = group->locations; at < end; at++) {
+        const struct replica_location *chosen = choose(census, marks, at, end);
+        count_location(census, at, false);
+        if (chosen != NULL) {
+            mark_slots(marks, &chosen->extent);
+            count_location(census, chosen, true);
+        }
+    }
+    free(marks);
+    return 0;
 }
 
 static int count_objects(struct bucket_census *census, struct bucket_group *group, bool is_referenced)
 {
-    const bool has_choice = is_referenced && group->n > 1;
-    uint8_t *marks =
-        has_choice ? calloc(replica_extent_slots(group->locations[0].extent.content.length), 1) : NULL;
-    if (has_choice && marks == NULL)
-        return REPLICA_E_NOMEM;
-    qsort(group->locations, group->n, sizeof group->locations[0], compare_preference);
-    for (size_t i = 0; i < group->n; i++) {
-        const struct replica_location *location = &group->locations[i];
-        const bool is_used = is_referenced && !location->is_retired &&
-                             !bucket_census_is_missing(census, location) &&
-                             (!has_choice || mark_slots(marks, &location->extent));
-        for (uint32_t part = 0; part < replica_catalog_parts(location); part++) {
-            struct bucket_tally *tally = bucket_census_find_part(census, location, part);
-            if (tally == NULL)
-                continue;
-            tally->has_locations = true;
-            tally->used_n += is_used;
-            tally->used_bytes += is_used ? bucket_usage_moved_bytes(location, part) : 0;
-        }
-    }
-    free(marks);
+    if (is_referenced && group->n > 1)
+        return count_cover(census, group);
+    for (size_t i = 0; i < group->n; i++)
+        count_location(census, &group->locations[i],
+                       is_referenced && is_usable(census, &group->locations[i]));
     return 0;
 }
 

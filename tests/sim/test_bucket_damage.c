@@ -1,4 +1,5 @@
 /* Damage that a reader, the backlog or another voter notices is repaired or reported, and harms no other file. */
+#include "change_support.h"
 #include "point_support.h"
 #include "replica/error.h"
 
@@ -27,6 +28,7 @@ static struct world *begin(struct test_bucket *test)
     struct world_options options;
     world_options_default(&options);
     options.nodes = NODES;
+    options.commit_timeout_ms = 10 * REPAIR_MS;
     options.configure = configure;
     test_bucket_begin(test, &options);
     world_run_for(test->three.world, 5 * TEST_BUCKET_OWNER_MS);
@@ -157,35 +159,121 @@ static int withhold_commits(void *context, size_t from, size_t to, enum gossip_m
     return from != to && to == LAGGARD && module == GOSSIP_MODULE_REPLICATION;
 }
 
-static void keep_only_voter(struct world *world, size_t node)
+static void keep_only_voter(struct test_bucket *test, size_t node)
 {
-    const struct gossip_control_request change = {
-        .kind = GOSSIP_CONTROL_VOTERS, .name = "models", .voters = {world_store(world, node)}, .voters_n = 1};
-    assert_int_equal(world_call_wait(world, world_cluster_control(world, 0, &change)), 0);
-    world_run_for(world, REPAIR_MS);
+    test_change_ask(&test->three, 0, &node, 1);
+    world_run_for(test->three.world, REPAIR_MS);
 }
 
-/* After a change of voters, a proposal's deps cover the loss even if its writer has not applied it. */
-static void a_writer_that_has_missed_a_loss_and_a_change_of_voters_uploads_the_data(void **state)
+static struct world *begin_without_laggard(struct test_bucket *test)
 {
-    struct test_bucket test;
-    (void)state;
-    struct world *world = begin(&test);
-    keep_only_voter(world, 0);
+    struct world *world = begin(test);
+    keep_only_voter(test, 0);
     world_node_crash(world, LAGGARD, false);
-    lose_file(&test, LARGE, true);
-    keep_only_voter(world, 1);
+    return world;
+}
+
+static void boot_lagging(struct world *world)
+{
     world_network_set_filter(world, withhold_commits, NULL);
     world_node_boot(world, LAGGARD);
     world_run_for(world, REPAIR_MS);
+}
+
+/* LAGGARD writes the data of "a" again, and never returns after its commit. */
+static void expect_durable_rewrite(struct test_bucket *test)
+{
+    struct world *world = test->three.world;
+    test_bucket_put(test, LAGGARD, "c", LARGE, 1 /* seed */);
+    struct world_call *commit = world_view_commit_start(world, LAGGARD, &test->three.views[LAGGARD]);
+    world_run_for(world, 1000);
+    world_network_set_filter(world, NULL, NULL);
+    assert_int_equal(world_call_wait(world, commit), 0);
+    world_node_crash(world, LAGGARD, true);
+    test_bucket_see(test, READER, "c", LARGE, 1 /* seed */);
+}
+
+/* A proposal's deps cover the loss after a change of voters, and after any later commit of its view. */
+static void a_missed_loss_does_not_count(void **state)
+{
+    (void)state;
+    for (int changes_voters = 0; changes_voters <= 1; changes_voters++) {
+        struct test_bucket test;
+        struct world *world = begin_without_laggard(&test);
+        lose_file(&test, LARGE, true);
+        if (changes_voters)
+            keep_only_voter(&test, 1);
+        boot_lagging(world);
+        if (!changes_voters)
+            test_publish(&test.three, LAGGARD, "b", "text");
+        expect_durable_rewrite(&test);
+        test_bucket_end(&test);
+    }
+}
+
+static void a_missed_false_claim_does_not_count_after_a_change_of_voters(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    struct world *world = begin_without_laggard(&test);
+    world_bucket_set_liar(world, WRITER, true);
+    test_bucket_publish(&test, WRITER, "a", LARGE, 1 /* seed */);
+    world_node_crash(world, WRITER, true);
+    keep_only_voter(&test, 1);
+    boot_lagging(world);
+    expect_durable_rewrite(&test);
+    test_bucket_end(&test);
+}
+
+static int hold_laggards_uploads(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    return node == LAGGARD && order->operation == GOSSIP_BUCKET_PUT ? WORLD_BUCKET_HOLD : WORLD_BUCKET_PASS;
+}
+
+/* The writer skips "c" because the bucket has its data, which is lost while the writer uploads "d". */
+static void lose_data_during_an_upload(bool changes_voters)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test);
+    keep_only_voter(&test, 0);
+    test_bucket_publish(&test, 0, "a", LARGE, 1 /* seed */);
+    assert_int_equal(test_point_flush(&test, 0), 0);
+    release_cache(&test, LAGGARD);
     test_bucket_put(&test, LAGGARD, "c", LARGE, 1 /* seed */);
+    test_bucket_put(&test, LAGGARD, "d", 3 * LARGE, 2 /* seed */);
+    world_bucket_set_filter(world, hold_laggards_uploads, NULL);
     struct world_call *commit = world_view_commit_start(world, LAGGARD, &test.three.views[LAGGARD]);
+    world_run_for(world, 1000);
+    assert_int_not_equal(world_bucket_held(world), 0);
+
+    world_link_isolate(world, LAGGARD);
+    damage_only_object(&test, true);
+    release_cache(&test, 0);
+    assert_int_not_equal(read_file(&test, "a"), 0);
+    world_run_for(world, REPAIR_MS);
+    assert_int_equal(status_of(&test).lost_files, 1);
+    if (changes_voters)
+        keep_only_voter(&test, 1);
+
+    world_network_set_filter(world, withhold_commits, NULL);
+    world_link_rejoin(world, LAGGARD);
+    world_run_for(world, REPAIR_MS);
+    world_bucket_set_filter(world, NULL, NULL);
+    world_bucket_release(world);
     world_run_for(world, 1000);
     world_network_set_filter(world, NULL, NULL);
     assert_int_equal(world_call_wait(world, commit), 0);
     world_node_crash(world, LAGGARD, true);
     test_bucket_see(&test, READER, "c", LARGE, 1 /* seed */);
     test_bucket_end(&test);
+}
+
+static void data_that_is_lost_during_an_upload_is_stored_again(void **state)
+{
+    (void)state;
+    lose_data_during_an_upload(false /* changes_voters */);
+    lose_data_during_an_upload(true /* changes_voters */);
 }
 
 /* The data is given up only when no offline voter may have it. */
@@ -381,7 +469,9 @@ int main(void)
         cmocka_unit_test(a_failed_read_reports_missing_and_wrong_data),
         cmocka_unit_test(a_read_repairs_the_object_that_it_has_found_damaged),
         cmocka_unit_test(a_lost_file_is_renamed_and_written_again),
-        cmocka_unit_test(a_writer_that_has_missed_a_loss_and_a_change_of_voters_uploads_the_data),
+        cmocka_unit_test(a_missed_loss_does_not_count),
+        cmocka_unit_test(a_missed_false_claim_does_not_count_after_a_change_of_voters),
+        cmocka_unit_test(data_that_is_lost_during_an_upload_is_stored_again),
         cmocka_unit_test(data_that_was_lost_before_its_upload_stops_no_points),
         cmocka_unit_test(a_voter_that_the_others_contradict_writes_nothing),
         cmocka_unit_test(a_file_is_written_again_while_its_loss_is_recorded),

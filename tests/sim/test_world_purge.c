@@ -1,5 +1,5 @@
 /* Purges on voters, caches and nodes that were away. */
-#include "world_support.h"
+#include "change_support.h"
 
 #include "gossip/purge.h"
 #include "peer/peer.h"
@@ -509,16 +509,6 @@ static void a_commit_with_an_earlier_stamp_arrives_late(void **state)
     }
 }
 
-static void keep_only_voter(struct test_three *three, size_t node)
-{
-    const struct gossip_control_request request = {.kind = GOSSIP_CONTROL_VOTERS,
-                                                   .name = "models",
-                                                   .voters = {world_store(three->world, node)},
-                                                   .voters_n = 1};
-    assert_int_equal(world_call_wait(three->world, world_cluster_control(three->world, 0, &request)), 0);
-    test_converge(three->world, ROOMY);
-}
-
 static bool is_purging(void *context)
 {
     const struct test_three *three = context;
@@ -537,8 +527,10 @@ static void only_a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
         test_publish(&three, CACHE, "other", "text");
         reload(&three, CACHE);
         purge(&three);
-        if (changes_voters)
-            keep_only_voter(&three, 1);
+        if (changes_voters) {
+            test_change_ask(&three, 0, (size_t[]){1}, 1);
+            test_converge(three.world, ROOMY);
+        }
         if (has_seen)
             reload(&three, CACHE);
         struct world_call *tag =

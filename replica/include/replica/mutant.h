@@ -313,6 +313,7 @@
     X(PURGE_SPARES_MOVED_EDIT, "a purge discards a file that was edited and renamed")                        \
     X(PURGE_SEEN_BY_DEPS, "a voter notices a missed purge even if the deps cover it")                        \
     X(BUCKET_SCAN_BEFORE_CUT, "a writer applies the former voters' commits before it uploads")               \
+    X(BUCKET_LOSS_SEEN_BY_DEPS, "a voter fetches lost data unless the writer has seen the loss")             \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \

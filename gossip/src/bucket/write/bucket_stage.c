@@ -10,8 +10,8 @@
  * again. After a failed upload, a last scan decides whether the voters may take the rest.
  *
  * Invariant: voters count the claims within a commit's deps. So when a stage is done, no content that this node has
- * written is covered within its deps only with the help of another node's claims. Voters also count the losses within the
- * deps, so a lost content that this node has is treated as if another node had claimed it. An upload extends the deps beyond
+ * written is covered within its deps only with the help of another node's claims. Voters also count the losses that the
+ * first scan saw, so a lost content that this node has is treated as if another node had claimed it. An upload extends the deps beyond
  * what the scan has seen, so it includes every written content that is not covered, even if the volume references it. A stage
  * that leaves differences to the voters catches up instead, and scans them again. */
 #include "bucket/write/bucket_stage.h"
@@ -81,10 +81,11 @@ struct stage {
     uint64_t new_bytes; /* of the items that stay, or of the offers so far */
     bool has_claimed;   /* An item that stays is claimed by others. */
     bool has_rewritten; /* Such items do not count in new_bytes. */
-    /* Its deps may have claims and losses that this node has not applied, so it leaves nothing to the voters. */
+    /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
     bool is_ahead;
     bool has_differences, has_unseen; /* of this scan; the latter: the deps go beyond what it has seen */
     unsigned catch_ups;
+    bool has_scanned;
     bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */
     uint64_t releases; /* of the volume, when the scan began */
@@ -646,6 +647,9 @@ static int work(struct gossip_bucket *bucket, struct stage *stage)
         rv = replica_catalog_count_lost(replica_volume_map(replica),
                                         replica_volume_state(replica)->applied_seq, &lost_n);
         stage->has_losses = lost_n > 0;
+        if (!stage->has_scanned) /* Later scans do not see the contents that this one drops. */
+            stage->status.seen_losses = (struct bucket_seen_losses){stage->has_losses, *applied};
+        stage->has_scanned = true;
         stage->has_unseen = !replica_vector_covers(applied, &stage->status.deps);
         (void)replica_vector_join(&stage->status.deps, applied);
         stage->volume->stages->generation +=

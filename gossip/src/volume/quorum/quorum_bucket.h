@@ -14,11 +14,18 @@ struct bucket_upload_progress {
     bool is_moving; /* Data is being transferred, and a transfer that stalls ends with an error of its own. */
 };
 
+/* The lost contents that a writer knew when it chose what to upload. It has uploaded those of them that it has. */
+struct bucket_seen_losses {
+    bool has_any;
+    struct replica_vector vector; /* covers their records */
+};
+
 struct bucket_stage_status {
     bool is_done;
     struct bucket_upload_progress progress;
     /* When it is done: */
     struct replica_vector deps; /* covers the locations on which the commit relies */
+    struct bucket_seen_losses seen_losses;
     bool has_rest;              /* Some new data has to go to the voters. */
     bool has_insisted;          /* A repetition would upload nothing more. */
     int code;                   /* of the upload that failed */

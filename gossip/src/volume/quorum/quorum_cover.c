@@ -94,11 +94,12 @@ struct judge {
 };
 
 /* A commit whose id has been forgotten is older than the volume's floor, and counts as seen. */
-static int has_writer_seen(const struct judge *judge, const struct replica_stamp *claim, bool *ret_has)
+static int has_writer_seen(const struct judge *judge, const struct replica_vector *seen,
+                           const struct replica_stamp *claim, bool *ret_has)
 {
     struct replica_dot dot;
     uint64_t hlc;
-    int rv = replica_volume_find(judge->volume, &claim->commit, &judge->delta->deps, &dot);
+    int rv = replica_volume_find(judge->volume, &claim->commit, seen, &dot);
     judge->update->reads++;
     *ret_has = true;
     if (rv == REPLICA_E_NOTFOUND && !REPLICA_MUTANT(BUCKET_COUNT_UNSEEN_CLAIM)) {
@@ -127,8 +128,9 @@ static bool counts_location(void *context, const struct replica_location *locati
         return false;
     if (replica_id_is_zero(&location->claimant))
         return true;
-    judge->error = judge->delta != NULL ? has_writer_seen(judge, &location->stamp, &counts)
-                                        : precedes_first_use(judge, &location->stamp, &counts);
+    judge->error = judge->delta != NULL
+                       ? has_writer_seen(judge, &judge->delta->deps, &location->stamp, &counts)
+                       : precedes_first_use(judge, &location->stamp, &counts);
     return counts;
 }
 
@@ -176,7 +178,10 @@ static int counts_as_lost(const struct gossip_quorum *quorum, const struct attac
          replica_vector_covers_dot(&state->applied, &delta->dot)))
         return rv;
     *ret_counts = false;
-    return involves_older_node(quorum, attached, delta) ? 0 : has_writer_seen(&judge, &loss, ret_counts);
+    const struct replica_vector *seen = quorum_prepare_seen_losses(attached->voting, delta);
+    return seen == NULL || involves_older_node(quorum, attached, delta)
+               ? 0
+               : has_writer_seen(&judge, seen, &loss, ret_counts);
 }
 
 /* Whether the map shows all locations on which the writer may rely. */

@@ -210,6 +210,17 @@ bool quorum_prepare_is_running(struct attached_voting *voting, const struct repl
     return find_prepare(voting, commit) != NULL;
 }
 
+/* The deps can cover losses that the writer has not applied, so they decide only after a majority has been ready. */
+const struct replica_vector *quorum_prepare_seen_losses(struct attached_voting *voting,
+                                                        const struct replica_delta *delta)
+{
+    const struct prepare *prepare = delta->dot.seq == 0 ? find_prepare(voting, &delta->commit) : NULL;
+    if (prepare == NULL || prepare->has_stamp || prepare->role == COMMIT_MERGED ||
+        REPLICA_MUTANT(BUCKET_LOSS_SEEN_BY_DEPS))
+        return &delta->deps;
+    return prepare->seen_losses.has_any ? &prepare->seen_losses.vector : NULL;
+}
+
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit)
 {
     const struct prepare *prepare = find_prepare(voting, commit);
@@ -544,6 +555,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
         return 0;
     }
     prepare->role = role;
+    prepare->has_stamp = asked->has_stamp;
+    prepare->seen_losses = asked->seen_losses;
     prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER &&
                          (asked->has_stamp || knows_all_tags(quorum, volume, &event->message.from->store));
     prepare->origin = *origin;

@@ -46,7 +46,9 @@ struct prepare {
     uint64_t reported; /* … of which the writer was told last */
     bool no_space;     /* something of it does not fit here; until a piece comes in again */
     struct replica_limit_check *limit; /* NULL: within the limits */
+    struct bucket_seen_losses seen_losses;
     enum commit_role role;
+    bool has_stamp;
     bool may_purge; /* It is a plain commit, and its writer has a voter's credential. */
     bool done;
 };
@@ -221,6 +223,9 @@ void quorum_prepare_tell_writer(struct attached_volume *attached, const struct g
 void quorum_prepare_forget(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether the closure of that commit is being fetched or checked. */
 bool quorum_prepare_is_running(struct attached_voting *voting, const struct replica_id *commit);
+/* A vector that covers the losses which count for a proposal or delta; borrowed. NULL: none counts. */
+const struct replica_vector *quorum_prepare_seen_losses(struct attached_voting *voting,
+                                                        const struct replica_delta *delta);
 /* Whether a prepare of that commit is in the middle of its op list, and goes on in the next step. */
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit);
 /* Whether the closure of that commit was complete here in that epoch. */

@@ -7,6 +7,7 @@
 #include "replica/cut.h"
 #include "replica/span.h"
 #include "volume/quorum/quorum.h"
+#include "volume/quorum/quorum_bucket.h"
 #include "volume/replication/replication_wire.h"
 
 #define QUORUM_FIELDS_MAX 32 /* of a message of a newer version */
@@ -31,6 +32,7 @@ struct quorum_prepare {
     uint64_t purges_n; /* the purges that the writer has applied to its changes */
     bool has_seen;
     uint64_t seen_purges_n; /* as in struct commit */
+    struct bucket_seen_losses seen_losses; /* Any losses require has_seen. */
 };
 void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare);
 

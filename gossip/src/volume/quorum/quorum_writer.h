@@ -77,6 +77,7 @@ struct commit_upload {
     bool may_insist;                   /* If the voters have no space, another attempt may upload more. */
     const struct gossip_quorum *asker; /* Not NULL: it has asked a voter for conflicts. */
     bool is_repeating;                 /* The commit has ended, and that attempt follows. */
+    struct bucket_seen_losses seen_losses;
 };
 
 /* What a conditional commit remembers of the sequencer. */

@@ -29,7 +29,7 @@ static void set_purges(const struct gossip_quorum *quorum, const struct commit *
                        struct quorum_prepare *prepare)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
-    prepare->has_seen = needs_seen_purges(quorum, commit);
+    prepare->has_seen = needs_seen_purges(quorum, commit) || prepare->seen_losses.has_any;
     prepare->has_purges =
         attached != NULL && !commit->is_given && commit->role != COMMIT_MERGED && !prepare->has_stamp;
     if (prepare->has_purges)
@@ -47,7 +47,8 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
                                      .record_n = commit->proposal.size,
                                      .has_stamp = !replica_stamp_is_zero(&commit->stamp),
                                      .origin = commit->origin,
-                                     .seen_purges_n = commit->seen_purges_n};
+                                     .seen_purges_n = commit->seen_purges_n,
+                                     .seen_losses = commit->upload.seen_losses};
     gossip_seat_set unready = 0;
     struct gossip_seats seats;
     size_t asked = quorum_asked(configuration, &seats);

@@ -105,6 +105,7 @@ static int note_result(struct gossip_quorum *quorum, struct commit *commit, cons
                        const struct bucket_stage_status *status, struct gossip_update *update)
 {
     commit->deps = status->deps;
+    commit->upload.seen_losses = status->seen_losses;
     commit->upload.is_complete = !status->has_rest;
     commit->upload.may_insist = !status->has_insisted && status->code == 0;
     if (status->code == 0)
@@ -140,8 +141,8 @@ static bool covers_former_voters(const struct gossip_volume *entry, const struct
            REPLICA_MUTANT(BUCKET_SCAN_BEFORE_CUT);
 }
 
-/* The proposal's deps will cover all commits of former voters, and so their claims and losses. The stage has to see those, or
- * the voters would count data that nobody uploads. Errors: AGAIN. */
+/* The proposal's deps will cover all commits of former voters, and so their claims. The stage has to see those, or
+ * the voters would count a claim that may be false. Errors: AGAIN. */
 static int await_former_voters(struct gossip_quorum *quorum, struct commit *commit,
                                const struct gossip_volume *entry, struct gossip_update *update)
 {

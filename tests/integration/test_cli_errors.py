@@ -266,6 +266,17 @@ class Verbs(Errors):
             self.cli_fails(2, "link is a symbolic link to d", verb, "v", "/d/file", "/tree/link")
         self.assertIn(b"symlink", self.node.cli("stat", "v", "/tree/link").stdout)
 
+    def test_two_sources_with_one_name(self):
+        self.node.cli("mkdir", "v", "/twin", "/collected")
+        self.node.cli("cp", "v", "/d/file", "d/file", "/twin")
+        for verb in ("cp", "mv"):
+            self.cli_fails(2, "twin/file would overwrite another source at collected/file", verb, "v", "/d/file", "/twin/file", "/collected")
+        self.assertEqual(self.node.cli("ls", "v", "/collected").stdout, b"")
+        self.node.cli("mkdir", "-p", "v", "/twin/d/more")
+        self.node.cli("cp", "-r", "v", "/d", "/twin/d", "/collected")
+        for merged in ("file", "more"):
+            self.node.cli("stat", "v", f"/collected/d/{merged}")
+
     def test_volumes(self):
         for arguments in (("ls", "no"), ("put", "no", self.path("file")), ("get", "no", "x"), ("rm", "no", "x"), ("log", "no"), ("volume", "info", "no"),
                           ("volume", "delete", "no", "-y"), ("volume", "rename", "no", "x", "-y"), ("volume", "undelete", "no"), ("hold", "no"),

@@ -1,4 +1,6 @@
 /* remora mv, and cp, which asks the same of its arguments. */
+#include "replica/merkle.h"
+#include "replica/set.h"
 #include "tools/cli/files/copy.h"
 #include "tools/cli/files/edit.h"
 #include "tools/cli/paths/entry.h"
@@ -67,10 +69,32 @@ static int check_source(struct cli *cli, const struct cli_path *path, const char
     return 0;
 }
 
+/* The hashes of two paths. */
+struct pair {
+    struct replica_content_id to, from;
+};
+
+/* Refuses a source that would overwrite an earlier one. 0 or an exit code. */
+static int add_pair(struct replica_set *pairs, const char *from, const char *to)
+{
+    struct pair pair;
+    replica_merkle_content(to, strlen(to), &pair.to);
+    replica_merkle_content(from, strlen(from), &pair.from);
+    struct pair *first = REPLICA_SET_ADD(pairs, struct pair, &pair.to);
+    if (first == NULL)
+        return cli_no_memory();
+    if (first->from.length > 0 && !replica_content_id_equal(&first->from, &pair.from))
+        return cli_fail(CLI_REFUSED, "%s would overwrite another source at %s, so nothing was committed",
+                        from, to);
+    *first = pair;
+    return 0;
+}
+
 typedef int (*transfer_fn)(struct cli *cli, const char *from, const char *to, bool directory);
 
 static int transfer_all(struct cli *cli, transfer_fn transfer)
 {
+    struct replica_set pairs = {.n = 0};
     struct target target;
     int code = cli_edit_begin(cli);
     if (code == 0)
@@ -84,9 +108,12 @@ static int transfer_all(struct cli *cli, transfer_fn transfer)
             code = resolve(&target, &source, to);
         if (code == 0)
             code = check_source(cli, &source, to, &directory);
+        if (code == 0 && !directory) /* Copied directories merge, as with cp(1). */
+            code = add_pair(&pairs, source.text, to);
         if (code == 0)
             code = transfer(cli, source.text, to, directory);
     }
+    replica_set_close(&pairs);
     return code;
 }
 

@@ -12,11 +12,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
-from collections.abc import Iterator
+import logging
+import os
+from collections.abc import Iterable, Iterator
 from datetime import datetime, timezone
 from glob import has_magic
 from typing import Any
 
+from fsspec import __version__ as _fsspec_version  # type: ignore
 from fsspec.compression import compr  # type: ignore
 from fsspec.core import get_compression  # type: ignore
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
@@ -31,6 +34,7 @@ from .view import View, call, list_volumes
 from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
 
+_log = logging.getLogger("remora")
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
 
@@ -94,14 +98,17 @@ class _Rooted:
     2022.11 appends each source to the target without a separator, so sources in several volumes get a leading slash.
     """
 
-    def __init__(self, fs: RemoraFileSystem) -> None:
-        self._fs = fs
+    def __init__(self, fs: RemoraFileSystem, source: Any) -> None:
+        self._fs, self._source = fs, source
+        is_literal = isinstance(source, str) and fs._is_literal(source)
+        # fsspec gets this source, because it would choose the targets of a pattern for the real one.
+        self.source = source.translate(str.maketrans("[?", "__")) if is_literal else source
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._fs, name)
 
-    def expand_path(self, *arguments: Any, **options: Any) -> list[str]:
-        paths = self._fs.expand_path(*arguments, **options)
+    def expand_path(self, _source: Any, *arguments: Any, **options: Any) -> list[str]:
+        paths = self._fs.expand_path(self._source, *arguments, **options)
         root = "/" if len({self._fs._place(path).volume for path in paths}) > 1 else ""
         return [root + path for path in paths]
 
@@ -110,8 +117,8 @@ class _Pairing(_Rooted):
     """Runs fsspec's `copy` without copying, to learn which target it assigns to each source. The rules for patterns,
     lists and trailing slashes depend on the version of fsspec."""
 
-    def __init__(self, fs: RemoraFileSystem) -> None:
-        super().__init__(fs)
+    def __init__(self, fs: RemoraFileSystem, source: Any) -> None:
+        super().__init__(fs, source)
         self.pairs: list[tuple[Place, Place]] = []
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
@@ -125,6 +132,13 @@ def _as_text(paths: Any) -> Any:
 def _as_list(paths: Any) -> list[str]:
     text = _as_text(paths)
     return text if isinstance(text, list) else [text]
+
+
+def _split_lists(sources: Any, targets: Any) -> list[tuple[Any, Any]]:
+    """Older versions of fsspec sort a list of sources, but not their targets, so they get one pair at a time."""
+    if _fsspec_version < "2024" and isinstance(sources, list) and isinstance(targets, list) and len(sources) == len(targets):
+        return [([source], [target]) for source, target in zip(sources, targets)]
+    return [(sources, targets)]
 
 
 class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no types
@@ -266,7 +280,30 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             return bytes(file.read(max(0, last - first)))
 
     def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
-        AbstractFileSystem.get(_Rooted(self), rpath, lpath, *arguments, **options)
+        for source, target in _split_lists(rpath, lpath):
+            rooted = _Rooted(self, source)
+            AbstractFileSystem.get(rooted, rooted.source, target, *arguments, **options)
+
+    def put(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
+        for source, target in _split_lists(lpath, rpath):
+            super().put(source, target, *arguments, **options)
+
+    def _is_literal(self, path: str) -> bool:
+        return has_magic(path) and "*" not in path and self.exists(path)
+
+    def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
+        """An existing name with brackets or a question mark is not a pattern."""
+        paths = self._strip_protocol(_as_list(path) if isinstance(path, (str, os.PathLike)) else list(path))
+        found = set(filter(self._is_literal, paths))
+        others = [one for one in paths if one not in found]
+        for one in list(found) if recursive else ():
+            found.update(self.find(one, maxdepth=maxdepth, withdirs=True))
+        try:
+            found.update(super().expand_path(others, recursive, maxdepth, **options))
+        except FileNotFoundError:
+            if not found:
+                raise
+        return sorted(found)
 
     # Files
 
@@ -352,6 +389,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         volume, inside = self._place(path)
         if not inside:
             raise PermissionError(errno.EPERM, "use `remora volume delete` to remove a volume", volume)
+        self._warn_of_transaction([Place(volume, inside)], "rm")
         with Edits(self._socket) as edits:
             edits.remove([Place(volume, inside)], directory=directory)
 
@@ -363,6 +401,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         named = {self._place(one) for one in _as_list(path)}
+        self._warn_of_transaction(named, "rm")
         paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
         places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.
         if maxdepth is not None:  # The expansion has followed links to directories.
@@ -372,11 +411,21 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             edits.remove(places, recursive=recursive and maxdepth is None)
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
-        pairing = _Pairing(self)
-        AbstractFileSystem.copy(pairing, path1, path2, recursive=recursive, maxdepth=maxdepth)
-        return pairing.pairs
+        pairs = []
+        for source, target in _split_lists(path1, path2):
+            pairing = _Pairing(self, source)
+            AbstractFileSystem.copy(pairing, pairing.source, target, recursive=recursive, maxdepth=maxdepth)
+            pairs += pairing.pairs
+        return pairs
+
+    def _warn_of_transaction(self, places: Iterable[Place], action: str) -> None:
+        for place in places if self._intrans else ():
+            if files := self.transaction.publication.files_at(place):
+                _log.warning("%s ignores what the open transaction has written to %s", action, files[0].place)
+                return
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
+        self._warn_of_transaction([self._place(path1)], "cp_file")
         with Edits(self._socket) as edits:
             edits.copy(self._place(path1), self._place(path2), follow=True)
 
@@ -392,6 +441,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         """Follows the symbolic links that the caller names. Links inside a copied tree stay links."""
         path1, path2 = _as_text(path1), _as_text(path2)
         named = {self._place(path) for path in _as_list(path1)}
+        self._warn_of_transaction(named, "copy")
         links: set[Place] = set()
         with Edits(self._socket) as edits:
             for source, target in self._pair(path1, path2, recursive, maxdepth):
@@ -415,7 +465,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             pairs = [pair for one, to in zip(path1, path2) for pair in self._pair_move(one, to, maxdepth, listed=True)]
         elif isinstance(path1, list) or isinstance(path2, list) or (has_magic(path1) and not self.exists(path1)):
             for path in _as_list(path1):  # fsspec would skip a missing source, and the entries of a directory.
-                if not has_magic(path) and self._info(path, follow=False)["type"] == "directory" and not recursive:
+                if (not has_magic(path) or self._is_literal(path)) and self._info(path, follow=False)["type"] == "directory" and not recursive:
                     raise IsADirectoryError(errno.EISDIR, "pass recursive=True to move a directory in a list", path)
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:

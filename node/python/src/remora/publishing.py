@@ -191,6 +191,7 @@ class SharedPublication(Publication):
     def files_at(self, place: Place) -> list[PublishedFile]:
         """Returns the transaction's files at or below a path."""
         files = [*self.written, *self._open_destinations()]
+        files = [file for file in files if file.place.path.startswith(place.path)]  # This test is the cheaper one.
         return [file for file in files if place == file.place or place in file.place.parents()]
 
     def move(self, source: Place, target: Place, into: bool) -> None:

@@ -14,7 +14,7 @@ import os
 import posixpath
 import threading
 import weakref
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from .commits import warn_of_unseen
@@ -76,6 +76,10 @@ def list_volumes(socket_path: str) -> list[dict[str, Any]]:
             return volumes
 
 
+def _as_prefix(path: str) -> str:
+    return "".join(f"{name}/" for name in path.split("/") if name not in ("", "."))
+
+
 class View:
     """`options` are the parameters of view.open (docs/reference/api.md). The node keeps the view until this object is closed
     or garbage-collected."""
@@ -96,6 +100,7 @@ class View:
         self.changed = Collector()  # by the reloads since its last `take`
         self._writes = 0  # that were answered
         self._writes_committed = 0
+        self._drafts: dict[str, int] = {}  # For each written path of a watched view, the number of its last write.
         self._warns = False
 
     def __del__(self) -> None:
@@ -203,7 +208,7 @@ class View:
             return connection.end(connection.begin(method, {"view": view, **params}, descriptors))
         finally:
             if writes:
-                self.count_write()
+                self.count_write(one["path"] for one in params.get("entries", [params]) if "path" in one)
 
     def locate(self, path: str, follow: bool) -> tuple[str, dict[str, Any] | None]:
         """Returns the path without symbolic links, and its entry, or None if the path does not exist. Links among the
@@ -233,10 +238,14 @@ class View:
                 return
             after = {"after": answer["entries"][-1]["name"]}
 
-    def count_write(self) -> None:
+    def count_write(self, paths: Iterable[str] = ()) -> None:
         """From now until the next commit, a restart of the node is an error, because it discards the view's changes."""
         with self._lock:
+            if not self.has_drafts:
+                self._drafts.clear()
             self._writes += 1
+            if self._warns:
+                self._drafts.update((_as_prefix(path), self._writes) for path in paths)
 
     @property
     def has_drafts(self) -> bool:
@@ -246,6 +255,16 @@ class View:
         if self._warns and self.has_drafts and self._pid == os.getpid():
             self._warns = False
             _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
+
+    def warn_of_drafts_at(self, paths: Iterable[str], action: str) -> None:
+        """Logs that `action`, which uses another view, ignores a draft at or below one of the paths."""
+        self._leave_to_parent()
+        prefixes = tuple(map(_as_prefix, paths))
+        with self._lock:
+            for path, write in self._drafts.items():
+                if write > self._writes_committed and path.startswith(prefixes):
+                    _log.warning("%s: %s ignores the uncommitted version of %s; call commit() first", self.options["volume"], action, path[:-1])
+                    break
 
     @contextlib.contextmanager
     def committing(self) -> Iterator[tuple[Connection, bytes]]:

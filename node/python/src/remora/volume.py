@@ -393,6 +393,7 @@ class Volume:
 
             volume.remove_file("/run-6", recursive=True)
         """
+        self._view.warn_of_drafts_at([str(path)], "remove_file")
         self._change("fs.remove", path=str(path), recursive=recursive)
 
     @method
@@ -402,12 +403,17 @@ class Volume:
 
             volume.copy_files(["/best.pt"], "/release.pt")
         """
+        self._view.warn_of_drafts_at(map(str, src_paths), "copy_files")
         view = self._open_view()
         try:
             target = str(dst_path).rstrip("/") or "/"
             is_directory = len(src_paths) > 1 or str(dst_path).endswith("/") or self._is_directory(view, target)
+            sources: dict[str, PurePosixPath] = {}
             for path in src_paths:
-                name = PurePosixPath(str(path)).name
+                source = PurePosixPath("/", str(path))
+                name = source.name
+                if sources.setdefault(name, source) != source and not self._is_directory(view, str(path)):
+                    raise Invalid(f"{sources[name]} and {source} would be copied to the same path; copy them separately")
                 names: dict[str, Any] = {"from": str(path), "to": f"{target}/{name}" if is_directory else target}
                 view.call("fs.copy", writes=True, recursive=recursive, **names)
             view.commit()

@@ -1,0 +1,75 @@
+"""Copies, moves and removals act on the sources that the caller names, or say why they do not."""
+import pytest
+
+import remora
+
+
+def write(volume, path, text):
+    with volume.open(path, "w") as file:
+        file.write(text)
+
+
+def files_below(fs, top):
+    return {path[len(top) + 1:]: fs.cat_file(path) for path in fs.find(top)}
+
+
+def test_two_sources_with_one_name_are_refused(volume):
+    for path in "a/f", "b/f", "out/other":
+        write(volume, path, path)
+    volume.commit()
+    with pytest.raises(remora.Invalid, match="/a/f and /b/f"):
+        volume.copy_files(["a/f", "b/f"], "out")
+    assert [entry.path for entry in volume.listdir("out")] == ["out/other"]
+    volume.copy_files(["a"], "b", recursive=True)
+    volume.copy_files(["a", "b/a"], "out", recursive=True)  # Directories merge.
+
+
+@pytest.mark.parametrize("act", [lambda volume: volume.copy_files(["/d/last"], "best"), lambda volume: volume.copy_from(volume, "d/last", "best"),
+                                 lambda volume: volume.remove_file("d/", recursive=True)])
+def test_an_ignored_draft_is_reported(volume, caplog, act):
+    write(volume, "d/last", "old")
+    volume.commit()
+    write(volume, "d/last", "new")
+    act(volume)
+    assert "ignores the uncommitted version of d/last" in caplog.text
+    volume.commit()
+    caplog.clear()
+    write(volume, "different", "text")
+    act(volume)
+    assert "ignores" not in caplog.text
+    volume.commit()
+
+
+@pytest.mark.parametrize("method", ["copy", "cp_file", "rm", "rm_file"])
+def test_an_ignored_file_of_the_transaction_is_reported(fs, volume, caplog, method):
+    path = f"{volume.name}/last"
+    fs.pipe(path, b"old")
+    with fs.transaction:
+        fs.pipe(path, b"new")
+        getattr(fs, method)(path, *([] if method.startswith("rm") else [f"{volume.name}/best"]))
+    assert f"ignores what the open transaction has written to {path}" in caplog.text
+
+
+@pytest.mark.parametrize("method", ["mv", "copy", "rm"])
+def test_an_existing_name_with_brackets_is_treated_like_any_other(fs, volume, method):
+    results = []
+    for top, name in (f"{volume.name}/one", "r[1]"), (f"{volume.name}/two", "plain"):
+        fs.pipe({f"{top}/{name}/f": b"named", f"{top}/r1/f": b"unrelated", f"{top}/out/k": b"kept"})
+        assert fs.cat(f"{top}/{name}/f") == b"named"
+        assert fs.cat(f"{top}/r[12]/f") == {f"{top}/r1/f": b"unrelated"}
+        getattr(fs, method)(f"{top}/{name}", *([] if method == "rm" else [f"{top}/out"]), recursive=True)
+        results.append({path.replace(name, "NAME"): data for path, data in files_below(fs, top).items()})
+    assert results[0] == results[1]
+
+
+def test_unsorted_lists_are_paired_in_their_order(fs, volume, tmp_path):
+    def paths(directory):
+        return [f"{directory}/b", f"{directory}/a"]
+
+    top = volume.name
+    fs.pipe({f"{top}/a": b"a", f"{top}/b": b"b"})
+    fs.copy(paths(top), paths(f"{top}/copied"))
+    fs.get(paths(top), paths(tmp_path))
+    assert (tmp_path / "a").read_bytes() == b"a"
+    fs.put(paths(tmp_path), paths(f"{top}/put"))
+    assert files_below(fs, f"{top}/copied") == files_below(fs, f"{top}/put") == {"a": b"a", "b": b"b"}

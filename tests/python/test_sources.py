@@ -73,3 +73,5 @@ def test_unsorted_lists_are_paired_in_their_order(fs, volume, tmp_path):
     assert (tmp_path / "a").read_bytes() == b"a"
     fs.put(paths(tmp_path), paths(f"{top}/put"))
     assert files_below(fs, f"{top}/copied") == files_below(fs, f"{top}/put") == {"a": b"a", "b": b"b"}
+    fs.copy([*paths(f"{top}/put"), f"{top}/put"], [*paths(f"{top}/tree"), f"{top}/tree"], recursive=True)
+    assert files_below(fs, f"{top}/tree") == {"a": b"a", "b": b"b"}

@@ -14,10 +14,11 @@ import contextlib
 import errno
 import logging
 import os
+import re
 from collections.abc import Iterable, Iterator
 from datetime import datetime, timezone
 from glob import has_magic
-from typing import Any
+from typing import Any, Callable
 
 from fsspec import __version__ as _fsspec_version  # type: ignore
 from fsspec.compression import compr  # type: ignore
@@ -35,6 +36,7 @@ from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
 
 _log = logging.getLogger("remora")
+_SORTS_SOURCES = [int(number) for number in re.findall(r"\d+", _fsspec_version)] < [2023, 9]
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
 
@@ -134,11 +136,12 @@ def _as_list(paths: Any) -> list[str]:
     return text if isinstance(text, list) else [text]
 
 
-def _split_lists(sources: Any, targets: Any) -> list[tuple[Any, Any]]:
-    """Older versions of fsspec sort a list of sources, but not their targets, so they get one pair at a time."""
-    if _fsspec_version < "2024" and isinstance(sources, list) and isinstance(targets, list) and len(sources) == len(targets):
-        return [([source], [target]) for source, target in zip(sources, targets)]
-    return [(sources, targets)]
+def _align(sources: Any, targets: Any, normalize: Callable[[Any], Any]) -> tuple[Any, Any]:
+    """Older versions of fsspec sort a list of sources, but not their targets. This sorts the pairs for them."""
+    if _SORTS_SOURCES and isinstance(sources, list) and isinstance(targets, list) and len(sources) == len(targets):
+        order = sorted(range(len(sources)), key=lambda i: normalize(sources[i]))
+        return [sources[i] for i in order], [targets[i] for i in order]
+    return sources, targets
 
 
 class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no types
@@ -280,13 +283,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             return bytes(file.read(max(0, last - first)))
 
     def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
-        for source, target in _split_lists(rpath, lpath):
-            rooted = _Rooted(self, source)
-            AbstractFileSystem.get(rooted, rooted.source, target, *arguments, **options)
+        rpath, lpath = _align(rpath, lpath, self._strip_protocol)
+        rooted = _Rooted(self, rpath)
+        AbstractFileSystem.get(rooted, rooted.source, lpath, *arguments, **options)
 
     def put(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
-        for source, target in _split_lists(lpath, rpath):
-            super().put(source, target, *arguments, **options)
+        super().put(*_align(lpath, rpath, os.path.abspath), *arguments, **options)
 
     def _is_literal(self, path: str) -> bool:
         return has_magic(path) and "*" not in path and self.exists(path)
@@ -411,12 +413,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             edits.remove(places, recursive=recursive and maxdepth is None)
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
-        pairs = []
-        for source, target in _split_lists(path1, path2):
-            pairing = _Pairing(self, source)
-            AbstractFileSystem.copy(pairing, pairing.source, target, recursive=recursive, maxdepth=maxdepth)
-            pairs += pairing.pairs
-        return pairs
+        path1, path2 = _align(path1, path2, self._strip_protocol)
+        pairing = _Pairing(self, path1)
+        AbstractFileSystem.copy(pairing, pairing.source, path2, recursive=recursive, maxdepth=maxdepth)
+        return pairing.pairs
 
     def _warn_of_transaction(self, places: Iterable[Place], action: str) -> None:
         for place in places if self._intrans else ():

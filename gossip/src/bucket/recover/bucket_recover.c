@@ -308,8 +308,8 @@ static const char *find_objection(const struct gossip_bucket *bucket, const stru
                                   const struct bucket_point *point)
 {
     if (recovery->request.needs_encryption && !is_encrypted(recovery))
-        return "its newest recovery point is not encrypted. If the volume was encrypted, that point is "
-               "forged, so delete it; otherwise use --allow-unencrypted";
+        return "its newest recovery point is not encrypted. If the volume is unencrypted, use "
+               "--allow-unencrypted. If it was encrypted, that point is forged and must be deleted";
     if ((point->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0 && !bucket->principal->is_encrypted)
         return "the volume requires encrypted storage; run the command on a node whose data directory is "
                "encrypted";

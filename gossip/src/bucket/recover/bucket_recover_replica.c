@@ -168,7 +168,8 @@ static void fail_part(struct download *download, int code, const char *problem, 
 static int take_part(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     static const char ADVICE[] = "; run `remora volume verify` if the volume is alive, or else restore it "
-                                 "from a backup or an older version in the bucket";
+                                 "from a backup or an older version in the bucket. To try an earlier "
+                                 "recovery point, move the last object out of points/";
     struct download *download = context;
     bucket->update->again = true;
     if (answer->code == REPLICA_E_NOTFOUND)

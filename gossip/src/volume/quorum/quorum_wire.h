@@ -31,7 +31,7 @@ struct quorum_prepare {
     bool has_purges;
     uint64_t purges_n; /* the purges that the writer has applied to its changes */
     bool has_seen;
-    uint64_t seen_purges_n; /* as in struct commit */
+    uint64_t seen_purges_n;                /* as in struct commit */
     struct bucket_seen_losses seen_losses; /* Any losses require has_seen. */
 };
 void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare);

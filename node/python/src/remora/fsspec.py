@@ -136,7 +136,7 @@ def _as_list(paths: Any) -> list[str]:
     return text if isinstance(text, list) else [text]
 
 
-def _align(sources: Any, targets: Any, normalize: Callable[[Any], Any]) -> tuple[Any, Any]:
+def _align(sources: Any, targets: Any, normalize: Callable[[str], str]) -> tuple[Any, Any]:
     """Older versions of fsspec sort a list of sources, but not their targets. This sorts the pairs for them."""
     if _SORTS_SOURCES and isinstance(sources, list) and isinstance(targets, list) and len(sources) == len(targets):
         order = sorted(range(len(sources)), key=lambda i: normalize(sources[i]))

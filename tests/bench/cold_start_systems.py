@@ -132,7 +132,8 @@ class Dragonfly(System):
                   "schedulerClusterConfig": {"candidateParentLimit": 3, "filterParentLimit": 15}}
         self.spawn(self.control, "scheduler", "--config", self.settings("scheduler", {"server": server}), "--dynconfig", self.settings("limits", dict(limits)))
         for name in os.listdir(self.model):
-            self.server.s3.upload_file(f"{self.model}/{name}", "bucket", name)
+            with open(f"{self.model}/{name}", "rb") as file:
+                self.server.s3.put_object(Bucket="bucket", Key=name, Body=file)
         scheduler = self.settings("peers", {"scheduler": {"addr": f"{address}:8002"}})
         for host in self.writer, *self.readers:
             self.start_peer(host, scheduler)

@@ -411,6 +411,21 @@ class Locks(TwoNodes):
         self.open("link", os.O_RDONLY)
         self.assertFalse(self.try_lock("flock"))
 
+    def test_a_lock_holds_under_a_hard_link_that_was_never_looked_up(self):
+        with mounted(self.other, self.volume) as top:
+            write(f"{top}/lock", b"first")
+            os.link(f"{top}/lock", f"{top}/link")
+            self.other.cli("commit", top)
+            self.reload()
+            with open(self.path("link")) as holder:
+                fcntl.flock(holder, fcntl.LOCK_EX)
+                os.unlink(f"{top}/link")
+                write(f"{top}/lock", b"second")
+                self.other.cli("commit", top)
+                self.reload()
+                self.assertFalse(self.try_lock("flock"))
+        self.assertTrue(self.try_lock("flock"))
+
     def test_a_new_file_under_the_name_has_its_own_locks(self):
         with open(self.path("lock"), "w") as holder:
             fcntl.flock(holder, fcntl.LOCK_EX)

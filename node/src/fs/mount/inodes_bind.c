@@ -221,6 +221,8 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         mount_inodes_ctime_relink(inodes, inode);
     if (rv == 0 && old != NULL)
         inodes_lineage_replace(inodes, old, inode);
+    else if (rv == 0)
+        inodes_lineage_follow_link(inodes, inode);
     if (old != NULL && --old->users == 0 && old != inode)
         inodes_free_if_unused(inodes, old);
     if (rv != 0 && inode != NULL)

@@ -57,6 +57,8 @@ void inodes_cached_drop(struct mount_inodes *inodes, struct mount_name *name);
 /* inodes_lineage.c */
 /* A name of `old` leads to `new` from now on, without the kernel's doing. */
 void inodes_lineage_replace(struct mount_inodes *inodes, struct mount_inode *old, struct mount_inode *new);
+/* The same for a file with hard links that is found under a name which had no inode. */
+void inodes_lineage_follow_link(struct mount_inodes *inodes, struct mount_inode *new);
 /* Makes `old` an elder if it is open, and `new` the newest inode. lineage NULL: one is started if `old` is open. */
 void inodes_lineage_join(struct mount_inodes *inodes, struct mount_lineage *lineage, struct mount_inode *old,
                          struct mount_inode *new);

@@ -43,6 +43,19 @@ void inodes_lineage_replace(struct mount_inodes *inodes, struct mount_inode *old
         inodes_lineage_join(inodes, lineage, old, new);
 }
 
+void inodes_lineage_follow_link(struct mount_inodes *inodes, struct mount_inode *new)
+{
+    if (new->found.object == 0 || new->lookups > 0)
+        return;
+    for (struct mount_inode *old = *inodes_tables_object_bucket(inodes, new->found.object); old != NULL;
+         old = old->next_object)
+        if (old != new && old->found.object == new->found.object && old->found.seen <= new->found.seen &&
+            (old->opens > 0 || old->newest_of != NULL)) {
+            inodes_lineage_replace(inodes, old, new);
+            return;
+        }
+}
+
 void inodes_lineage_join(struct mount_inodes *inodes, struct mount_lineage *lineage, struct mount_inode *old,
                          struct mount_inode *new)
 {

@@ -57,3 +57,11 @@ class BucketCluster(remora.Cluster):
     def objects(self, prefix=""):
         pages = self.server.s3.get_paginator("list_objects_v2").paginate(Bucket="bucket", Prefix=prefix)
         return {item["Key"]: item["Size"] for page in pages for item in page.get("Contents", [])}
+
+    def bodies(self, prefix=""):
+        """Yields the key and data of each object. A server can complete a deletion after its node has stopped."""
+        for key, size in self.objects(prefix).items():
+            try:
+                yield key, self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read() if size else b""
+            except self.server.s3.exceptions.NoSuchKey:
+                assert key not in self.objects(key)

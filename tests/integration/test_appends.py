@@ -68,9 +68,9 @@ class Appends(unittest.TestCase):
         voter.cli("volume", "verify", "v")
         voter.stop()
 
-        for key in self.cluster.objects("v/"):
+        for key, body in self.cluster.bodies("v/"):
             (self.at / key).parent.mkdir(parents=True, exist_ok=True)
-            (self.at / key).write_bytes(self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read())
+            (self.at / key).write_bytes(body)
         extract_bucket.extract(extract_bucket.EncryptedPrefix(self.at / "v", self.key), self.at / "out")
         self.assertTrue({path.name: path.read_bytes() for path in (self.at / "out").iterdir()} == self.files)
         heir = self.new_node("heir").start()

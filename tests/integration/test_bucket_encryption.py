@@ -67,8 +67,7 @@ class Encryption(unittest.TestCase):
 
     def download(self, cluster, prefix):
         """Copies the objects to the test's directory, and returns {key: body}. Signs of life come and go, and are empty."""
-        keys = [key for key, size in cluster.objects(prefix).items() if size > 0]
-        bodies = {key: self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read() for key in keys}
+        bodies = {key: body for key, body in cluster.bodies(prefix) if body}
         for key, body in bodies.items():
             (self.at / key).parent.mkdir(parents=True, exist_ok=True)
             (self.at / key).write_bytes(body)

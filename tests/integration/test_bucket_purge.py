@@ -33,8 +33,7 @@ class Purge(unittest.TestCase):
     def holders(self, cluster, *files):
         """The keys of the objects that have a part of these files."""
         parts = [data[at:at + 32] for data in files for at in (*range(0, len(data) - 32, 4 * MIB), len(data) - 32)]
-        bodies = ((key, self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read()) for key, size in cluster.objects().items() if size > 0)
-        return [key for key, body in bodies if any(part in body for part in parts)]
+        return [key for key, body in cluster.bodies() if any(part in body for part in parts)]
 
     def test_a_volume_and_its_clone_lose_the_file_and_keep_their_history(self):
         with bucket_cluster.BucketCluster(server=self.server) as cluster:

@@ -224,10 +224,10 @@ class Recovery(unittest.TestCase):
             for version, name in (("v", "newest"), ("v@release", "release")):
                 node.cli("get", version, "/dir", f"{at}/{name}")
             node.stop()
-            for key in cluster.objects("v/"):
+            for key, body in cluster.bodies("v/"):
                 os.makedirs(os.path.dirname(f"{at}/{key}"), exist_ok=True)
                 with open(f"{at}/{key}", "wb") as file:
-                    file.write(self.server.s3.get_object(Bucket="bucket", Key=key)["Body"].read())
+                    file.write(body)
             script = os.path.join(os.path.dirname(__file__), "extract_bucket.py")
             for name, tag in (("newest", ()), ("release", ("release",))):
                 subprocess.run([sys.executable, script, f"{at}/v", f"{at}/{name}-extracted", *tag], check=True)

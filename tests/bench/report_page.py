@@ -44,7 +44,7 @@ def headline(tables: dict[str, Table]) -> str:
         return cell(tables.get(section, {}).get(row, {}), column)
 
     def both(section: str, row: str) -> str:
-        return f"{time(section, row, 'Remora')} | JuiceFS: {time(section, row, 'JuiceFS')}"
+        return f"{time(section, row, 'Remora')} | JuiceFS: {time(section, row, 'JuiceFS')}; Dragonfly: {time(section, row, 'Dragonfly')}"
 
     return f"""| workload | Remora | alternative |
 |---|---|---|

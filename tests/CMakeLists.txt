@@ -286,7 +286,7 @@ foreach(test ${ALL_TESTS})
   if(test MATCHES "${FULL_ONLY}")
     set_property(TEST ${test} APPEND PROPERTY LABELS full)
   endif()
-  if(test MATCHES "^integration.test_(ageing|mount_differential|soak)$") # These run for a fixed time, which is up to an hour in the long run.
+  if(test MATCHES "^integration.test_(ageing|mount_differential|soak)$") # These take up to an hour in the long run.
     set_tests_properties(${test} PROPERTIES COST 1000)
   elseif(test MATCHES "${LONG}")
     set_tests_properties(${test} PROPERTIES COST 100)

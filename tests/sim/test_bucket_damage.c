@@ -23,16 +23,21 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
         options->bucket.direct_bytes = 2 * LARGE;
 }
 
-static struct world *begin(struct test_bucket *test)
+static struct world *begin_with_delay(struct test_bucket *test, uint32_t commit_delay_ms)
 {
     struct world_options options;
     world_options_default(&options);
     options.nodes = NODES;
-    options.commit_timeout_ms = 10 * REPAIR_MS;
+    options.commit_timeout_ms += commit_delay_ms;
     options.configure = configure;
     test_bucket_begin(test, &options);
     world_run_for(test->three.world, 5 * TEST_BUCKET_OWNER_MS);
     return test->three.world;
+}
+
+static struct world *begin(struct test_bucket *test)
+{
+    return begin_with_delay(test, 0);
 }
 
 static struct gossip_bucket_status status_of(struct test_bucket *test)
@@ -235,7 +240,7 @@ static int hold_laggards_uploads(void *context, size_t node, const struct gossip
 static void lose_data_during_an_upload(bool changes_voters)
 {
     struct test_bucket test;
-    struct world *world = begin(&test);
+    struct world *world = begin_with_delay(&test, 10 * REPAIR_MS);
     keep_only_voter(&test, 0);
     test_bucket_publish(&test, 0, "a", LARGE, 1 /* seed */);
     assert_int_equal(test_point_flush(&test, 0), 0);

@@ -1,9 +1,8 @@
 /* A thousand nodes find each other by the addresses of three, at little cost each, and do it again to the
  * last message. */
+#include "sim/heap.h"
 #include "trials.h"
 #include "world_support.h"
-
-#include <malloc.h>
 
 #define NODES       1000
 #define TOGETHER_MS 60000
@@ -21,7 +20,7 @@ static bool are_together(void *context)
 
 static uint64_t come_together(uint64_t seed)
 {
-    struct mallinfo2 before = mallinfo2(), after;
+    const uint64_t before = heap_in_use();
     struct world_options options;
     struct world *world;
     uint64_t hash;
@@ -34,8 +33,7 @@ static uint64_t come_together(uint64_t seed)
     assert_true(world_run_until(world, are_together, world, TOGETHER_MS));
     assert_true(world_cluster_begin(world, TOGETHER_MS));
     test_sound(world);
-    after = mallinfo2(); /* nothing at all under a sanitizer */
-    assert_true(after.uordblks + after.hblkhd - before.uordblks - before.hblkhd < options.nodes * NODE_BYTES);
+    assert_true(heap_in_use() - before < options.nodes * NODE_BYTES);
     hash = world_trace_hash(world);
     world_destroy(&world);
     return hash;

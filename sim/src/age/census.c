@@ -7,10 +7,10 @@
 #include "peer/peer.h"
 #include "replica/scan.h"
 #include "sim/bucket.h"
+#include "sim/heap.h"
 #include "transfer/swarm.h"
 #include "volume/quorum/quorum_voter.h"
 
-#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -163,13 +163,6 @@ void census_take(struct age *age, const struct age_model *model)
         allow(age->result, "revocations", revoked_n, revoked_n)->found[voter] =
             keys_count_revocations(&age->keyrings[voter]);
     }
-}
-
-/* A sanitizer's allocator reports nothing here. */
-static uint64_t heap_in_use(void)
-{
-    const struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
 }
 
 void census_weigh(struct age *age, uint64_t ret_bytes[AGE_VOTERS])

@@ -4,10 +4,10 @@
 #include "program/arguments.h"
 #include "program/clock.h"
 #include "program/verbs.h"
+#include "sim/heap.h"
 #include "sim/world.h"
 
 #include <inttypes.h>
-#include <malloc.h>
 #include <stdio.h>
 
 #define FORM_MS 600000 /* virtual; by then everybody knows everybody, or never will */
@@ -15,12 +15,6 @@
 struct speed {
     uint64_t nodes, seconds, seeds;
 };
-
-static size_t heap_bytes(void)
-{
-    struct mallinfo2 info = mallinfo2();
-    return info.uordblks + info.hblkhd;
-}
 
 /* Everybody knows everybody, and the cluster. */
 
@@ -46,7 +40,7 @@ static void measure_membership(const struct speed *speed)
     struct forming forming = {.nodes = (size_t)speed->nodes};
     struct world_options options;
     struct world *world;
-    size_t before = heap_bytes();
+    size_t before = heap_in_use();
     double began = clock_processor_s();
     uint64_t steps;
     world_options_default(&options);
@@ -66,7 +60,7 @@ static void measure_membership(const struct speed *speed)
     steps = world_steps(world) - steps;
     printf("membership alone: %.0f events/s (%" PRIu64 " virtual seconds, %" PRIu64 " events)\n",
            (double)steps / (clock_processor_s() - began), speed->seconds, steps);
-    printf("memory: %.0f bytes a node\n", (double)(heap_bytes() - before) / (double)speed->nodes);
+    printf("memory: %.0f bytes a node\n", (double)(heap_in_use() - before) / (double)speed->nodes);
     world_destroy(&world);
 }
 

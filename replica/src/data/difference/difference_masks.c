@@ -14,10 +14,11 @@ void difference_masks_portable(const uint8_t *a, const uint8_t *b, size_t stride
     }
 }
 
-#if defined(__x86_64__) && __has_include(<sys/platform/x86.h>)
+#ifdef __x86_64__
+
+#include "base/cpu.h"
 
 #include <immintrin.h>
-#include <sys/platform/x86.h>
 
 __attribute__((target("avx2"))) static uint64_t equal_bits(const void *a, const void *b)
 {
@@ -33,7 +34,7 @@ __attribute__((target("avx2"))) static void masks_avx2(const uint8_t *a, const u
 
 void difference_masks(const uint8_t *a, const uint8_t *b, size_t stride, size_t n, uint64_t *ret_masks)
 {
-    (CPU_FEATURE_ACTIVE(AVX2) ? masks_avx2 : difference_masks_portable)(a, b, stride, n, ret_masks);
+    (cpu_has(CPU_AVX2) ? masks_avx2 : difference_masks_portable)(a, b, stride, n, ret_masks);
 }
 
 #elif defined(__AARCH64EL__)

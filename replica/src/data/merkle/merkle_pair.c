@@ -1,12 +1,12 @@
 #include "data/merkle/merkle_pair.h"
 
-#if defined __x86_64__ && __has_include(<sys/platform/x86.h>)
+#ifdef __x86_64__
 
+#include "base/cpu.h"
 #include "data/merkle/merkle_sha256.h"
 
 #include <immintrin.h>
 #include <string.h>
-#include <sys/platform/x86.h>
 
 #define WITH_SHA __attribute__((target("sha,sse4.1,ssse3")))
 #define INLINE   static inline __attribute__((always_inline)) WITH_SHA
@@ -130,7 +130,7 @@ WITH_SHA void merkle_pair_hash(const uint8_t *one, const uint8_t *other, struct 
 
 bool merkle_pair_is_there(void)
 {
-    return CPU_FEATURE_ACTIVE(SHA) && CPU_FEATURE_ACTIVE(SSE4_1) && CPU_FEATURE_ACTIVE(SSSE3);
+    return cpu_has(CPU_SHA);
 }
 
 #else

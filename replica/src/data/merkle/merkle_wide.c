@@ -1,12 +1,12 @@
 /* FIPS 180-4, 6.2.2, with a vector of sixteen words wherever the standard has one. */
 #include "data/merkle/merkle_wide.h"
 
-#if defined __x86_64__ && __has_include(<sys/platform/x86.h>)
+#ifdef __x86_64__
 
+#include "base/cpu.h"
 #include "data/merkle/merkle_sha256.h"
 
 #include <immintrin.h>
-#include <sys/platform/x86.h>
 
 /* The thread sanitizer would watch each vector as if it were shared memory, which takes 170 times as long. */
 #define WITH_AVX512 __attribute__((target("avx512f,avx512bw"), no_sanitize("thread")))
@@ -153,13 +153,13 @@ WITH_AVX512 void merkle_wide_hash(const uint8_t *leaves, struct replica_hash ret
 
 bool merkle_wide_is_there(void)
 {
-    return CPU_FEATURE_ACTIVE(AVX512F) && CPU_FEATURE_ACTIVE(AVX512BW);
+    return cpu_has(CPU_AVX512);
 }
 
 /* Only AMD's CPUs have SSE4a, and their SHA extensions are fast. */
 bool merkle_wide_is_preferred(void)
 {
-    return merkle_wide_is_there() && !(CPU_FEATURE_ACTIVE(SHA) && CPU_FEATURE_PRESENT(SSE4A));
+    return merkle_wide_is_there() && !(cpu_has(CPU_SHA) && cpu_has(CPU_SSE4A));
 }
 
 #else

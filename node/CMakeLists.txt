@@ -38,7 +38,7 @@ add_library(remora_node STATIC ${NODE_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/page.
 target_include_directories(remora_node PUBLIC include src)
 target_include_directories(remora_node SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 target_link_libraries(remora_node PUBLIC remora_client gossip replica_leveldb replica_files PkgConfig::CZMQ PkgConfig::ZMQ
-                      PkgConfig::SODIUM PkgConfig::SYSTEMD PkgConfig::MICROHTTPD PkgConfig::EXPAT PkgConfig::JANSSON
+                      PkgConfig::SODIUM PkgConfig::MICROHTTPD PkgConfig::EXPAT PkgConfig::JANSSON
                       PkgConfig::CRYPTO Threads::Threads ${CMAKE_DL_LIBS})
 if(FUSE_FOUND)
   target_link_libraries(remora_node PUBLIC PkgConfig::FUSE)

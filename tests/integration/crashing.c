@@ -8,6 +8,7 @@
 #include "fs/mount/state.h"
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/stuck.h"
+#include "platform/process/syscalls.h"
 
 #include <limits.h>
 #include <signal.h>
@@ -55,8 +56,8 @@ static void crash_without_an_interrupt(const struct node_mount *mount)
         for (;;)
             pause();
     dup2(fuse, STDIN_FILENO);
-    closefrom(STDIN_FILENO +
-              1); /* Closing a file of the mount needs the node, so it cannot wait until the exit. */
+    syscalls_close_from(
+        STDIN_FILENO + 1); /* Closing a file of the mount needs the node, so it cannot wait until the exit. */
     sigprocmask(SIG_SETMASK, &(sigset_t){0}, NULL);
     ualarm(INTERRUPT_WAIT_US, 0);
     kill(node, SIGKILL);
@@ -124,7 +125,7 @@ void __wrap_mount_handles_close(struct node_mount *mount, uint64_t id)
     crash_at("closed");
 }
 
-bool __wrap_mount_requests_can_resend(const struct fuse_init_in *init)
+bool __wrap_mount_requests_can_resend(const struct wire_init_request *init)
 {
     return getenv("REMORA_OLD_KERNEL") == NULL && __real_mount_requests_can_resend(init);
 }

@@ -7,6 +7,7 @@
 #include "daemon/shell/node_wipe.h"
 #include "gossip/purge.h"
 #include "platform/http/client.h"
+#include "platform/process/supervisor.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
@@ -16,7 +17,6 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #define WORKERS 4 /* long jobs: most wait for the disk or for a name server */
@@ -341,7 +341,7 @@ int node_run(struct node *node, bool again, size_t *ret_unfinished)
         printf("remora node ready: socket %s endpoint %s store %s\n", node->config->socket, node->endpoint,
                store);
     fflush(stdout);
-    sd_notifyf(0, "READY=1\nSTATUS=socket %s endpoint %s", node->config->socket, node->endpoint);
+    supervisor_notify("READY=1\nSTATUS=socket %s endpoint %s", node->config->socket, node->endpoint);
     rv = node_loop_run(node->loop);
     if (node_is_to_reopen(node))
         NODE_SERVICES_EACH (node, reopening)

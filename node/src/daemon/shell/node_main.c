@@ -3,6 +3,7 @@
 
 #include "platform/config/config.h"
 #include "platform/process/complain.h"
+#include "platform/process/file_system.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 
@@ -97,6 +98,17 @@ int node_main_config(struct node_config *config, int argc, char **argv, char **r
     return rv == 0 ? node_config_check(config, ret_message) : rv;
 }
 
+/* This comes before the store is opened, which can fail on such a file system. */
+static void warn_of_remote_data(const struct node_config *config)
+{
+    struct file_system_flaw flaw;
+    char path[PATH_MAX];
+    node_config_disk(config, path);
+    if (file_system_find_flaw(path, &flaw) && flaw.is_remote)
+        node_log(NODE_LOG_WARNING, "data_remote", "data=\"%s\" text=\"the data directory is on %s: %s; %s\"",
+                 config->data, flaw.name, flaw.why, flaw.advice);
+}
+
 int node_main(int argc, char **argv, int (*run)(struct node_config *config))
 {
     struct node_config config;
@@ -111,6 +123,7 @@ int node_main(int argc, char **argv, int (*run)(struct node_config *config))
         code = complain(message != NULL ? message : "out of memory");
     } else {
         node_log_configure(config.log_level, config.log_json);
+        warn_of_remote_data(&config);
         code = run(&config);
     }
     free(message);

@@ -21,6 +21,7 @@
 #include "daemon/shell/node_orders.h"
 
 #include "gossip/bucket_status.h"
+#include "platform/process/supervisor.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -28,7 +29,6 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/signalfd.h>
-#include <systemd/sd-daemon.h>
 #include <unistd.h>
 
 #define TICK_MS          20    /* between looks whether the last commits are through */
@@ -200,7 +200,7 @@ void node_shutdown(struct node *node)
     node->stopping = true;
     gossip_peer_bucket_begin_stop(node->peer);
     node_log(NODE_LOG_INFO, "stopping", "views=%zu", count_unfinished(node));
-    sd_notify(0, "STOPPING=1");
+    supervisor_notify("STOPPING=1");
     NODE_SERVICES_EACH (node, stop_accepting)
         service->hooks->stop_accepting(self);
     node_loop_timer_set(node->deadline, node_now_ms() + 1000ull * node->config->shutdown_timeout_s);

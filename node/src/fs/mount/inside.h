@@ -21,13 +21,13 @@
 #include "fs/mount/mount.h"
 #include "fs/mount/point.h"
 #include "fs/mount/writers.h"
+#include "fs/mountd/wire.h"
 #include "platform/process/loop.h"
 #include "replica/list.h"
 #include "replica/table.h"
 #include "replica/view_reader.h"
 
 #include <fuse3/fuse_lowlevel.h>
-#include <linux/fuse.h>
 #include <stdatomic.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -117,7 +117,7 @@ struct mount_barrier_slot {
 struct mount_saved {
     struct {
         struct fuse_in_header header;
-        struct fuse_init_in body;
+        struct wire_init_request body;
     } init;               /* zero until the kernel has sent it */
     int32_t refusal_code; /* refused.c; 0: there is nothing to report */
     char refusal[MOUNT_MESSAGE_MAX];

@@ -2,12 +2,12 @@
 #include "fs/mount/notifier.h"
 
 #include "fs/mountd/client.h"
+#include "fs/mountd/wire.h"
 #include "platform/process/loop.h"
 #include "replica/path.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <pthread.h>
 #include <spawn.h>

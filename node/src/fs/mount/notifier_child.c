@@ -1,9 +1,10 @@
 /* The notifier's child process. Each batch has a thread that writes its notices, and one that waits for the node to go
  * away. The process ends when the node has gone and the last batch is done. */
 #include "fs/mount/notifier.h"
+#include "fs/mountd/wire.h"
+#include "platform/process/syscalls.h"
 
 #include <errno.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -152,7 +153,7 @@ int notifier_child_main(void)
     size_t running = 0;
     sem_t ended;
     prctl(PR_SET_NAME, "remora-notifier");
-    closefrom(STDERR_FILENO + 1);
+    syscalls_close_from(STDERR_FILENO + 1);
     sem_init(&ended, 0, 0);
     while ((batch = receive_batch()) != NULL) {
         pthread_t thread;

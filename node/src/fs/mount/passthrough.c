@@ -1,4 +1,4 @@
-/* Debian 12 has neither libfuse's functions for this nor the kernel's declarations: the few that are needed are here. */
+/* libfuse 3.14 has no functions for passthrough, so this file amends its replies. */
 #include "fs/mount/passthrough.h"
 
 #include "fs/mountd/client.h"
@@ -8,33 +8,26 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PASSTHROUGH      (1u << 5) /* FUSE_PASSTHROUGH, in flags2 */
-#define OPEN_PASSTHROUGH (1u << 7) /* FOPEN_PASSTHROUGH */
 #define MINOR            40        /* of the protocol that has it */
 #define STACK_DEPTH      1         /* the copies lie on a plain file system, not on overlayfs */
 
-/* max_stack_depth follows flags2 */
-_Static_assert(sizeof(struct fuse_init_out) == 64 && sizeof(((struct fuse_init_out *)0)->unused) == 28,
-               "the answer to INIT has room for it");
-_Static_assert(sizeof(struct fuse_open_out) == 16, "… and that to OPEN for the copy");
-
 /* The kernel cannot exchange the backing file of an open inode, so such a file could never grow (grow.h). */
-void passthrough_offered(struct node_mount *mount, const struct fuse_init_in *request)
+void passthrough_offered(struct node_mount *mount, const struct wire_init_request *request)
 {
-    const bool offered = request->flags & FUSE_INIT_EXT && request->flags2 & PASSTHROUGH;
+    const bool offered = wire_offers(request, WIRE_PASSTHROUGH);
     atomic_store(&mount->passes, offered && mount->options.read_only && !mount->options.verifies &&
                                      !mount->options.shared &&
                                      mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
 }
 
-void passthrough_accept(struct node_mount *mount, struct fuse_init_out *answer)
+void passthrough_accept(struct node_mount *mount, struct wire_init_reply *answer)
 {
     if (!atomic_load(&mount->passes))
         return;
     answer->minor = MINOR;
-    answer->flags |= FUSE_INIT_EXT;
-    answer->flags2 |= PASSTHROUGH;
-    answer->unused[0] = STACK_DEPTH;
+    answer->flags |= WIRE_INIT_EXT;
+    answer->flags2 |= WIRE_PASSTHROUGH;
+    answer->max_stack_depth = STACK_DEPTH;
 }
 
 /* Errors: those of mountd_client_register. What the kernel refuses once, because the node is not root or its data is on
@@ -94,7 +87,7 @@ void passthrough_close(struct node_mount *mount, int32_t copy)
 
 int passthrough_reply(fuse_req_t req, const struct fuse_file_info *info, int32_t copy)
 {
-    const struct fuse_open_out answer = {
-        .fh = info->fh, .open_flags = OPEN_PASSTHROUGH | FOPEN_NOFLUSH, .padding = (uint32_t)copy};
+    const struct wire_open_reply answer = {
+        .fh = info->fh, .open_flags = WIRE_OPEN_PASSTHROUGH | WIRE_OPEN_NOFLUSH, .backing_id = copy};
     return copy == 0 ? fuse_reply_open(req, info) : fuse_reply_buf(req, (const char *)&answer, sizeof answer);
 }

@@ -9,11 +9,9 @@
 
 #include "fs/mount/inside.h"
 
-#include <linux/fuse.h>
-
 /* While the session begins: the kernel's first request, and its answer. */
-void passthrough_offered(struct node_mount *mount, const struct fuse_init_in *request);
-void passthrough_accept(struct node_mount *mount, struct fuse_init_out *answer);
+void passthrough_offered(struct node_mount *mount, const struct wire_init_request *request);
+void passthrough_accept(struct node_mount *mount, struct wire_init_reply *answer);
 
 /* What the kernel knows the file's copy by. 0: it is to be read through the node. */
 int32_t passthrough_open(struct node_mount *mount, struct node_file *file);

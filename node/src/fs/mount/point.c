@@ -3,6 +3,7 @@
 
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
+#include "platform/process/syscalls.h"
 #include "replica/error.h"
 
 #include <errno.h>
@@ -140,7 +141,7 @@ enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
     if (child == 0) {
         /* Only the pipe stays open, or a reader of this program's output would wait for the child. */
         (void)dup2(ends[1], STDIN_FILENO);
-        closefrom(STDOUT_FILENO);
+        syscalls_close_from(STDOUT_FILENO);
         state = (uint8_t)settle(path);
         _exit(write(STDIN_FILENO, &state, sizeof state) < 0);
     }

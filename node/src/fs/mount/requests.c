@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#define HAS_RESEND (1u << 7) /* FUSE_HAS_RESEND, in flags2 */
 #define ID_STEP    2         /* between the ids of consecutive requests */
 /* A thread may die after it has read a request and before it has noted the id. That id is this close to the newest one,
  * unless the thread was preempted for a very long time. */
@@ -56,9 +55,9 @@ static struct request *find_request(const struct node_mount *mount, uint64_t id)
     return NULL;
 }
 
-bool mount_requests_can_resend(const struct fuse_init_in *init)
+bool mount_requests_can_resend(const struct wire_init_request *init)
 {
-    return init->flags & FUSE_INIT_EXT && init->flags2 & HAS_RESEND;
+    return wire_offers(init, WIRE_HAS_RESEND);
 }
 
 /* The table; the lock is held */

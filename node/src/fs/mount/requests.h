@@ -17,8 +17,6 @@
 
 #include "fs/mount/inside.h"
 
-#include <linux/fuse.h>
-
 /* A request keeps its id when it is sent again, except for this bit (FUSE_UNIQUE_RESEND). */
 static inline uint64_t mount_requests_id(uint64_t unique)
 {
@@ -26,7 +24,7 @@ static inline uint64_t mount_requests_id(uint64_t unique)
 }
 
 /* Whether the kernel that sent this INIT can send requests again. */
-bool mount_requests_can_resend(const struct fuse_init_in *init);
+bool mount_requests_can_resend(const struct wire_init_request *init);
 
 /* Assigns the calling thread the receipt with that index, which is below MOUNT_THREADS_MAX. */
 void mount_requests_join(struct node_mount *mount, size_t index);

@@ -22,7 +22,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +44,6 @@
 #define WAKE_US   100 /* between signals to a thread that is to stop */
 /* The notifier outwaits the holder by this time, because the holder may be the one to unblock it. */
 #define NOTIFIER_MARGIN_S 60
-
-#define HAS_EXPIRE_ONLY (1u << (35 - 32)) /* FUSE_HAS_EXPIRE_ONLY in flags2 */
 
 /* What libfuse says, and what this file knows better */
 
@@ -106,9 +103,9 @@ static bool takes_privileges(const struct fuse_in_header *header)
 {
     const void *body = header + 1;
     if (header->opcode == FUSE_WRITE)
-        return ((const struct fuse_write_in *)body)->write_flags & FUSE_WRITE_KILL_SUIDGID;
+        return ((const struct fuse_write_in *)body)->write_flags & WIRE_WRITE_KILL_SUIDGID;
     return header->opcode == FUSE_SETATTR &&
-           ((const struct fuse_setattr_in *)body)->valid & FATTR_KILL_SUIDGID;
+           ((const struct fuse_setattr_in *)body)->valid & WIRE_SETATTR_KILL_SUIDGID;
 }
 
 /* A process with SIGKILL pending cannot fault pages in. If that stops the copy of a request, the kernel fails the request
@@ -168,12 +165,12 @@ static void dispatch_request(struct node_mount *mount, const struct fuse_buf *re
 
 static void amend_init(struct node_mount *mount, const struct iovec *body)
 {
-    struct fuse_init_out *answer = body->iov_base;
+    struct wire_init_reply *answer = body->iov_base;
     mount->init = 0;
     if (body->iov_len >= sizeof *answer)
         passthrough_accept(mount, answer);
-    if (body->iov_len >= offsetof(struct fuse_init_out, max_background))
-        answer->flags |= FUSE_PARALLEL_DIROPS | FUSE_HANDLE_KILLPRIV_V2;
+    if (body->iov_len >= offsetof(struct wire_init_reply, max_background))
+        answer->flags |= FUSE_PARALLEL_DIROPS | WIRE_HANDLE_KILLPRIV_V2;
 }
 
 static ssize_t write_answer(int fd, struct iovec *parts, int n, void *userdata)
@@ -578,8 +575,7 @@ bool mount_session_expire(struct node_mount *mount, uint64_t number)
 
 bool mount_session_can_expire_names(const struct node_mount *mount)
 {
-    const struct fuse_init_in *init = &mount->saved.init.body;
-    return (init->flags & FUSE_INIT_EXT) != 0 && (init->flags2 & HAS_EXPIRE_ONLY) != 0;
+    return wire_offers(&mount->saved.init.body, WIRE_HAS_EXPIRE_ONLY);
 }
 
 static enum mount_notifier_session state_of(void *context)

@@ -2,10 +2,10 @@
  * A read-only descriptor therefore does not prevent writes. A read-only bind mount does, so files are opened through one. */
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/server.h"
+#include "platform/process/syscalls.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
@@ -23,20 +23,19 @@ static void *clone_tree(void *context)
 {
     struct cloning *cloning = context;
     if (unshare(CLONE_FS) == 0 && setns(cloning->namespace, CLONE_NEWNS) == 0)
-        cloning->tree = open_tree(cloning->store, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH);
+        cloning->tree = syscalls_clone_tree(cloning->store, "", AT_EMPTY_PATH);
     return NULL;
 }
 
 int mountd_backing_open_tree(int store, int namespace)
 {
-    struct mount_attr attributes = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOSUID,
-                                    .propagation = MS_PRIVATE};
+    const uint64_t attributes =
+        SYSCALLS_MOUNT_ATTR_RDONLY | SYSCALLS_MOUNT_ATTR_NODEV | SYSCALLS_MOUNT_ATTR_NOSUID;
     struct cloning cloning = {.store = store, .namespace = namespace, .tree = -1};
     pthread_t thread;
     if (pthread_create(&thread, NULL, clone_tree, &cloning) == 0)
         pthread_join(thread, NULL);
-    if (cloning.tree < 0 ||
-        mount_setattr(cloning.tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) == 0)
+    if (cloning.tree < 0 || syscalls_restrict_tree(cloning.tree, attributes, MS_PRIVATE) == 0)
         return cloning.tree;
     close(cloning.tree);
     return -1;
@@ -61,7 +60,8 @@ static void reply_with_result(int socket, int32_t result)
 /* Opening has side effects on FIFOs and leases, so the file is compared with the node's first. Returns -1 if they differ. */
 static int open_in_tree(int tree, const char *path, int expected)
 {
-    const int found = mountd_kernel_open(tree, path, O_PATH, RESOLVE_BENEATH | RESOLVE_NO_XDEV);
+    const int found =
+        mountd_kernel_open(tree, path, O_PATH, SYSCALLS_RESOLVE_BENEATH | SYSCALLS_RESOLVE_NO_XDEV);
     char link[32];
     int file;
     if (found < 0)

@@ -1,5 +1,6 @@
 #include "fs/mountd/keeper.h"
 #include "fs/mountd/server.h"
+#include "platform/process/syscalls.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -27,7 +28,7 @@ static int run_keeper(void)
     sigset_t none;
     if (nowhere < 0 || dup2(nowhere, STDOUT_FILENO) < 0 || dup2(nowhere, STDERR_FILENO) < 0)
         return EXIT_FAILURE;
-    closefrom(STDERR_FILENO + 1);
+    syscalls_close_from(STDERR_FILENO + 1);
     prctl(PR_SET_NAME, KEEPER_NAME);
     if (daemon(0, 1 /* keep the standard streams */) != 0)
         return EXIT_FAILURE;

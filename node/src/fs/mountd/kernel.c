@@ -1,29 +1,19 @@
 #include "fs/mountd/kernel.h"
 
+#include "fs/mountd/wire.h"
+#include "platform/process/syscalls.h"
+
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
-#include <linux/openat2.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define FUSE_DEVICE   makedev(10, 229)
 #define READ_AHEAD_KB 1024 /* measured best for files that are read through the node */
-
-/* Debian 12's kernel headers lack these. */
-struct backing_map {
-    int32_t fd;
-    uint32_t flags;
-    uint64_t padding;
-};
-#define NOTIFY_RESEND 7
-#define BACKING_OPEN  _IOW(FUSE_DEV_IOC_MAGIC, 1, struct backing_map)
-#define BACKING_CLOSE _IOW(FUSE_DEV_IOC_MAGIC, 2, uint32_t)
 
 bool mountd_kernel_is_fuse(int fd)
 {
@@ -39,8 +29,7 @@ bool mountd_kernel_is_same_file(int one, int other)
 
 int mountd_kernel_open(int directory, const char *path, int flags, uint64_t resolve)
 {
-    struct open_how how = {.flags = (unsigned)flags | O_CLOEXEC, .resolve = resolve | RESOLVE_NO_SYMLINKS};
-    return (int)syscall(SYS_openat2, directory, path, &how, sizeof how);
+    return syscalls_openat2(directory, path, flags | O_CLOEXEC, resolve | SYSCALLS_RESOLVE_NO_SYMLINKS);
 }
 
 int mountd_kernel_mount(const char *path, const char *volume, bool read_only, uid_t owner)
@@ -77,17 +66,17 @@ int mountd_kernel_tune(dev_t device)
 
 int mountd_kernel_resend(int fuse)
 {
-    const struct fuse_out_header notice = {.len = sizeof notice, .error = NOTIFY_RESEND};
+    const struct fuse_out_header notice = {.len = sizeof notice, .error = WIRE_NOTIFY_RESEND};
     return write(fuse, &notice, sizeof notice) < 0 ? -1 : 0;
 }
 
 int32_t mountd_kernel_register(int fuse, int file)
 {
-    struct backing_map map = {.fd = file};
-    return ioctl(fuse, BACKING_OPEN, &map);
+    struct wire_backing_map map = {.fd = file};
+    return ioctl(fuse, WIRE_BACKING_OPEN, &map);
 }
 
 int mountd_kernel_unregister(int fuse, int32_t backing)
 {
-    return ioctl(fuse, BACKING_CLOSE, &backing);
+    return ioctl(fuse, WIRE_BACKING_CLOSE, &backing);
 }

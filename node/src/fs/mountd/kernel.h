@@ -11,7 +11,7 @@
 
 bool mountd_kernel_is_fuse(int fd);
 bool mountd_kernel_is_same_file(int one, int other);
-/* openat(2) that follows no symbolic link. resolve: further RESOLVE_ flags of openat2(2). */
+/* openat(2) that follows no symbolic link. resolve: further SYSCALLS_RESOLVE_ flags. */
 int mountd_kernel_open(int directory, const char *path, int flags, uint64_t resolve);
 
 /* Mounts for all users, with nosuid and nodev. The FUSE descriptor is returned to the caller. */

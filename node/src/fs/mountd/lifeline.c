@@ -1,5 +1,6 @@
 #include "fs/mountd/lifeline.h"
 
+#include "platform/process/syscalls.h"
 #include "platform/process/thread.h"
 
 #include <fcntl.h>
@@ -17,9 +18,9 @@ static struct {
 static void *hold_writing_end(void *context)
 {
     const unsigned end = (unsigned)lifeline.ends[1];
-    lifeline.is_private = close_range(end + 1, UINT_MAX, CLOSE_RANGE_UNSHARE) == 0;
+    lifeline.is_private = syscalls_close_range(end + 1, UINT_MAX, SYSCALLS_CLOSE_RANGE_UNSHARE) == 0;
     if (lifeline.is_private)
-        (void)close_range(0, end - 1, 0);
+        (void)syscalls_close_range(0, end - 1, 0);
     pthread_barrier_wait(&lifeline.meeting);
     pthread_barrier_wait(&lifeline.meeting);
     return context;

@@ -1,10 +1,10 @@
 #include "fs/mountd/stuck.h"
 #include "fs/mountd/kernel.h"
+#include "fs/mountd/wire.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>

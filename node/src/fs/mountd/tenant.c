@@ -9,10 +9,10 @@
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/server.h"
 #include "fs/mountd/stuck.h"
+#include "fs/mountd/wire.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/fuse.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdlib.h>

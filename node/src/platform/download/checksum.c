@@ -36,7 +36,7 @@ int download_checksum_etag_parts(const char *etag)
 static bool start_hash(const EVP_MD *type, EVP_MD_CTX **ret_state)
 {
     *ret_state = EVP_MD_CTX_new();
-    return *ret_state != NULL && EVP_DigestInit_ex2(*ret_state, type, NULL);
+    return *ret_state != NULL && EVP_DigestInit_ex(*ret_state, type, NULL);
 }
 
 int download_checksum_init(struct download_checksum *checksum, const char *hex, uint64_t size)
@@ -79,7 +79,7 @@ static void finish_part(struct download_checksum *checksum)
     uint8_t md5[MD5_SIZE] = {0};
     EVP_DigestFinal_ex(checksum->part, md5, NULL);
     EVP_DigestUpdate(checksum->state, md5, sizeof md5);
-    EVP_DigestInit_ex2(checksum->part, NULL, NULL);
+    EVP_DigestInit_ex(checksum->part, EVP_md5(), NULL);
     checksum->part_n = 0;
 }
 

@@ -1,5 +1,6 @@
 #include "platform/http/transfer.h"
 
+#include "platform/http/certificates.h"
 #include "platform/http/format.h"
 #include "platform/http/url.h"
 
@@ -212,11 +213,8 @@ static bool set_connection(struct http_transfer *transfer)
     const struct http_options *options = transfer->options;
     /* Unlike AWS's tools, libcurl does not read this variable in upper case. */
     const char *proxy = !transfer->url.tls && getenv("http_proxy") == NULL ? getenv("HTTP_PROXY") : NULL;
-    if (options->ca_file != NULL) {
-        if (!SET(CAINFO, options->ca_file))
-            return false;
-        (void)SET(CAPATH, (char *)NULL); /* not every TLS library has one */
-    }
+    if (!http_certificates_set(transfer->easy, options->ca_file))
+        return false;
 #if LIBCURL_VERSION_NUM >= 0x075700
     (void)SET(QUICK_EXIT,
               1L); /* Otherwise ending an attempt waits for a name server that does not respond. */
@@ -290,7 +288,14 @@ static void explain_result(const struct http_transfer *transfer)
     long error = 0, proxy_status = 0;
     http_libcurl.easy_getinfo(transfer->easy, CURLINFO_OS_ERRNO, &error);
     http_libcurl.easy_getinfo(transfer->easy, CURLINFO_HTTP_CONNECTCODE, &proxy_status);
-    if (transfer->result == CURLE_PEER_FAILED_VERIFICATION || transfer->result == CURLE_SSL_CACERT_BADFILE)
+    if (transfer->result == CURLE_PEER_FAILED_VERIFICATION && transfer->options->ca_file == NULL &&
+        http_certificates_are_missing(transfer->easy))
+        fail_attempt(request, HTTP_TLS,
+                     "cannot verify the TLS certificate of %s: this machine has no certificate authorities; "
+                     "install the package ca-certificates",
+                     host);
+    else if (transfer->result == CURLE_PEER_FAILED_VERIFICATION ||
+             transfer->result == CURLE_SSL_CACERT_BADFILE)
         fail_attempt(request, HTTP_TLS, "cannot verify the TLS certificate of %s: %s", host, detail);
     else if (transfer->result == CURLE_SSL_CONNECT_ERROR)
         fail_attempt(request, HTTP_NETWORK, "the TLS handshake with %s failed: %s", host, detail);

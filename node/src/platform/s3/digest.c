@@ -26,7 +26,7 @@ static int fail_hashing(struct s3_error *error)
 static bool start_hash(const EVP_MD *algorithm, EVP_MD_CTX **context)
 {
     *context = EVP_MD_CTX_new();
-    return *context != NULL && EVP_DigestInit_ex2(*context, algorithm, NULL);
+    return *context != NULL && EVP_DigestInit_ex(*context, algorithm, NULL);
 }
 
 int s3_digest_new(enum s3_checksums checksums, struct s3_digest_state **ret_state, struct s3_error *ret_error)

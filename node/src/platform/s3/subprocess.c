@@ -2,46 +2,55 @@
 
 #include "platform/http/format.h"
 #include "platform/process/loop.h"
+#include "platform/process/syscalls.h"
 #include "platform/s3/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define TIMEOUT_MS 60000 /* enough to type a one-time password */
 #define POLL_MS    10
+#define EXIT_NOT_RUN 127 /* as in a shell */
+
+static bool silence_unless_terminal(int fd, int flags)
+{
+    const int null = isatty(fd) ? fd : open("/dev/null", flags);
+    return null >= 0 && dup2(null, fd) == fd;
+}
+
+/* Runs in the child of a process with threads, so it makes only system calls. posix_spawn cannot close unknown descriptors
+ * before glibc 2.34, and not every library opens its files with O_CLOEXEC. */
+static void become_shell(char *script, int output)
+{
+    char *argv[] = {"sh", "-c", script, NULL};
+    sigset_t none;
+    if (dup2(output, STDOUT_FILENO) < 0 || !silence_unless_terminal(STDIN_FILENO, O_RDONLY) ||
+        !silence_unless_terminal(STDERR_FILENO, O_WRONLY))
+        return;
+    syscalls_close_from(STDERR_FILENO + 1);
+    for (int number = 1; number < NSIG; number++)
+        (void)signal(number, SIG_DFL);
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL); /* The parent's thread has all signals blocked. */
+    execv("/bin/sh", argv);
+}
 
 /* Returns 0 or an errno. */
 static int spawn_shell(char *script, int output, pid_t *ret_pid)
 {
-    char *argv[] = {"sh", "-c", script, NULL};
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t none, all;
-    int error;
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none); /* this thread has all signals blocked */
-    posix_spawnattr_setsigdefault(&attributes, &all);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    posix_spawn_file_actions_init(&actions);
-    error = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
-    if (error == 0 && !isatty(STDIN_FILENO))
-        error = posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    if (error == 0 && !isatty(STDERR_FILENO))
-        error = posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
-    if (error == 0) /* not every library opens its files with O_CLOEXEC */
-        error = posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-    if (error == 0)
-        error = posix_spawn(ret_pid, "/bin/sh", &actions, &attributes, argv, environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attributes);
-    return error;
+    const pid_t pid = fork();
+    if (pid < 0)
+        return errno;
+    if (pid == 0) {
+        become_shell(script, output);
+        _exit(EXIT_NOT_RUN);
+    }
+    *ret_pid = pid;
+    return 0;
 }
 
 /* Reads until the command has exited and the pipe is empty. The end of the pipe is not awaited, because the command

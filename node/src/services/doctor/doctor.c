@@ -7,6 +7,7 @@
 #include "fs/mount/hidden.h"
 #include "fs/mount/served.h"
 #include "fs/mountd/client.h"
+#include "platform/process/file_system.h"
 #include "replica/error.h"
 #include "replica/pack.h"
 #include "replica/plural.h"
@@ -22,7 +23,6 @@
 #include <sys/statvfs.h>
 #include <sys/timex.h>
 #include <sys/utsname.h>
-#include <sys/vfs.h>
 
 #define TEXT_MAX 1024
 #define MIB      ((uint64_t)1 << 20)
@@ -128,29 +128,12 @@ static void look_at_store(struct doctor_report *report, const char *path, bool r
 
 static void look_at_file_system(struct doctor_report *report, const char *path)
 {
-    static const struct {
-        unsigned long type;
-        const char *name, *why;
-    } BAD[] = {
-        {0x01021994, "tmpfs", "its data is lost at a reboot"},
-        {0x858458f6, "ramfs", "its data is lost at a reboot"},
-        {0x794c7630, "overlayfs", "it is a container's writable layer, which is deleted with the container"},
-        {0x6969, "NFS", "its locks and syncs are less reliable than those of a local disk"},
-        {0xff534d42, "CIFS", "its locks and syncs are less reliable than those of a local disk"},
-        {0xfe534d42, "SMB", "its locks and syncs are less reliable than those of a local disk"},
-        {0x65735546, "FUSE", "the durability of synced data depends on a user-space program"},
-        {0x01021997, "9p", "its locks and syncs are less reliable than those of a local disk"},
-    };
-    struct statfs disk;
-    if (statfs(path, &disk) != 0)
-        return;
-    for (size_t i = 0; i < sizeof BAD / sizeof BAD[0]; i++)
-        if ((unsigned long)disk.f_type == BAD[i].type) {
-            doctor_say(report, "file system", DOCTOR_WARNING, "set --data to a directory on a local disk",
-                       "%s is on %s: %s", path, BAD[i].name, BAD[i].why);
-            return;
-        }
-    doctor_say(report, "file system", DOCTOR_WELL, "", "%s is on a local disk", path);
+    struct file_system_flaw flaw;
+    if (file_system_find_flaw(path, &flaw))
+        doctor_say(report, "file system", DOCTOR_WARNING, flaw.advice, "%s is on %s: %s", path, flaw.name,
+                   flaw.why);
+    else
+        doctor_say(report, "file system", DOCTOR_WELL, "", "%s is on a local disk", path);
 }
 
 static void look_at_disk(struct doctor_report *report, const struct node_config *config)

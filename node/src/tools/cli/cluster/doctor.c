@@ -1,6 +1,7 @@
 /* remora doctor: asks the node what is wrong with it; in place of one that does not answer it looks for
  * itself. */
 #include "tools/cli/cli.h"
+#include "tools/cli/run/enclosure.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -60,6 +61,7 @@ static bool print_finding(const struct cli *cli, const struct cli_value *finding
     const char *state = cli_value_text(finding, "state");
     const char *advice = cli_value_text(finding, "advice");
     const bool wrong = strcmp(state, "wrong") == 0;
+    cli_print_answer(cli, finding);
     if (cli->json || (cli->quiet && strcmp(state, "well") == 0))
         return wrong;
     printf("%-8s %-12s %s\n", wrong ? "WRONG" : state, cli_value_text(finding, "check"),
@@ -69,13 +71,33 @@ static bool print_finding(const struct cli *cli, const struct cli_value *finding
     return wrong;
 }
 
+/* The node cannot check this, because it may run as another user or in another container. NULL: there is no memory. */
+static struct cli_value *check_run(void)
+{
+    struct obstacle obstacle = {.cause = "this user can mount volumes with `remora run`"};
+    const bool is_possible = enclosure_is_possible(&obstacle);
+    struct replica_buffer packed = {0};
+    field_pack(&packed,
+               FIELDS(field_text("check", "run"), field_text("state", is_possible ? "well" : "warning"),
+                      field_text("text", obstacle.cause), field_text("advice", obstacle.advice)));
+    struct cli_value *finding = packed.failed ? NULL : cli_value_new(packed.data, packed.size);
+    replica_buffer_close(&packed);
+    return finding;
+}
+
 static int print(const struct cli *cli, const struct cli_value *findings)
 {
+    struct cli_value *run = check_run();
     int code = CLI_DONE;
+    if (run == NULL)
+        return cli_no_memory();
+    cli_print_list(cli, NULL, "findings");
     CLI_EACH (finding, findings, NULL)
         if (print_finding(cli, finding))
             code = CLI_FAILED;
-    cli_print_json(cli, FIELDS(cli_value_field("findings", findings)));
+    (void)print_finding(cli, run);
+    cli_print_list_end(NULL);
+    cli_value_destroy(&run);
     return code;
 }
 

@@ -2,6 +2,7 @@
  * child process therefore makes the call. */
 #include "fs/mount/mount.h"
 #include "fs/mount/point.h"
+#include "platform/process/syscalls.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/output/quote.h"
 
@@ -28,7 +29,7 @@ static _Noreturn void probe_in_child(const char *path, int pipe)
     struct probe probe = {0};
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     (void)dup2(pipe, STDIN_FILENO);
-    closefrom(STDOUT_FILENO);
+    syscalls_close_from(STDOUT_FILENO);
     if (getxattr(path, NODE_MOUNT_VIEW_XATTR, probe.view, sizeof probe.view - 1) < 0)
         probe.error = errno;
     _exit(write(STDIN_FILENO, &probe, sizeof probe) < 0);

@@ -1,5 +1,6 @@
 #include "tools/cli/run/enclosure.h"
 
+#include "platform/process/syscalls.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/run/shadow.h"
 
@@ -11,11 +12,11 @@
 #include <sys/file.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define INSTEAD "; alternatively, `remora checkout` creates a read-only copy without a mount"
-#define MODE    0755
+#define MODE 0755
 
 /* An attribute of the directories that were made for a program: who leaves one last removes it, whoever made it. */
 #define MADE "user.remora.made"
@@ -163,36 +164,6 @@ void enclosure_place_leave(struct enclosure_place *place)
 
 /* The namespaces */
 
-/* A setting of the kernel; -1: it does not exist. */
-static long read_setting(const char *name)
-{
-    char path[128], text[32] = "";
-    FILE *file;
-    snprintf(path, sizeof path, "/proc/sys/%s", name);
-    file = fopen(path, "re");
-    if (file == NULL)
-        return -1;
-    if (fgets(text, sizeof text, file) == NULL)
-        text[0] = '\0';
-    fclose(file);
-    return text[0] == '\0' ? -1 : strtol(text, NULL, 10);
-}
-
-static int refuse_namespace(int error)
-{
-    const char *why = strerror(error);
-    if (read_setting("user/max_user_namespaces") == 0)
-        why = "the setting user.max_user_namespaces is 0";
-    else if (read_setting("kernel/unprivileged_userns_clone") == 0)
-        why = "the setting kernel.unprivileged_userns_clone is 0";
-    else if (read_setting("kernel/apparmor_restrict_unprivileged_userns") == 1)
-        why = "the setting kernel.apparmor_restrict_unprivileged_userns is 1";
-    else if (error == EPERM)
-        why = "a container's security profile may forbid it";
-    return cli_fail(CLI_DENIED,
-                    "this system does not allow mounts in unprivileged user namespaces: %s" INSTEAD, why);
-}
-
 static int write_text(const char *path, const char *text)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC), error = 0;
@@ -220,7 +191,8 @@ static int map_user(uid_t uid, gid_t gid)
     return write_text("/proc/self/gid_map", map);
 }
 
-int enclosure_enter(bool *ret_is_alone)
+/* Returns 0 or an errno. */
+static int make_namespaces(bool *ret_is_alone)
 {
     uid_t uid = geteuid();
     gid_t gid = getegid();
@@ -233,7 +205,13 @@ int enclosure_enter(bool *ret_is_alone)
     /* What is mounted outside later on appears inside, but nothing the other way round. */
     if (error == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         error = errno;
-    return error == 0 ? 0 : refuse_namespace(error);
+    return error;
+}
+
+int enclosure_enter(bool *ret_is_alone)
+{
+    const int error = make_namespaces(ret_is_alone);
+    return error == 0 ? 0 : obstacle_report(OBSTACLE_NAMESPACE, error);
 }
 
 static int open_namespace(pid_t process, const char *name)
@@ -279,9 +257,8 @@ int enclosure_stage_enter(struct enclosure_stage *ret_stage)
 
 int enclosure_stage_show(const struct enclosure_stage *stage, const char *path)
 {
-    int tree = open_tree(AT_FDCWD, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE), error = 0;
-    if (tree < 0 || setns(stage->enclosure, CLONE_NEWNS) != 0 ||
-        move_mount(tree, "", AT_FDCWD, path, MOVE_MOUNT_F_EMPTY_PATH) != 0 ||
+    int tree = syscalls_clone_tree(AT_FDCWD, path, SYSCALLS_AT_RECURSIVE), error = 0;
+    if (tree < 0 || setns(stage->enclosure, CLONE_NEWNS) != 0 || syscalls_attach_tree(tree, path) != 0 ||
         setns(stage->copy, CLONE_NEWNS) != 0)
         error = errno;
     if (tree >= 0)
@@ -308,37 +285,74 @@ static int make_inside(const char *directory)
     return error == 0 ? 0 : cli_fail(cli_exit_of_errno(error), "%s: %s", directory, strerror(error));
 }
 
-static int open_fuse(int *ret_fd)
+/* Returns 0, or an errno and the step that failed. */
+static int mount_fuse(const char *path, const char *source, bool read_only, bool is_alone, int *ret_fd,
+                      enum obstacle_step *ret_step)
 {
-    *ret_fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
-    if (*ret_fd >= 0)
-        return 0;
-    if (errno == EACCES || errno == EPERM)
-        return cli_fail(CLI_DENIED,
-                        "this user (uid %u) may not open /dev/fuse; set its mode to 0666, and in a container "
-                        "allow the device" INSTEAD,
-                        (unsigned)geteuid());
-    return cli_fail(CLI_FAILED, "FUSE is not available: /dev/fuse: %s" INSTEAD, strerror(errno));
-}
-
-int enclosure_mount(const char *path, const char *source, bool read_only, bool is_alone, int *ret_fd)
-{
-    unsigned long flags = MS_NOSUID | MS_NODEV | (read_only ? MS_RDONLY : 0);
+    const unsigned long flags = MS_NOSUID | MS_NODEV | (read_only ? MS_RDONLY : 0);
+    const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     char options[160];
-    int fd, code = each_missing(path, 0, make_inside);
-    if (code == 0)
-        code = open_fuse(&fd);
-    if (code != 0)
-        return code;
+    *ret_step = fd < 0 ? OBSTACLE_DEVICE : OBSTACLE_MOUNT;
+    if (fd < 0)
+        return errno;
     /* Root's programs may become other users; in a user namespace there are none. */
     snprintf(options, sizeof options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u,default_permissions%s", fd,
              (unsigned)geteuid(), (unsigned)getegid(), is_alone ? "" : ",allow_other");
     if (mount(source, path, "fuse.remora", flags, options) != 0) {
-        int error = errno;
+        const int error = errno;
         close(fd);
-        return cli_fail(CLI_DENIED, "%s: mounting was refused: %s" INSTEAD, path,
-                        error == ENODEV ? "the kernel has no FUSE" : strerror(error));
+        return error;
     }
     *ret_fd = fd;
     return 0;
+}
+
+int enclosure_mount(const char *path, const char *source, bool read_only, bool is_alone, int *ret_fd)
+{
+    const int code = each_missing(path, 0, make_inside);
+    enum obstacle_step step;
+    if (code != 0)
+        return code;
+    const int error = mount_fuse(path, source, read_only, is_alone, ret_fd, &step);
+    return error == 0 ? 0 : obstacle_report(step, error);
+}
+
+/* Trying */
+
+struct trial {
+    int error;
+    enum obstacle_step step;
+};
+
+/* The mount ends with the process, and nothing looks into it. */
+static struct trial try_mount(void)
+{
+    struct trial trial = {.step = OBSTACLE_NAMESPACE};
+    bool is_alone;
+    int fd;
+    trial.error = make_namespaces(&is_alone);
+    if (trial.error == 0)
+        trial.error = mount_fuse("/dev", "remora", true, is_alone, &fd, &trial.step);
+    return trial;
+}
+
+bool enclosure_is_possible(struct obstacle *ret_obstacle)
+{
+    /* A seccomp filter can kill the child before it answers. */
+    struct trial trial = {.error = EPERM, .step = OBSTACLE_NAMESPACE};
+    int ends[2] = {-1, -1};
+    const pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
+    if (child == 0) {
+        trial = try_mount();
+        _exit(write(ends[1], &trial, sizeof trial) != sizeof trial);
+    }
+    if (child < 0)
+        trial.error = errno;
+    close(ends[1]);
+    if (child > 0 && read(ends[0], &trial, sizeof trial) >= 0)
+        (void)waitpid(child, NULL, 0);
+    close(ends[0]);
+    if (trial.error != 0)
+        obstacle_explain(trial.step, trial.error, ret_obstacle);
+    return trial.error == 0;
 }

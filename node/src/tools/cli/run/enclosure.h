@@ -9,6 +9,8 @@
 #ifndef CLI_ENCLOSURE_H
 #define CLI_ENCLOSURE_H
 
+#include "tools/cli/run/obstacle.h"
+
 #include <limits.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -44,5 +46,8 @@ int enclosure_stage_show(const struct enclosure_stage *stage, const char *path);
 /* Mounts FUSE at the path, under the name of what is there. The mount answers once somebody serves *ret_fd, which is
  * returned to the caller. Returns 0 or an exit code. */
 int enclosure_mount(const char *path, const char *source, bool read_only, bool is_alone, int *ret_fd);
+
+/* Tries an enclosure with a mount in a child, so the calling process does not change. It prints nothing. */
+bool enclosure_is_possible(struct obstacle *ret_obstacle);
 
 #endif

@@ -2,6 +2,7 @@
  * directory cannot be covered in this way: there a new root is made elsewhere, and takes the old one's place. */
 #include "tools/cli/run/shadow.h"
 
+#include "platform/process/syscalls.h"
 #include "tools/cli/cli.h"
 
 #include <dirent.h>
@@ -58,7 +59,7 @@ static int show_entry(const struct shadow *shadow, const char *name)
         return -1;
     /* Binding STAGE would bind what covers it by now as well. */
     if (shadow->stage >= 0 && strcmp(name, &STAGE[1]) == 0)
-        return move_mount(shadow->stage, "", AT_FDCWD, copy, MOVE_MOUNT_F_EMPTY_PATH);
+        return syscalls_attach_tree(shadow->stage, copy);
     snprintf(source, sizeof source, "/proc/self/fd/%d/%s", shadow->from, name);
     return mount(source, copy, NULL, MS_BIND | MS_REC, NULL);
 }
@@ -106,7 +107,7 @@ int shadow_directory(const char *path)
     int code = 0;
     shadow.from = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (is_root)
-        shadow.stage = open_tree(AT_FDCWD, STAGE, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
+        shadow.stage = syscalls_clone_tree(AT_FDCWD, STAGE, SYSCALLS_AT_RECURSIVE);
     if (shadow.from < 0 || (is_root && shadow.stage < 0) ||
         mount("remora", shadow.at, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0555,size=1m") != 0)
         code = fail(&shadow, "");

@@ -1,5 +1,7 @@
 #include "tools/cli/run/witness.h"
 
+#include "platform/process/syscalls.h"
+
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +19,7 @@ pid_t witness_begin(void)
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, NULL);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    close_range(0, ~0U, 0); /* who reads our output is not to wait for this one */
+    syscalls_close_from(0); /* who reads our output is not to wait for this one */
     while (getppid() != 1)
         pause();
     _exit(0);

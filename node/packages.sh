@@ -1,28 +1,58 @@
-# The Debian packages that Remora needs, in one place: sourced by node/quickstart.sh and tests/run.sh. Not a program of its own.
+# The packages that a build of Remora needs, and functions that install them. Other scripts source this file in the root of the checkout.
 # shellcheck shell=sh disable=SC2034 # used where it is sourced
-BUILD_PACKAGES="build-essential cmake ninja-build pkg-config libzmq3-dev libczmq-dev libmsgpack-dev libleveldb-dev libsodium-dev libssl-dev libsystemd-dev libmicrohttpd-dev libxxhash-dev libzstd-dev libcmocka-dev libfuse3-dev libcurl4-openssl-dev libexpat1-dev libjansson-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler"
-TEST_PACKAGES="clang libclang-rt-dev clang-format clang-tidy fuse3 git strace attr llvm mold shellcheck python3 python3-botocore python3-cryptography python3-grpcio python3-msgpack python3-nacl python3-pyte python3-pytest python3-fsspec python3-pandas python3-yaml python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver python3-selenium"
 
-# install_packages NAME…: installs those that are missing; asks for more rights only then.
+# Debian and Ubuntu
+BUILD_PACKAGES="build-essential cmake ninja-build pkg-config libzmq3-dev libczmq-dev libmsgpack-dev libleveldb-dev libsodium-dev libssl-dev
+    libmicrohttpd-dev libxxhash-dev libzstd-dev libfuse3-dev libcurl4-openssl-dev libexpat1-dev libjansson-dev libnghttp2-dev
+    libprotobuf-c-dev protobuf-c-compiler"
+# Fedora, and RHEL with its EPEL and CRB repositories
+BUILD_RPMS="gcc cmake ninja-build pkgconf-pkg-config diffutils findutils gzip zeromq-devel czmq-devel msgpack-devel leveldb-devel
+    libsodium-devel openssl-devel libmicrohttpd-devel xxhash-devel libzstd-devel fuse3-devel libcurl-devel expat-devel jansson-devel
+    libnghttp2-devel protobuf-c-devel protobuf-c-compiler"
+
+uses_dnf() {
+    ! command -v apt-get >/dev/null && command -v dnf >/dev/null
+}
+
+is_installed() {
+    if uses_dnf; then
+        rpm -q --whatprovides "$1" >/dev/null 2>&1
+    else
+        dpkg-query -W -f '${db:Status-Status}\n' "$1" 2>/dev/null | grep -qx installed
+    fi
+}
+
+# install_packages NAME …: installs those that are missing, and uses sudo only then.
+# shellcheck disable=SC2086 # words on purpose
 install_packages() {
     missing=
     for package; do
-        [ "$(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing="$missing $package"
+        is_installed "$package" || missing="$missing $package"
     done
     [ -n "$missing" ] || return 0
-    if ! command -v apt-get >/dev/null; then
-        echo "These packages (as Debian 12 calls them) are missing, and there is no apt-get to install them:$missing" >&2
+    if ! uses_dnf && ! command -v apt-get >/dev/null; then
+        echo "There is neither apt-get nor dnf. Install the equivalents of these Debian packages, and build with CMake:$missing" >&2
         return 1
     fi
     as_root=
-    if [ "$(id -u)" != 0 ]; then
-        if ! command -v sudo >/dev/null; then
-            echo "These packages are missing; install them as root, then run this again: apt-get install$missing" >&2
-            return 1
-        fi
-        as_root=sudo
+    [ "$(id -u)" = 0 ] || as_root=sudo
+    if [ -n "$as_root" ] && ! command -v sudo >/dev/null; then
+        echo "These packages are missing:$missing" >&2
+        echo "Install them as root and run this again, or use the archive or the wheel, which need no root (docs/guides/install.md)." >&2
+        return 1
     fi
     echo "Installing packages:$missing"
-    # shellcheck disable=SC2086 # words on purpose
-    $as_root apt-get update -q && $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing
+    if uses_dnf; then
+        $as_root dnf install -y -q $missing || { echo "On RHEL, enable the repositories EPEL and CRB first." >&2 && return 1; }
+    else
+        $as_root apt-get update -q && $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing
+    fi
+}
+
+# Installs the packages, and puts CMake and libfuse into build/tools if the system's are too old. The presets find them there.
+# shellcheck disable=SC2086 # words on purpose
+prepare_build() {
+    if uses_dnf; then install_packages $BUILD_RPMS; else install_packages $BUILD_PACKAGES; fi
+    sh node/tools.sh
+    PATH=$PWD/build/tools/bin:$PATH
 }

@@ -44,8 +44,7 @@ fail() {
 
 step "Packages and build"
 . ./node/packages.sh
-# shellcheck disable=SC2086 # words on purpose
-install_packages $BUILD_PACKAGES
+prepare_build
 directory=$(mktemp -d "${TMPDIR:-/tmp}/remora-quickstart-XXXXXX")
 pid1= pid2= pid3=
 

@@ -1,9 +1,10 @@
 #!/bin/sh
-# Builds the files of a release on Debian 12: the Debian packages, the wheel, the container image, the Helm chart, and their checksums.
+# Builds the files of a release on Debian 12: the archive, the wheels, the Debian packages, the container image, the Helm chart, and their
+# checksums. They are for this machine's architecture.
 #
 # usage: release.sh [DIRECTORY]   the default is build/dist in the checkout
 #
-# It needs helm, and podman or docker. REMORA_ENGINE is the command of the container engine, if that needs options.
+# It needs root, helm, and podman or docker. REMORA_ENGINE is the command of the container engine, if that needs options.
 set -eu
 top=$(cd "$(dirname "$0")/.." && pwd)
 
@@ -16,6 +17,7 @@ case $#:${1:-} in
 0: | 1:[!-]*) ;;
 *) fail "usage: release.sh [DIRECTORY]" ;;
 esac
+[ "$(id -u)" = 0 ] || fail "this needs root, because the archive is compiled in a Debian 11 system"
 command -v helm >/dev/null || fail "helm is missing; https://helm.sh/docs/intro/install/ explains how to install it"
 engine=${REMORA_ENGINE:-$(command -v podman || command -v docker)} || fail "the image needs a container engine; install podman or docker"
 out=$(realpath -m "${1:-$top/build/dist}")
@@ -26,7 +28,7 @@ version=$(sed -n 's/^project(remora VERSION \([^ ]*\).*/\1/p' CMakeLists.txt)
 
 . ./node/packages.sh
 # shellcheck disable=SC2086 # words on purpose
-install_packages $BUILD_PACKAGES file python3-pip python3-setuptools python3-wheel
+install_packages $BUILD_PACKAGES file
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
@@ -35,9 +37,7 @@ cmake --preset release
 cmake --build --preset release --target node/all
 cpack --config build/release/CPackConfig.cmake -B "$work"
 
-mkdir "$work/python" # setuptools writes beside its sources, and would reuse what an earlier build left there
-cp -r LICENSE node/python/README.md node/python/pyproject.toml node/python/src "$work/python"
-/usr/bin/python3 -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$work" "$work/python"
+sh node/portable/build.sh "$work"
 
 helm package --app-version "$version" --destination "$work" node/helm
 
@@ -46,7 +46,7 @@ BUILDAH_FORMAT=docker $engine build --network=host --file docs/examples/containe
 $engine save --output "$work/remora-$version-image.tar" "remora:$version"
 
 cd "$work"
-set -- "remora_$version"-*.deb "libremora-client-dev_$version"-*.deb "remora-$version"-*.whl "remora-$version.tgz" "remora-$version-image.tar"
+set -- "remora-$version"-linux-*.tar.gz "remora_$version"-*.deb "libremora-client-dev_$version"-*.deb "remora-$version"-*.whl "remora-$version.tgz" "remora-$version-image.tar"
 sha256sum "$@" >SHA256SUMS
 mv "$@" SHA256SUMS "$out"
 echo "Remora $version is in $out:"

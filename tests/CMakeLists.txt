@@ -244,6 +244,20 @@ endforeach()
 # The Python package.
 add_test(NAME integration.python COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/python)
 set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integration ENVIRONMENT "REMORA=$<TARGET_FILE:remora>")
+# The cases of features.txt
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS features.txt)
+file(STRINGS features.txt FEATURES REGEX "^[a-z]")
+foreach(row ${FEATURES})
+  separate_arguments(row)
+  list(POP_FRONT row name file case)
+  if(file MATCHES "^python/")
+    add_test(NAME feature.${name} COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/${file}::${case})
+  else()
+    add_test(NAME feature.${name} COMMAND ${PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/${file} -v ${case})
+  endif()
+  set_tests_properties(feature.${name} PROPERTIES TIMEOUT 900 LABELS feature COST 10 SKIP_RETURN_CODE 77
+                       ENVIRONMENT "REMORA=$<TARGET_FILE:remora>;REMORA_FUSE=$<BOOL:${FUSE_FOUND}>")
+endforeach()
 set_tests_properties(integration.test_soak PROPERTIES TIMEOUT 14400) # REMORA_SOAK_SECONDS says how long it takes
 set_tests_properties(sim.test_world_age PROPERTIES TIMEOUT 14400) # 10,000 sidecars in the long run
 set_tests_properties(sim.seeds PROPERTIES TIMEOUT 3600) # 2,600 seeds in the long run
@@ -278,6 +292,14 @@ if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a m
   string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$|^unit.test_kv_snapshot$")
 endif()
 
+# The README's test command runs the unit tests, the simulations and the features, apart from these. The target `quick` builds just those.
+set(NOT_QUICK "^sim.mutants.missed$")
+add_custom_target(quick)
+add_dependencies(quick remora remora-sim)
+if(TARGET remora-csi)
+  add_dependencies(quick remora-csi)
+endif()
+
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)
 foreach(test ${ALL_TESTS})
   if(test MATCHES "${TIMED}")
@@ -285,6 +307,12 @@ foreach(test ${ALL_TESTS})
   endif()
   if(test MATCHES "${FULL_ONLY}")
     set_property(TEST ${test} APPEND PROPERTY LABELS full)
+  elseif(test MATCHES "^(unit|sim|feature)\\." AND NOT test MATCHES "${NOT_QUICK}")
+    set_property(TEST ${test} APPEND PROPERTY LABELS quick)
+    string(REGEX REPLACE "^(unit|sim)\\." "" program ${test})
+    if(TARGET ${program})
+      add_dependencies(quick ${program})
+    endif()
   endif()
   if(test MATCHES "^integration.test_(ageing|mount_differential|soak)$") # These take up to an hour in the long run.
     set_tests_properties(${test} PROPERTIES COST 1000)

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/.."
 . ./node/packages.sh
 install_packages gcc-aarch64-linux-gnu qemu-user mmdebstrap
 # shellcheck disable=SC2086 # words on purpose
-libraries=$(printf '%s\n' $BUILD_PACKAGES | grep '^lib')
+libraries=$(printf '%s\n' $BUILD_PACKAGES libcmocka-dev | grep '^lib')
 root=build/arm64-sysroot
 [ "$(cat $root/libraries 2>/dev/null)" != "$libraries" ] || exit 0
 rm -rf $root

@@ -7,9 +7,10 @@
 # The guest sees this machine's files through a read-only share. What it writes goes to an ext4 image that is deleted afterwards.
 # The kernel is unpacked into build/kernel and not installed; delete that directory to get a newer kernel.
 #
-# All variables whose names start with REMORA are passed to the tests. These two apply to this script:
+# All variables whose names start with REMORA are passed to the tests. These apply to this script:
 #
 #   REMORA_KERNEL_ACCEL=kvm|tcg   KVM or emulation. The default is KVM if the CPU supports it
+#   REMORA_KERNEL_SUITE=bullseye  the Debian release whose kernel runs. The default is that of this machine
 #   REMORA_KERNEL_SECONDS=7200    the time limit for each TEST
 set -eu
 [ $# -gt 1 ] || {
@@ -20,17 +21,25 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 build=$(cd "$1" && pwd)
 shift
 . "$top/node/packages.sh"
+. "$top/node/portable/roots.sh"
 install_packages cpio cryptsetup-bin dmsetup e2fsprogs kmod qemu-system-x86
 
-kernel=$top/build/kernel
+kernel=$top/build/kernel${REMORA_KERNEL_SUITE:+-$REMORA_KERNEL_SUITE}
 mkdir -p "$top/build"
 work=$(mktemp -d "$kernel-XXXXXX")
 trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 
 if [ ! -d "$kernel" ]; then
-    image=$(apt-cache depends linux-image-amd64 | sed -n 's/^ *Depends: //p')
-    (cd "$work" && apt-get -q -o APT::Sandbox::User=root download "$image" busybox-static)
+    # shellcheck disable=SC2016 # The shell that downloads expands it.
+    download='apt-get -q -o APT::Sandbox::User=root download busybox-static $(apt-cache depends linux-image-amd64 | sed -n "s/^ *Depends: //p")'
+    if [ -n "${REMORA_KERNEL_SUITE:-}" ]; then
+        root=${REMORA_ROOTS:-$top/build/roots}/$REMORA_KERNEL_SUITE
+        make_root "$REMORA_KERNEL_SUITE" "$root"
+        in_root "$root" --volatile=overlay --bind="$work:/out" --chdir=/out sh -ec "apt-get update -q; $download" </dev/null
+    else
+        (cd "$work" && sh -ec "$download")
+    fi
     for package in "$work"/*.deb; do
         dpkg -x "$package" "$work/unpacked"
     done

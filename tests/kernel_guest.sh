@@ -27,6 +27,7 @@ fi
 . /run/job
 mount -t proc none /proc
 mount -t sysfs none /sys
+mount -t cgroup2 none /sys/fs/cgroup # for systemd-nspawn
 mkdir -p /dev/pts /dev/shm /lib/modules
 mount -t devpts none /dev/pts
 mount -t tmpfs none /dev/shm

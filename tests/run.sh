@@ -1,14 +1,19 @@
 #!/bin/sh
 # Installs what the tests need, and runs them. docs/CONTRIBUTING.md describes the parts and the variables.
 #
-#   sh tests/run.sh [PART …]        the short run, which stops at the first failure. By default, the part `release`
+#   sh tests/run.sh [PART …]        the short run, which stops at the first failure. By default, the part `quick`
 #   sh tests/run.sh full [PART …]   the long run, with full sizes. By default, all parts that have not passed on this commit
 #   sh tests/run.sh status          the commit on which each part of the long run last passed
 set -eu
 cd "$(dirname "$0")/.."
 
 ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
-ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles ecosystem"
+ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems portable ecosystem"
+QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
+    python3-pytest"
+OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pyte python3-pandas python3-yaml
+    python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver
+    python3-selenium"
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 log=build/tests.log # the output of all tests of this run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
@@ -17,14 +22,15 @@ configure() {
     cmake --preset "$1" -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold # each of the hundreds of test programs links most of the code
 }
 
+# build PRESET [TARGET]
 build() {
     configure "$1"
-    cmake --build --preset "$1"
+    cmake --build --preset "$1" ${2:+--target "$2"}
 }
 
 # build_ahead PRESET TARGET: builds for a later part in the CPU time that tests or installations leave unused, until the subshell ends.
 build_ahead() {
-    case " $parts " in *" $1 "*) ;; *) return ;; esac
+    case " $parts " in *" $1 "* | *" $2 "*) ;; *) return ;; esac
     configure "$1" >/dev/null
     nice -n 19 ninja -C "build/$1" "$2" >/dev/null 2>&1 &
     builder=$!
@@ -35,17 +41,21 @@ build_ahead() {
 check() {
     preset=$1
     shift
-    build "$preset"
+    build "$preset" "${target:-}"
     [ $full = no ] || [ "$preset" != release ] || export REMORA_TEST_LONG=1
-    [ $full = yes ] || set -- --stop-on-failure -LE full "$@"
+    [ $full = yes ] || set -- --stop-on-failure -LE "full${except:+|$except}" "$@"
     ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" "$@"
     cat "build/$preset/Testing/Temporary/LastTest.log" >>$log
-    [ $full = yes ] || ctest --test-dir "build/$preset" -N -L full |
+    [ $full = yes ] || [ "${target:-}" = quick ] || ctest --test-dir "build/$preset" -N -L full |
         sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>$log
 }
 
 run_part() {
     case $1 in
+    quick)
+        target=quick
+        check release -L quick
+        ;;
     lint)
         build_ahead release all
         sh tests/format.sh
@@ -54,7 +64,8 @@ run_part() {
     release)
         build release
         build_ahead asan all
-        if [ $full = yes ]; then check release -LE integration; else check release; fi
+        except=quick
+        if [ $full = yes ]; then check release -LE 'integration|feature'; else check release; fi
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
@@ -98,6 +109,16 @@ run_part() {
             check release -R '^integration.test_(bucket_|import_s3|export)'
         done
         ;;
+    systems)
+        [ $full = no ] || export REMORA_TEST_LONG=1
+        sh tests/systems/run.sh test_source.py:Debian11 test_source.py:Debian13 >>$log
+        ;;
+    portable)
+        build release remora
+        sh node/portable/build.sh build/dist
+        sh tests/systems/run.sh test_portable.py test_slurm.py >>$log
+        REMORA_KERNEL_SUITE=bullseye sh tests/kernel.sh build/release tests/systems/test_portable.py:Archive.test_debian_11_as_an_ordinary_user
+        ;;
     ecosystem)
         build release
         sh tests/ecosystem/run.sh build/release
@@ -133,27 +154,35 @@ full)
     parts=${*:-$(for part in $ALL_PARTS; do has_passed "$part" || echo "$part"; done)}
     [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
     ;;
-*) parts=${*:-release} ;;
+*) parts=${*:-quick} ;;
 esac
 for part in $parts; do
-    case " $ALL_PARTS " in
+    case " quick $ALL_PARTS " in
     *" $part "*) ;;
     *)
-        echo "$0: there is no part \"$part\"; choose from: $ALL_PARTS" >&2
+        echo "$0: there is no part \"$part\"; choose from: quick $ALL_PARTS" >&2
         exit 2
         ;;
     esac
 done
 
 . ./node/packages.sh
-# shellcheck disable=SC2086 # words on purpose
-install_packages $BUILD_PACKAGES mold
+uses_dnf || install_packages python3
+if uses_dnf || /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info >= (3, 11))'; then
+    echo "$0: the tests need Debian 12 or later, or Ubuntu 24.04 or later; \`sh node/quickstart.sh\` checks a build on this system" >&2
+    exit 2
+fi
+prepare_build
+install_packages libcmocka-dev mold
 (
-    build_ahead release all
+    if [ "$parts" = quick ]; then build_ahead release quick; else build_ahead release all; fi
     # shellcheck disable=SC2086 # words on purpose
-    install_packages $TEST_PACKAGES
-    command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
+    install_packages $QUICK_PACKAGES
     [ "$parts" = lint ] || sh tests/s3_servers.sh "$([ $full = no ] || echo full)"
+    [ "$parts" != quick ] || exit 0
+    # shellcheck disable=SC2086 # words on purpose
+    install_packages $OTHER_PACKAGES
+    command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
 )
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 rm -rf build/*/seeds build/*/profiles
@@ -184,7 +213,7 @@ for part in $parts; do
     fi
 done
 python3 tests/skipped.py $log
-[ "$parts" != release ] || echo "=== skipped: the linters and the sanitizer builds; sh .ci/run adds them"
+[ "$parts" != quick ] || echo "=== skipped: most integration tests, the larger simulations, the linters and the sanitizers; sh .ci/run adds them"
 [ -z "$failed" ] || {
     echo "=== failed:$failed" >&2
     exit 1

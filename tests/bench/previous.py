@@ -1,4 +1,5 @@
-"""CPU time beside that of an earlier release, whose `remora` REMORA_PREVIOUS names. Both must be built with the same flags.
+"""CPU time beside that of another build, whose `remora` REMORA_PREVIOUS names: an earlier release with the same compiler flags, or the
+native build if REMORA is that of the archive.
 
 Each release has its own cluster and its own command line. The time is that of all nodes and commands."""
 import contextlib
@@ -39,8 +40,10 @@ def one_core() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def cluster_of(program: str, voters: int, mounts: bool) -> Iterator[list[remora.Node]]:
+def cluster_of(program: str, voters: int, mounts: bool, caches: int = 0) -> Iterator[list[remora.Node]]:
     cluster = remora.Cluster(voters)
+    for i in range(caches):
+        cluster.add(f"cache{i}")
     for node in cluster.nodes:
         node.program = program
     with cluster:
@@ -92,6 +95,25 @@ def large_put(bench: Any) -> None:
                 prepare=lambda: make_file(source, size), size=size)
 
 
+def large_transfer(bench: Any) -> None:
+    """CPU time of a put of 1 GiB and of its transfer to a cache, beside REMORA_PREVIOUS"""
+    size = bench.scaled(1 << 30)
+    previous = os.environ.get("REMORA_PREVIOUS")
+    if not previous:
+        print("large transfer: skipped, because REMORA_PREVIOUS is not set", file=sys.stderr)
+        return
+    with remora.scratch() as directory, one_core(), bench.work("put and transfer of a large file", GOAL, size=size) as work:
+        source = os.path.join(directory, "source")
+        make_file(source, size)
+        for i in work.pairs():
+            for program in (previous, remora.REMORA) if i % 2 else (remora.REMORA, previous):
+                with cluster_of(program, 1, mounts=False, caches=1) as nodes:
+                    with (work.ours(*nodes) if program == remora.REMORA else
+                          work.yardstick("previous release", *nodes, servers_s=lambda: sum(map(process_s, nodes)))):
+                        command(nodes[0], "put", "v", source, "/f")
+                        command(nodes[1], "warm", "v", "/f", "--wait")
+
+
 def small_files(bench: Any) -> None:
     """CPU time of 2,000 files of 4 KiB that are written in a mount and committed, beside REMORA_PREVIOUS"""
     count = bench.scaled(2000)
@@ -103,4 +125,4 @@ def small_files(bench: Any) -> None:
     compare(bench, "small files in a mount", act, mounts=True, count=count)
 
 
-ROWS = {"cpu-commits": commits, "cpu-put": large_put, "cpu-mount": small_files}
+ROWS = {"cpu-commits": commits, "cpu-put": large_put, "cpu-transfer": large_transfer, "cpu-mount": small_files}

@@ -38,7 +38,7 @@ def shell(engine, files):
            f"--env=REMORA_LISTEN=tcp://127.0.0.1:{nodes.free_ports(1)[0]}", *podman.LIMITS, podman.BASE, "sleep", "infinity")
     try:
         run("apt-get update -q; apt-get install -y -q /files/*.deb python3-venv")
-        run("python3 -m venv --system-site-packages /venv; /venv/bin/pip install --no-index --no-deps --ignore-installed /files/*.whl")
+        run("python3 -m venv --system-site-packages /venv; /venv/bin/pip install --no-index --no-deps --ignore-installed /files/*-any.whl")
         run("remora node >/log 2>&1 & remora wait")
         yield run
     finally:
@@ -48,7 +48,7 @@ def shell(engine, files):
 def test_all_files_have_the_same_version(engine, files, shell):
     banner = nodes.run("--version").stdout.decode()
     version = banner.split()[1]
-    assert shell("cd /files; sha256sum --check SHA256SUMS").count(": OK") == 5
+    assert shell("cd /files; sha256sum --check SHA256SUMS").count(": OK") == 7
     assert shell("remora --version") == banner
     assert shell("/venv/bin/python -c 'import remora; print(remora.__version__, remora.__file__)'").startswith(f"{version} /venv/")
     chart = yaml.safe_load(subprocess.check_output(["helm", "show", "chart", files / f"remora-{version}.tgz"]))
@@ -61,6 +61,8 @@ def test_all_files_have_the_same_version(engine, files, shell):
 def test_the_examples_of_the_readme_run_as_printed(shell):
     for step in example("console").split("$ ")[1:]:
         command, expected = step.split("\n", 1)
+        if command.endswith("&"):  # The node is running.
+            continue
         assert re.fullmatch(re.sub("[0-9a-f]{32}", "[0-9a-f]{32}", re.escape(expected)), shell(command))
     for python in "python3", "/venv/bin/python":
         shell(python, input=example("python"))

@@ -43,14 +43,15 @@ class Examples(unittest.TestCase):
             return re.sub("[0-9a-f]{32}", "ID", text)
 
         with Alone() as node:
-            _quickstart, _tests, *session = guides.session("../README.md", "Remora", {"/models": self.place("mounted")})
+            start, *session = guides.session("../README.md", "A first session", {"/models": self.place("mounted")})
+            self.assertEqual(start[0], "remora node &")
             self.assertTrue(session)
             for command, expected in session:
                 self.assertEqual(without_ids(guides.run(node, command)), without_ids(expected))
 
     def test_the_import_in_the_readme_is_the_tested_one_of_the_guide(self):
         tested = guides.commands("guides/models.md", "A volume as the Hub cache")
-        self.assertEqual(guides.commands("../README.md", "The first five minutes")[-len(tested):], tested)
+        self.assertEqual(guides.commands("../README.md", "A model from the Hub")[-len(tested):], tested)
 
     def test_weights(self):
         model = self.place("model")

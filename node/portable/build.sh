@@ -1,0 +1,46 @@
+#!/bin/sh
+# Builds the archive and the wheels for this machine's architecture. The programs are compiled in a Debian 11 system, so they run with
+# glibc 2.31 and later. That system and the compiled libraries stay in build/portable for the next run.
+#
+# usage: build.sh DIRECTORY   needs root, on Debian 12 or later
+set -eu
+[ $# = 1 ] || { echo "usage: $0 DIRECTORY" >&2 && exit 2; }
+[ "$(id -u)" = 0 ] || { echo "$0: this needs root, to compile in a Debian 11 system" >&2 && exit 2; }
+mkdir -p "$1"
+out=$(cd "$1" && pwd)
+cd "$(dirname "$0")/../.."
+. ./node/packages.sh
+. ./node/portable/roots.sh
+root=$PWD/build/portable
+version=$(sed -n 's/^project(remora VERSION \([^ ]*\).*/\1/p' CMakeLists.txt)
+machine=$(uname -m)
+name=remora-$version-linux-$machine
+install_packages python3-pip python3-setuptools python3-wheel
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT TERM
+umask 022
+
+make_root bullseye "$root"
+mkdir -p "$root/sources" "$root/build" build/tools
+cp /usr/share/keyrings/debian-archive-keyring.gpg "$root/sources/keyring.gpg" # Debian 11 lacks the keys of later releases.
+in_root "$root" --bind-ro="$PWD:/remora" --bind="$root/build:/remora/build" --bind="$work:/out" --setenv=PREFIX=/opt/libraries \
+    sh /remora/node/portable/programs.sh "/out/$name" </dev/null
+tar -c -z -f "$out/$name.tar.gz" -C "$work" --owner=0 --group=0 --numeric-owner --sort=name "$name"
+
+mkdir "$work/python" # setuptools writes beside its sources, and would reuse what an earlier build left there
+cp -r LICENSE node/python/README.md node/python/pyproject.toml node/python/src "$work/python"
+/usr/bin/python3 -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$out" "$work/python"
+
+# pip installs `scripts` into the environment's bin, and `data` beside that. So the programs have the layout of the archive, and no
+# Python process stands between the user and the command.
+/usr/bin/python3 -m wheel unpack --dest "$work" "$out/remora-$version-py3-none-any.whl" >/dev/null
+wheel=$work/remora-$version
+data=$wheel/remora-$version.data
+mkdir -p "$data/data/lib" "$data/data/share"
+cp -a "$work/$name/bin" "$data/scripts"
+cp -a "$work/$name/libexec" "$data/data"
+cp -a "$work/$name/lib/remora" "$data/data/lib"
+cp -a "$work/$name/share/man" "$work/$name/share/bash-completion" "$work/$name/share/doc" "$data/data/share"
+sed -i "s/^Tag: .*/Tag: py3-none-manylinux_2_31_$machine/; s/^Root-Is-Purelib: .*/Root-Is-Purelib: false/" "$wheel"/*.dist-info/WHEEL
+/usr/bin/python3 -m wheel pack --dest-dir "$out" "$wheel" >/dev/null

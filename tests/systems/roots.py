@@ -1,0 +1,79 @@
+"""Other Debian releases in directories, entered with systemd-nspawn. A test works in a copy of a minimal system from debootstrap."""
+import contextlib
+import fcntl
+import os
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+TOP = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(TOP / "tests/integration"))
+import guides
+
+SUITES = {11: "bullseye", 12: "bookworm", 13: "trixie"}
+CACHE = pathlib.Path(os.environ.get("REMORA_ROOTS", TOP / "build/roots"))
+USER = "ada"
+
+needs_root = unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/fuse"), "needs root and /dev/fuse")
+
+
+def _call(function, *arguments):
+    return ["sh", "-ec", f'cd "$0"; . ./node/packages.sh; . ./node/portable/roots.sh; {function} "$@"', str(TOP), *map(str, arguments)]
+
+
+@contextlib.contextmanager
+def cache_lock():
+    """Tests run side by side, and neither apt nor debootstrap may run twice at once."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def minimal(release):
+    """The directory of an unchanged system, which no test may write to."""
+    with cache_lock():
+        subprocess.run(_call("make_root", SUITES[release], CACHE / SUITES[release]), check=True)
+    return CACHE / SUITES[release]
+
+
+class Root:
+    def __init__(self, path):
+        self.path = path
+
+    def run(self, script, *options, check=0, as_user=False):
+        """Returns all that a shell script prints. The options are those of systemd-nspawn."""
+        # An ordinary user has no capabilities, and may open /dev/fuse, as udev arranges on a real machine.
+        shell = ["sh", "-ec", 'mknod -m 666 /dev/fuse c 10 229; exec "$@"', "sh"]
+        shell += ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--reset-env"] if as_user else []
+        command = _call("in_root", self.path, *options, *shell, "sh", "-ec", f"cd; {script}")
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        assert result.returncode == check, f"{script}\nexit {result.returncode}:\n{result.stdout[-20000:]}"
+        return result.stdout
+
+    def install(self, *packages):
+        self.run(f"apt-get update -q; DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends {' '.join(packages)}")
+
+    def check_first_session(self, test, setup, *options, as_user=False):
+        """Starts a node, and compares the README's session with what it prints. The setup puts `remora` into PATH."""
+        session = guides.session("../README.md", "A first session")
+        test.assertTrue(any("remora run" in command for command, _ in session))
+        steps = "".join(f"echo '$'\n{command}\n" for command, _ in session if not command.endswith("&"))
+        script = f"{setup}\nremora node >node.log 2>&1 &\ntrap 'kill $!; wait' EXIT\nremora wait --timeout 600\n{steps}echo '$'"
+        printed = self.run(script, "--private-network", *options, as_user=as_user).split("$\n")[1:-1]
+        expected = [output for command, output in session if not command.endswith("&")]
+        test.assertEqual([re.sub("[0-9a-f]{32}", "ID", text) for text in printed], [re.sub("[0-9a-f]{32}", "ID", text) for text in expected])
+
+
+@contextlib.contextmanager
+def fresh(release):
+    """A new system, with an ordinary user."""
+    source = minimal(release)
+    with tempfile.TemporaryDirectory(prefix="remora-root-") as directory:
+        root = Root(pathlib.Path(directory, f"debian{release}-{os.getpid()}"))  # systemd-nspawn locks the name
+        subprocess.run(["cp", "-a", "--reflink=auto", source, root.path], check=True)
+        subprocess.run(["useradd", "--root", root.path, "--create-home", USER], check=True)
+        yield root

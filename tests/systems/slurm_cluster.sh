@@ -1,0 +1,45 @@
+#!/bin/sh
+# Starts Slurm with three machines in the Debian system of test_slurm.py, and runs a command beside it. Each machine has its own network
+# namespace, host name and /local. Only the first can read the model, so the others must get it from their peers.
+#
+# usage: slurm_cluster.sh COMMAND …
+set -eu
+mkdir -p /run/munge /var/spool/slurmctld /local /run/netns
+chown munge /run/munge
+ip link add switch type bridge
+ip address add 10.9.0.254/24 dev switch
+ip link set switch up
+printf '%s\n' "127.0.0.1 localhost" "10.9.0.254 $(hostname)" "10.9.0.1 gpu1" "10.9.0.2 gpu2" "10.9.0.3 gpu3" >/etc/hosts
+cat >/etc/slurm/slurm.conf <<END
+ClusterName=test
+SlurmctldHost=$(hostname)
+StateSaveLocation=/var/spool/slurmctld
+SlurmdSpoolDir=/local/slurmd
+SlurmdPidFile=/local/slurmd.pid
+SlurmdLogFile=/var/log/slurmd-%n.log
+ProctrackType=proctrack/linuxproc
+SelectType=select/cons_tres
+SlurmdParameters=config_overrides
+NodeName=gpu[1-3] CPUs=2
+PartitionName=all Nodes=ALL Default=YES
+END
+setpriv --reuid=munge --regid=munge --clear-groups munged --force
+slurmctld
+for n in 1 2 3; do
+    ip netns add gpu$n
+    ip link add port$n master switch up type veth peer name eth0 netns gpu$n
+    ip -n gpu$n address add 10.9.0.$n/24 dev eth0
+    ip -n gpu$n link set eth0 up
+    ip -n gpu$n link set lo up
+    install -d -m 1777 /disks/gpu$n
+    hide=
+    [ $n = 1 ] || hide="mount -t tmpfs none /shared/models;"
+    nsenter --net=/run/netns/gpu$n unshare --mount --uts sh -ec "hostname gpu$n; mount --bind /disks/gpu$n /local; $hide slurmd"
+done
+tries=600
+until [ "$(sinfo --noheader --states=idle --format=%D)" = 3 ]; do
+    tries=$((tries - 1))
+    [ $tries -gt 0 ] || { tail /var/log/slurm*.log && exit 1; }
+    sleep 0.2
+done
+"$@"

@@ -1,0 +1,136 @@
+"""The archive and the wheel of node/portable/build.sh, on systems that have nothing else. REMORA_PORTABLE is their directory."""
+import os
+import pathlib
+import shutil
+import subprocess
+import unittest
+
+import roots
+import guides
+import http_servers
+import remora
+
+FILES = pathlib.Path(os.environ.get("REMORA_PORTABLE", roots.TOP / "build/dist"))
+WITH_FILES = f"--bind-ro={FILES}:/files"
+
+
+def setup(kind):
+    """The README's commands for the archive or the wheel, in a home directory that has the downloaded files."""
+    commands = [command for command in guides.commands("../README.md", "Install") if command.startswith({"archive": "tar ", "wheel": "pip "}[kind])]
+    assert commands, kind
+    return "\n".join(["cp /files/*.tar.gz /files/*.whl .", *commands])
+
+
+@roots.needs_root
+class Archive(unittest.TestCase):
+    def run_first_session(self, release, as_user):
+        with roots.fresh(release) as root:
+            root.check_first_session(self, setup("archive"), WITH_FILES, as_user=as_user)
+
+    def test_debian_11_as_an_ordinary_user(self):
+        self.run_first_session(11, as_user=True)
+
+    def test_debian_12_as_root(self):
+        self.run_first_session(12, as_user=False)
+
+    def test_debian_13_as_an_ordinary_user(self):
+        self.run_first_session(13, as_user=True)
+
+    def test_it_can_be_moved_and_linked_and_ignores_other_libraries(self):
+        """conda and environment modules set LD_LIBRARY_PATH."""
+        with roots.fresh(13) as root:
+            root.check_first_session(self, """tar xf /files/*.tar.gz; mv remora-*/ 'moved here'; mkdir bin other
+                                              ln -s "$PWD/moved here/bin/remora" bin
+                                              for library in 'moved here'/lib/remora/lib[cfl][rue]*; do echo >"other/${library##*/}"; done
+                                              export PATH=$PWD/bin:$PATH LD_LIBRARY_PATH=$PWD/other""", WITH_FILES, as_user=True)
+
+    def test_it_has_all_programs_and_a_licence_for_each_library(self):
+        with roots.fresh(11) as root:
+            root.run(f"""{setup("archive")}
+                         remora-sim check --seeds 1..1; remora-csi --help; remora-mountd --help""", WITH_FILES)
+            (tree,) = (path for path in root.path.glob("root/remora-*") if path.is_dir())
+            licences = list(tree.glob("share/doc/remora/licenses/*/copyright"))
+            self.assertEqual(len(licences), len(list(tree.glob("lib/remora/*"))))  # OpenSSL has two libraries, and that of GCC is static.
+
+    def test_an_ordinary_user_runs_a_cluster(self):
+        with roots.fresh(11) as root:
+            output = root.run(f"""{setup("archive")}
+                remora keygen -q key; head -c 20M /dev/urandom >weights
+                trap 'kill $nodes; wait' EXIT
+                for n in 1 2 3; do
+                    remora node --data n$n --socket s$n --key key --listen tcp://localhost:74${{n}}0 --expect 3 \\
+                        --join tcp://localhost:7410,tcp://localhost:7420,tcp://localhost:7430 >log$n 2>&1 &
+                    nodes="${{nodes:-}} $!"
+                done
+                export REMORA_SOCKET=$PWD/s1; remora wait; remora cluster status --wait >/dev/null
+                remora volume create -q v; remora put -q v weights /
+                export REMORA_SOCKET=$PWD/s3; remora wait --volume v
+                remora run -v v:/models:ro -- cmp /models/weights weights; remora doctor""", WITH_FILES, "--private-network", as_user=True)
+            self.assertRegex(output, "well +run ")
+
+    def test_it_trusts_the_certificates_of_its_host(self):
+        with roots.fresh(11) as root, remora.scratch() as directory:
+            certificate = http_servers.make_certificate(directory, "web")
+            other = http_servers.make_certificate(directory, "other")
+            with http_servers.Mock(lambda _: (200, {}, b"weights"), certificate) as server:
+                def download(check):
+                    return root.run(f"""{setup("archive")}
+                        remora node --listen tcp://127.0.0.1:{remora.free_ports(1)[0]} --data $(mktemp -d) >log 2>&1 &
+                        trap 'kill $!; wait' EXIT
+                        remora wait; remora volume create -q v; remora import v {server.url}/f; remora cat v /f""", WITH_FILES, check=check)
+
+                self.assertIn("install the package ca-certificates", download(check=1))
+                for bundle in "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", "etc/ssl/certs/ca-certificates.crt":  # RHEL, Ubuntu
+                    (root.path / bundle).parent.mkdir(parents=True, exist_ok=True)
+                    shutil.copy(other[0], root.path / bundle)
+                    self.assertIn("cannot verify the TLS certificate", download(check=1))
+                    shutil.copy(certificate[0], root.path / bundle)
+                    self.assertIn("weights", download(check=0))
+                    (root.path / bundle).unlink()
+
+    def test_it_exchanges_stores_and_data_with_the_native_build(self):
+        """A restart turns LevelDB's log into compressed tables, which the other build must then read."""
+        data = os.urandom(3 << 20)
+        with remora.scratch() as directory, remora.Cluster(1) as cluster:
+            subprocess.run(["tar", "xf", *FILES.glob("*.tar.gz"), "--strip-components=1", "-C", directory], check=True)
+            cluster[1].cli("volume", "create", "v")
+            for turn, program in enumerate([remora.REMORA, f"{directory}/bin/remora", remora.REMORA]):
+                for _ in range(2):
+                    cluster[1].stop()
+                    cluster[1].program = program
+                    cluster[1].start().wait_cluster()
+                    with cluster[1].api() as api:
+                        view = api.view("v")
+                        for i in range(200):
+                            api.write(view, f"{turn}/{i}", b"compressible " * 10)
+                        api.commit(view)
+                cluster[1].cli("put", "v", "-", f"/large{turn}", input=data + bytes([turn]))
+                cache = cluster.add(f"cache{turn}").start()
+                cache.wait_cluster()
+                for earlier in range(turn + 1):
+                    self.assertEqual(cache.cli("cat", "v", f"/large{earlier}").stdout, data + bytes([earlier]))
+                    self.assertEqual(cache.cli("cat", "v", f"/{earlier}/199").stdout, b"compressible " * 10)
+
+
+@roots.needs_root
+class Wheel(unittest.TestCase):
+    def run_first_session(self, release, as_user):
+        with roots.fresh(release) as root:
+            root.install("python3-venv")
+            root.run(f"python3 -m venv env; . env/bin/activate; export PIP_CERT=/run/pip.pem\n{setup('wheel')}", WITH_FILES, as_user=as_user)
+            root.check_first_session(self, ". env/bin/activate; python -c 'import remora'", as_user=as_user)
+            left = root.run("env/bin/pip uninstall -q -y remora; find env -type f -ipath '*remora*'", as_user=as_user)
+            self.assertNotIn("env/", left)
+
+    def test_debian_11_as_an_ordinary_user(self):
+        self.run_first_session(11, as_user=True)
+
+    def test_debian_12_as_an_ordinary_user(self):
+        self.run_first_session(12, as_user=True)
+
+    def test_debian_13_as_root(self):
+        self.run_first_session(13, as_user=False)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,71 @@
+"""The source builds and works on the oldest and the newest Debian. Debian 11 stands in for the libraries of Ubuntu 22.04 and RHEL 9."""
+import shutil
+import subprocess
+import unittest
+
+import roots
+import guides
+import remora
+
+# The files that compare a mount with a local directory, restart its node, and run without root
+MOUNT_TESTS = "test_(mount|mount_(writing|identity|programs|resume|restarts|stop|waits|verify|differential|shared|shared_locks)|mountd|run)"
+
+
+def copy_checkout(root):
+    names = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=roots.TOP, text=True)
+    for name in filter(None, names.split("\0")):
+        if (roots.TOP / name).exists():
+            target = root.path / "root/remora" / name
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(roots.TOP / name, target)
+
+
+def harness_python():
+    """The tests need Python 3.11, which Debian 11 lacks."""
+    prefix = roots.CACHE / "python"
+    with roots.cache_lock():
+        if not prefix.exists():
+            subprocess.run(["micromamba", "create", "-y", "-q", "-p", prefix, "-c", "conda-forge", "python=3.11", "msgpack-python", "botocore"], check=True)
+    return prefix
+
+
+class Source:
+    @unittest.skipIf(remora.LONG, "the quickstart includes this")
+    def test_it_compiles_without_warnings_and_mounts(self):
+        """Without optimisation, which would take three times as long."""
+        with roots.fresh(self.RELEASE) as root:
+            copy_checkout(root)
+            root.run("""cd remora; . ./node/packages.sh; prepare_build
+                        cmake --preset dev -DCMAKE_C_FLAGS_DEBUG=-Wno-format-truncation
+                        cmake --build --preset dev --target remora remora-csi remora-sim""")
+            root.check_first_session(self, "PATH=$PWD/remora/build/dev/node:$PATH")
+
+    @remora.full("an optimised build, and the tests of mounts")
+    def test_the_quickstart_and_the_tests_of_mounts_pass(self):
+        with roots.fresh(self.RELEASE) as root:
+            copy_checkout(root)
+            quickstart = next(command for command in guides.commands("../README.md", "Install") if "quickstart" in command)
+            self.assertIn("Done: everything is stopped", root.run(f"cd remora; {quickstart}"))
+            root.install("libcmocka-dev", "fuse3", "git", "strace", "attr", "libfaketime", "e2fsprogs", "procps")
+            output = root.run(f"""cd remora; PATH=$PWD/build/tools/bin:$PATH
+                                  cmake --preset release -DPYTHON=/opt/python/bin/python
+                                  cmake --build --preset release --target remora remora-crashing remora-faulty stat_race
+                                  mkdir /scratch; chmod 1777 /scratch; export TMPDIR=/scratch
+                                  ctest --test-dir build/release --output-on-failure -j 4 -R '^integration.{MOUNT_TESTS}$'""",
+                              f"--bind-ro={harness_python()}:/opt/python", "--private-network", "--capability=all", "--system-call-filter=@known")
+            self.assertNotIn("Skipped", output)
+            self.assertNotIn("needs libfuse3", (root.path / "root/remora/build/release/Testing/Temporary/LastTest.log").read_text())
+
+
+@roots.needs_root
+class Debian11(Source, unittest.TestCase):
+    RELEASE = 11
+
+
+@roots.needs_root
+class Debian13(Source, unittest.TestCase):
+    RELEASE = 13
+
+
+if __name__ == "__main__":
+    unittest.main()

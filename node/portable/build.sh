@@ -22,7 +22,7 @@ trap 'exit 1' HUP INT TERM
 umask 022
 
 make_root bullseye "$root"
-mkdir -p "$root/sources" "$root/build" build/tools
+mkdir -p "$root/sources" "$root/build" build
 cp /usr/share/keyrings/debian-archive-keyring.gpg "$root/sources/keyring.gpg" # Debian 11 lacks the keys of later releases.
 in_root "$root" --bind-ro="$PWD:/remora" --bind="$root/build:/remora/build" --bind="$work:/out" --setenv=PREFIX=/opt/libraries \
     sh /remora/node/portable/programs.sh "/out/$name" </dev/null

@@ -63,7 +63,7 @@ library() {
     name=${1%/*}
     mkdir -p "/sources/$name" "$PREFIX/licenses/$name"
     cd "/sources/$name"
-    version=$(apt_in "${1#*/}" source --print-uris "$name" | sed -n 's/.* [^ _]*_\([^ ]*\)\.dsc .*/\1/p')
+    version=$(cd / && apt_in "${1#*/}" source --print-uris "$name" | sed -n 's/.* [^ _]*_\([^ ]*\)\.dsc .*/\1/p')
     [ -n "$version" ] || { echo "$0: the mirror has no source package $1" >&2 && exit 1; }
     [ "$(cat built 2>/dev/null)" != "$version $recipe" ] || return 0
     echo "Compiling $name $version"
@@ -103,4 +103,4 @@ library jansson/trixie with_autoconf
 library xxhash/trixie build_xxhash
 library libzstd/trixie with_make -C lib ZSTD_LEGACY_SUPPORT=0 ZSTD_LIB_DICTBUILDER=0 install-shared install-includes install-pc
 library nghttp2/trixie with_cmake -DENABLE_LIB_ONLY=ON -DENABLE_DOC=OFF
-library protobuf-c/trixie with_cmake -S build-cmake -DBUILD_PROTOC=OFF -DBUILD_TESTS=OFF
+library protobuf-c/trixie with_autoconf --disable-protoc

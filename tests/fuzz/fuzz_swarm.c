@@ -42,13 +42,6 @@ static bool caches(void *context, const struct replica_id *volume)
     return true;
 }
 
-static bool takes_batches(void *context, const struct replica_id *store)
-{
-    (void)context;
-    (void)store;
-    return true;
-}
-
 static struct gossip_member *new_group(struct gossip_directory *members, const struct replica_id *self,
                                        const struct replica_id *other, struct gossip_update *update)
 {
@@ -81,11 +74,8 @@ static void step(struct gossip_swarm *swarm, const struct gossip_swarm_event *ev
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint8_t bytes[3 << 20] = {1};
-    struct gossip_swarm_directory directory = {.holders = holders,
-                                               .may_read = may_read,
-                                               .belongs = belongs,
-                                               .caches = caches,
-                                               .takes_batches = takes_batches};
+    struct gossip_swarm_directory directory = {
+        .holders = holders, .may_read = may_read, .belongs = belongs, .caches = caches};
     struct gossip_principal from = {.every_volume = true};
     struct gossip_swarm_event event = {.kind = GOSSIP_SWARM_EVENT_WANT, .time = {.now_ms = 1}};
     struct replica_id self = {{1}};

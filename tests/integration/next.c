@@ -2,9 +2,8 @@
  * go beyond ours, and each of its control messages has a field more at its end, which docs/internals/protocol.md
  * promises that readers step over. Linked with --wrap. Messages as they were before that go to the file
  * REMORA_FRAMES, if it is given, as lines of hex. Messages of the module REMORA_WITHOUT are not sent, as by a node that
- * does not know it yet. With REMORA_TURNS=0 it passes contents on without turns, as the first versions do. */
+ * does not know it yet. With REMORA_FEATURES, it announces only those bits and refuses no peer, as an old release does. */
 #include "backends/transport/transport.h"
-#include "daemon/revocation/revoker.h"
 #include "daemon/shell/node.h"
 #include "gossip/peer.h"
 
@@ -31,11 +30,11 @@ int __wrap_gossip_peer_new(const struct gossip_peer_options *options, struct rep
                            struct replica_kv *map, struct replica_contents *contents,
                            struct gossip_peer **ret_peer)
 {
-    const char *turns = getenv("REMORA_TURNS");
+    const char *features = getenv("REMORA_FEATURES");
     struct gossip_peer_options next = *options;
-    if (turns != NULL && strcmp(turns, "0") == 0) {
-        next.swarm.turns = false;
-        next.self.features &= ~GOSSIP_FEATURE_BATCHES;
+    if (features != NULL) {
+        next.self.features = (uint32_t)atoi(features);
+        next.member.required_features = 0;
     }
     return __real_gossip_peer_new(&next, log, map, contents, ret_peer);
 }
@@ -44,9 +43,6 @@ int __wrap_node_transport_start(struct node_transport *transport, const struct n
                                 char **ret_message)
 {
     struct node_transport_self next = *self;
-    const char *without = getenv("REMORA_WITHOUT");
-    if (without != NULL && atoi(without) == GOSSIP_MODULE_REVOCATION)
-        next.hello.features &= ~NODE_FEATURE_REVOCATION;
     next.hello.protocol_max++;
     next.hello.features |= UINT64_C(1) << 40;
     return __real_node_transport_start(transport, &next, ret_message);

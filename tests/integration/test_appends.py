@@ -14,7 +14,6 @@ from test_mount import FUSE
 
 MIB = 1 << 20
 STEP, APPENDS = 1000, 12
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 # The voters upload the first two from their backlog, and the writer uploads the last one.
 SIZES = {"small": 100_000, "medium": MIB + 500_000, "large": 2 * MIB + 500_000}
 
@@ -90,23 +89,6 @@ class Appends(unittest.TestCase):
             self.server.s3.delete_object(Bucket="bucket", Key=key)
         self.cluster[1].cli("volume", "verify", "copy")
         self.assert_files(self.cluster.add_cache("reader"), "copy")
-
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-    def test_previous_release_reads_and_appends_but_does_not_recover(self) -> None:
-        self.begin(voters=3)
-        self.append(self.writer, 3)
-        self.writer.stop()
-        older, heir = self.cluster.add("older", "--bucket-direct-size", "2M"), self.new_node("heir")
-        older.environment = {"AWS_ENDPOINT_URL": self.server.url}
-        for node in older, heir:
-            node.program = PREVIOUS
-            node.start().wait_cluster()
-        self.assert_files(older)
-        self.append(older, 2)
-        older.stop()
-        self.assert_files(self.cluster.add_cache("reader"))
-        refusal = heir.cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force", check=None)
-        self.assertIn(b"newer release", refusal.stderr)
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")

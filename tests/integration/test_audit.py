@@ -23,7 +23,6 @@ from test_mount import FUSE, mounted
 sys.path.append(os.path.join(os.path.dirname(__file__), "../browser"))
 from browser import Visitor, link, serve_page  # noqa: E402
 
-OLDER = os.environ.get("REMORA_OLDER")
 LARGE = os.urandom((2 << 20) + 17)
 STRANGER = 54321
 
@@ -250,22 +249,6 @@ class Routes(AuditTest):
             with BucketCluster(1, server=cluster.server) as second:
                 second[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
                 self.expect(second[1], 1, event="volume.recover", volume="v", uid=os.geteuid())
-
-    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of an earlier release")
-    def test_an_older_cache_is_denied(self):
-        voter = self.start()
-        populate(voter)
-        old = self.cluster.add("old")
-        old.program = OLDER
-        old.start().wait_cluster()
-        old.cli("ls", "v")
-        voter.cli("volume", "set", "v", "--audit")
-        old.cli("cat", "v", "/d/small", check=7)
-        self.assertEqual(old.cli("cat", "v", "/d/large", "--local", "--timeout", "2", check=None).stdout, b"")
-        self.expect(voter, peer="old", error="DENIED")
-        self.assertIn(b"node old cannot audit", voter.cli("doctor", check=None).stdout)
-        voter.cli("volume", "set", "v", "--audit=off")
-        old.cli("cat", "v", "/d/large")
 
 
 class Tampering(AuditTest):

@@ -219,19 +219,19 @@ class Link(unittest.TestCase):
         self.assertIsNone(bench(voter)["link"])
 
     @remora.full("it waits for timeouts")
-    def test_an_older_peer_and_a_blocked_port_give_reasons_instead_of_figures(self):
+    def test_a_silent_peer_and_a_blocked_port_give_reasons_instead_of_figures(self):
         """Each takes a timeout, so they run at the same time."""
-        older = self.pair(program=os.environ["REMORA_NEXT"], environment={"REMORA_WITHOUT": MODULE})
+        silent = self.pair(program=os.environ["REMORA_NEXT"], environment={"REMORA_WITHOUT": MODULE})
         blocked = self.pair(serves_metrics=False)
         links.block_bulk_port(blocked[1])
         results = {}
-        with remora.Threads(lambda _: results.update(older=bench(older[2], check=1)),
+        with remora.Threads(lambda _: results.update(silent=bench(silent[2], check=1)),
                             lambda _: results.update(blocked=bench(blocked[2], check=1))):
             pass
         for direction in DIRECTIONS:
-            self.assertIsNone(results["older"]["link"][direction]["rate"])
-            self.assertIn("older version", results["older"]["link"][direction]["problem"])
-            self.assertIn("unless the link is slower", results["older"][direction]["text"])
+            self.assertIsNone(results["silent"]["link"][direction]["rate"])
+            self.assertIn("does not answer the test", results["silent"]["link"][direction]["problem"])
+            self.assertIn("unless the link is slower", results["silent"][direction]["text"])
         link = results["blocked"]["link"]
         self.assertGreater(link["receive"]["rate"], 0)
         self.assertIsNone(link["send"]["rate"])

@@ -17,7 +17,6 @@ from bucket_cluster import SHORT_PERIODS, BucketCluster
 from extract_bucket import HEADER, SEGMENT
 from http_servers import Proxy
 from test_bucket_recover import PACKAGE, cat
-from test_older import OLDER
 from test_tree_copies import info, write
 
 MIB = 1 << 20
@@ -258,20 +257,6 @@ class Encryption(unittest.TestCase):
         proxy.inject("GET", "wrong_response", None, "cut_response", "cut_response")
         self.assertTrue(cat(cluster.add_cache("reader"), "faults", "file") == data)
         self.assertFalse(proxy.faults["PUT"] or proxy.faults["GET"])
-
-    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of an earlier release")
-    def test_an_older_cache_goes_through_the_voters(self):
-        cluster = self.cluster()
-        cluster.create("older", "--encrypt")
-        new, old = cluster.add_cache("new"), cluster.add("old")
-        write(new, "older", {"new": marked(5 * MIB)})
-        new.stop()
-        old.program, old.environment = OLDER, new.environment
-        old.start().wait_cluster()
-        self.assertTrue(cat(old, "older", "new") == marked(5 * MIB))
-        write(old, "older", {"old": marked(6 * MIB)})
-        cluster[1].cli("volume", "bucket", "older", "--wait")
-        self.assert_no_marks(self.download(cluster, "older/"))
 
     def test_repacking(self):
         cluster = self.cluster("--bucket-gc-grace", "2", "--bucket-url-lifetime", "2")

@@ -15,7 +15,6 @@ import remora
 from test_mount import FUSE, mounted
 
 MIB = 1 << 20
-OLDER = os.environ.get("REMORA_OLDER")
 
 
 class Gate(http_servers.Proxy):
@@ -128,28 +127,14 @@ class Reads(unittest.TestCase):
         self.assertTrue(self.cat(self.add_cache("--cache-size", "16M"), "a").stdout == data)
         self.expect_once(len(data))
 
-    def expect_relayed(self, start_reader):
+    def test_a_cache_without_access_reads_through_the_voters(self):
         files = {"large": os.urandom(remora.scale(56, 512) * MIB), "small": os.urandom(100 << 10)}
         self.publish(files)
         self.proxy.refuses_presigned = True
         self.addCleanup(setattr, self.proxy, "refuses_presigned", False)
-        reader = start_reader()
+        reader = self.add_cache()
         for name, data in files.items():
             self.assertTrue(self.cat(reader, name).stdout == data)
-
-    def test_a_cache_without_access_reads_through_the_voters(self):
-        self.expect_relayed(self.add_cache)
-
-    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without buckets")
-    def test_an_older_cache_reads_through_the_voters(self):
-        def start_older():
-            node = self.cluster.add("older")
-            node.program = OLDER
-            self.addCleanup(node.stop)
-            node.start().wait_cluster()
-            return node
-
-        self.expect_relayed(start_older)
 
     def test_a_changed_or_missing_object_is_an_error_that_names_it(self):
         self.publish({"a": os.urandom(3 * MIB)})

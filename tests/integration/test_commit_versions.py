@@ -9,7 +9,6 @@ import remora
 from test_mount import FUSE
 
 # The program of a release without features, such as commit 72f448f0.
-OLDER = os.environ.get("REMORA_OLDER")
 
 
 def put(node, path, data, *options):
@@ -208,33 +207,6 @@ class Caches(unittest.TestCase):
                 remora.wait_for("the data is freed", lambda: b"KiB" in voter.cli("volume", "gc", "--history", "v").stdout)
                 words = [word.format(version, at=os.path.join(cluster.directory, "at")) for word in command]
                 self.assertIn(b"older than the history", cache.cli(*words, check=1).stderr)
-
-
-@unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without features")
-class Older(unittest.TestCase):
-    def test_an_older_voter_is_named_and_its_history_is_readable_after_the_upgrade(self):
-        cluster = remora.Cluster(1)
-        voter = cluster[1]
-        voter.program = OLDER
-        with cluster:
-            voter.cli("volume", "create", "v")
-            commit = put(voter, "a", b"1")
-            commit_many_times(voter, 200)
-            self.assertIn(b"upgrade it first", voter.cli("rm", "v", "a", "-m", "why", check=2).stderr)
-            cache = cluster.add("cache").start()
-            cache.wait_cluster()
-            self.assertIn(b"n1", cache.cli("rm", "v", "a", "-m", "why", check=2).stderr)
-            self.assertIn(b"voter n1 cannot send it", cache.cli("ls", f"v@{commit}", check=2).stderr)
-            self.assertEqual(voter.stop(), 0)
-            voter.program = remora.REMORA
-            voter.start().wait_cluster()
-            remora.wait_for("the upgrade is known", lambda: cache.cli("ls", f"v@{commit}", check=None).stdout == b"a\n")
-            older = cluster.add("older")
-            older.program = OLDER
-            older.start().wait_cluster()
-            older.cli("ls", "v")
-            put(cache, "a", b"2", "-m", "an older cache skips this")
-            self.assertEqual(older.cli("cat", "v", "a").stdout, b"2")
 
 
 if __name__ == "__main__":

@@ -7,7 +7,6 @@ import unittest
 
 import remora
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
 
 
@@ -189,40 +188,6 @@ class Faults(unittest.TestCase):
                     remora.wait_for("the counter grows again", lambda before=before: len(done) > before + 10)
                     sequencer.start().wait_cluster()
             self.assertEqual(int(cluster[1].cli("cat", "v", "counter").stdout), len(done))
-
-
-@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-class Previous(unittest.TestCase):
-    def race_for_tags(self, nodes, prefix):
-        for round_ in range(5):
-            codes = race(lambda node, name=f"{prefix}{round_}": node.cli("tag", "v", name, check=None).returncode, nodes)
-            self.assertEqual(sorted(codes), [0] + [2] * (len(nodes) - 1))
-
-    def test_an_upgrade(self):
-        cluster = remora.Cluster(3)
-        old = cluster.add("old")
-        old.program = cluster[2].program = PREVIOUS
-        with cluster:
-            cluster[1].cli("volume", "create", "v")
-            put(cluster[1], "v", "counter", b"0")
-            self.race_for_tags([old, cluster[1], cluster[3]], "mixed")
-            source = sources(cluster[1], "v")["mixed0"]["source"]
-            self.assertIn(b"upgrade n2 first", cluster[1].cli("tag", "v", "mixed0", "--force", "--if-at", source, check=2).stderr)
-            with old.api() as api:
-                api.write(api.view("v", label="work"), "file", b"")
-                said = remora.run("commit", "v", "--if-unchanged", socket_path=old.socket)
-                self.assertEqual((said.returncode, b"upgrade it first" in said.stderr), (2, True))
-            self.assertEqual(cluster[2].stop(), 0)
-            cluster[2].program = remora.REMORA
-            cluster[2].start().wait_cluster()
-            remora.wait_for("no voter is older", lambda: cluster[1].cli(
-                "tag", "v", "mixed0", "--force", "--if-at", source, check=None).returncode == 0)
-            self.race_for_tags([old, cluster[1], cluster[3]], "upgraded")
-            first = json.loads(old.cli("volume", "voters", "v", "--json").stdout)["voters"][0]
-            next(node for node in cluster.nodes if node.name == first).kill()
-            old.cli("tag", "v", "after-failover")
-            increment(next(node for node in cluster.nodes if node.name != first), "v")
-            self.assertEqual(old.cli("cat", "v", "counter").stdout, b"1")
 
 
 if __name__ == "__main__":

@@ -140,27 +140,6 @@ class Differences(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor(len(servers)) as pool:
             self.assertTrue(all(pool.map(lambda server: all(server.cli("cat", "policy", path).stdout == data for path, data in shards.items()), servers)))
 
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-    def test_the_previous_release_receives_and_sends_whole_chunks(self) -> None:
-        self.begin()
-        old = self.add("old", program=PREVIOUS)
-        for _ in range(2):
-            self.publish()
-            self.assertGreater(self.load(old), SIZE // 2)
-        for size in (SIZE, 100000, 100100):
-            data = self.train()[:size]
-            old.cli("put", "policy", "-", "/step-2/model", "--force", input=data)
-            self.assertTrue(self.trainer.cli("cat", "policy", "/step-2/model").stdout == data)
-        # The only voter of this cluster gets requests with bases, which it does not know.
-        cluster = remora.Cluster(1)
-        cluster[1].program = PREVIOUS
-        self.cluster = self.enterContext(cluster)
-        cluster[1].cli("volume", "create", "policy")
-        self.trainer, server = self.add("trainer"), self.add("server")
-        for _ in range(2):
-            self.assertEqual(self.publish(), 0)
-            self.load(server)
-
     @unittest.skipUnless(FUSE, "needs /dev/fuse")
     def test_the_guide(self) -> None:
         def shows(data: bytes) -> bool:

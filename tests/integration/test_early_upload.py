@@ -10,7 +10,6 @@ from test_mount import FUSE, mounted
 from test_purge import MIB, found, put, wait_complete
 
 SPAN = 8 * MIB
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 
 
 def temporaries(node: remora.Node) -> list[os.stat_result]:
@@ -30,10 +29,9 @@ def start_put(node: remora.Node, volume: str, data: bytes) -> subprocess.Popen[b
 
 
 class ToVoters(unittest.TestCase):
-    def start(self, older: str | None = None) -> None:
+    def start(self) -> None:
         cluster = remora.Cluster(3)
         self.voters, self.writer = list(cluster.nodes), cluster.add("writer")
-        cluster[3].program = older or cluster[3].program
         self.enterContext(cluster)
         self.writer.cli("volume", "create", "v")
 
@@ -83,15 +81,6 @@ class ToVoters(unittest.TestCase):
             wait_complete(self.voters[0])
             self.assertFalse(any(found(voter, data) for voter in self.voters))
             process.kill()
-
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-    def test_an_older_voter_gets_the_file_with_its_commit(self) -> None:
-        self.start(PREVIOUS)
-        data = os.urandom(SPAN)
-        with start_put(self.writer, "v", data):
-            wait_for_copy(self.voters[0], SPAN)
-        self.assertTrue(self.voters[2].cli("cat", "v", "/f").stdout == data)
-        self.assertNotIn("invalid message", self.voters[2].tail())
 
 
 class WithoutSpace(unittest.TestCase):

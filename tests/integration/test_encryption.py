@@ -18,7 +18,6 @@ from mountd import USER, Helper, as_user, install_programs
 from test_mount import FUSE, KERNEL
 
 TOP = Path(__file__).resolve().parents[2]
-OLDER = os.environ.get("REMORA_OLDER")
 
 
 def doctor(node):
@@ -273,17 +272,16 @@ class Required(OnImage):
         node.kill()
 
     def test_a_volume_stays_off_unencrypted_nodes(self):
-        """The founder and the caches `plain` and `older` are unencrypted. All stores are in the one image."""
+        """The founder and the cache `plain` are unencrypted. All stores are in the one image."""
         cluster = remora.Cluster(1)
         voter = cluster.add("voter", "--vote", "--encrypt-key", self.key)
         cache = cluster.add("cache", "--cache-group", "g", "--encrypt-key", self.key)
-        plain, older = cluster.add("plain", "--cache-group", "g"), cluster.add("older")
-        older.program = OLDER or older.program
+        plain = cluster.add("plain", "--cache-group", "g")
         for node in cluster.nodes:
             node.data = f"{self.disk.path}/{node.name}"
         self.enterContext(cluster)
         remora.wait_for("the members are known", lambda: all(
-            node.cli("cluster", "members").stdout.count(b"alive") == 5 for node in (cluster[1], cache, plain, voter)))
+            node.cli("cluster", "members").stdout.count(b"alive") == 4 for node in (cluster[1], cache, plain, voter)))
         self.assertEqual(cache.cli("cluster", "members").stdout.count(b"  encrypted"), 2)
         name, mark = secrets.token_hex(10), secrets.token_hex(10)
         data = filled(mark, 16 * MIB)
@@ -296,7 +294,7 @@ class Required(OnImage):
         cache.cli("volume", "clone", "v", "clone")
         for volume in "v", "clone":
             self.assertIn(b"requires encrypted storage", plain.cli("ls", volume, check=7).stderr)
-            for node in cluster[1], plain, older:
+            for node in cluster[1], plain:
                 node.cli("cat", volume, "/small", check=7)
                 node.cli("put", volume, "-", "/other", input=data[:MIB], check=7)
         self.assertIn(b"n1 has no encrypted", voter.cli("volume", "voters", "v", "--set", "n1", check=2).stderr)

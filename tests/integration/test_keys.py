@@ -126,20 +126,6 @@ class Keys(unittest.TestCase):
             refused(2, "the control log may have no majority", ids[1], *signed)
             self.assertEqual(revoke(cluster[1], ids[1], "--force", *signed)["confirmed"], ["n1"])
 
-    def test_an_older_node_is_named_and_catches_up_after_its_upgrade(self):
-        cluster = remora.Cluster(1)
-        _, stolen_id = derive(cluster, "stolen")
-        older = cluster.add("older")
-        older.program, older.environment = os.environ["REMORA_NEXT"], {"REMORA_WITHOUT": "66"}
-        with cluster:
-            wait_listed(cluster[1], 2)
-            self.assertIn(b"still accept the credential: older;", cluster[1].cli("key", "revoke", stolen_id, check=1).stderr)
-            older.cli("volume", "create", "v")
-            older.stop()
-            older.program = remora.REMORA
-            older.start()
-            remora.wait_for("the upgraded node has the revocation", lambda: revoked_on(older) == {stolen_id})
-
     def test_scopes_are_listed_and_a_scoped_voter_is_reported(self):
         cluster = remora.Cluster(1)
         nodes = {}
@@ -169,22 +155,6 @@ class Keys(unittest.TestCase):
             os.pwrite(file.fileno(), b"changed", 0)
             cache.cli("put", "v", path, "/file")
             voter.cli("volume", "verify", "v")
-
-    def test_doctor_names_a_voter_that_cannot_isolate(self):
-        cluster = remora.Cluster(1)
-        cluster[1].program, cluster[1].environment = os.environ["REMORA_NEXT"], {"REMORA_WITHOUT": "66"}
-        key = os.path.join(cluster.directory, "scoped.key")
-        remora.run("keygen", key, "--from", cluster.key, "--role", "cache", "--volume", "v", check=True)
-        cache = cluster.add("cache")
-
-        def warns():
-            return b"voter n1 runs an older version" in remora.run("doctor", "--json", "--socket", cache.socket).stdout
-
-        with cluster:
-            wait_listed(cache, 2)
-            self.assertFalse(warns())
-            cluster.add("scoped", key=key).start()
-            remora.wait_for("doctor warns", warns)
 
 
 if __name__ == "__main__":

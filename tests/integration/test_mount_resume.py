@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import errno
 import fcntl
+import itertools
 import glob
 import mmap
 import os
@@ -20,7 +21,7 @@ from restarts import CRASHING, Service, ServiceTest, needs_resend
 from test_mount import FUSE, mounted
 from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
+OLDER, PREVIOUS = os.environ.get("REMORA_OLDER"), os.environ.get("REMORA_PREVIOUS")
 STOPS = signal.SIGKILL, signal.SIGTERM
 SIZES = {"inline": 100, "packed": 5000, "large": (2 << 20) + 5}
 
@@ -322,9 +323,9 @@ class Displaced(ServiceTest):
 @unittest.skipUnless(PREVIOUS, "REMORA_PREVIOUS names the program of an earlier release")
 class Upgrade(ServiceTest):
     def test_files_and_locks_survive_an_upgrade_and_later_restarts(self):
-        for stop in STOPS:
+        for earlier, stop in itertools.product(filter(None, (OLDER, PREVIOUS)), STOPS):
             installed = f"{self.enterContext(scratch())}/remora"
-            os.symlink(PREVIOUS, installed)
+            os.symlink(earlier, installed)
             self.begin("--commit", "manual", program=installed)
             holder, other = self.open("f", "w+b"), self.open("f")
             fcntl.flock(holder, fcntl.LOCK_EX)

@@ -1,6 +1,5 @@
-"""Shared mounts without a quorum, across restarts of their node, and beside older voters."""
+"""Shared mounts without a quorum, and across restarts of their node."""
 import errno
-import fcntl
 import os
 import re
 import signal
@@ -14,7 +13,6 @@ from shared_mounts import SharedMounts, at_once, errno_of, read, write
 from test_mount import FUSE, KERNEL, mounted
 from test_mount_waits import status
 
-OLDER = os.environ.get("REMORA_PREVIOUS") or os.environ.get("REMORA_OLDER")
 
 # No call of this program can be repeated without an error. It runs until its input ends, and prints its number of rounds.
 WORKER = """
@@ -211,19 +209,6 @@ class Others(unittest.TestCase):
             cluster.add("cache", "--mount", f"v:{top}:shared").start().cli("wait", "--mount", top)
             write(f"{top}/f", b"data")
             self.assertEqual(cluster[1].cli("cat", "v", "f").stdout, b"data")
-
-    @unittest.skipIf(OLDER is None, "REMORA_PREVIOUS names the program of an earlier release")
-    def test_an_older_voter_is_named(self):
-        cluster = Cluster(3)
-        cluster[2].program = OLDER
-        with cluster:
-            cluster[1].cli("volume", "create", "v")
-            result = cluster[1].cli("mount", "v", f"{cluster.directory}/top", "--shared", check=2)
-            self.assertRegex(result.stderr, rb"node n2 .* upgrade")
-            cluster[1].cli("put", "v", __file__, "/f")
-            with mounted(cluster[1], "v", "--shared", "--read-only") as top, open(f"{top}/f", "rb") as file:
-                self.assertEqual(errno_of(fcntl.flock, file, fcntl.LOCK_SH), errno.ENOLCK)
-            self.assertRegex(cluster[1].tail(), "lock_failed .*node n2 .* upgrade")
 
 
 if __name__ == "__main__":

@@ -1,56 +1,130 @@
-"""Nodes of an earlier release and of this one work together, in either role."""
-import json
+"""Nodes older than 0.3 are refused. Their stores and buckets still open, and their programs still work as clients."""
 import os
 import unittest
 
+import bucket_cluster
+import buckets
 import remora
-from hub_server import Hub
+from test_previous import assert_files, restart, work_as_client
+from test_purge import MIB, found, put, wait_complete
 
-OLDER = os.environ.get("REMORA_OLDER")
+OLDER = os.environ.get("REMORA_OLDER")  # release 0.2
+needs_older = unittest.skipIf(OLDER is None, "needs release 0.2: sh tests/run.sh full older")
+PATH = "upgrade that node to Remora 0.3 first"
 
 
-@unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of an earlier release")
-class Older(unittest.TestCase):
-    def exchange(self, writer, reader):
-        data = os.urandom(3 << 20)
-        writer.cli("put", "v", "-", f"/{writer.name}", input=data)
-        self.assertTrue(reader.cli("cat", "v", f"/{writer.name}").stdout == data)
+def doctor(node):
+    return node.cli("doctor", check=None).stdout.decode()
 
-    def check(self, older_voters):
+
+class Refusal(unittest.TestCase):
+    """The old nodes are this program, but announce only the features of 0.2."""
+
+    def make_old(self, node):
+        node.program, node.environment = os.environ["REMORA_NEXT"], {"REMORA_FEATURES": "7"}
+
+    def expect_refused(self, node, old):
+        problem = rf"node {old.name} runs Remora [\d.]+, which is too old"
+        remora.wait_for(node.tail, lambda: f"peer_outdated name={old.name} " in node.tail(1 << 20))
+        self.assertRegex(node.tail(1 << 20), f"{problem}.*{PATH}")
+        self.assertRegex(doctor(node), rf"WRONG +version +{problem}(.|\n)*{PATH}")
+        remora.wait_for(old.tail, lambda: "refuses this node: its release is too old; upgrade it to Remora 0.3 first" in old.tail(1 << 20))
+
+    def test_an_old_cache_is_named_and_gets_nothing_until_its_upgrade(self):
+        with remora.Cluster(1) as cluster:
+            voter, old = cluster[1], cluster.add("old")
+            voter.cli("volume", "create", "v")
+            data = put(voter, "/f", 5000)
+            self.make_old(old)
+            self.expect_refused(voter, old.start())
+            self.assertNotEqual(old.cli("cat", "v", "/f", "--timeout", "1", check=None).returncode, 0)
+            self.assertNotIn(b"old", voter.cli("cluster", "members").stdout)
+            restart(old, remora.REMORA)
+            self.assertEqual(old.cli("cat", "v", "/f").stdout, data)
+            self.assertNotIn("too old", doctor(voter))
+
+    def test_voters_that_skip_a_release_work_again_when_most_have(self):
         cluster = remora.Cluster(3)
-        for number in older_voters:
-            cluster[number].program = OLDER
-        with cluster, Hub() as hub:
+        for node in cluster.nodes:
+            self.make_old(node)
+        with cluster:
             cluster[1].cli("volume", "create", "v")
-            key = f"{cluster.directory}/scoped"
-            remora.run("keygen", key, "--from", f"{cluster.directory}/key", "--role", "cache", "--volume", "v", check=True)
-            old, new = cluster.add("old", key=key), cluster.add("new", key=key)
-            old.program = OLDER
-            for cache in old, new:
-                cache.start().wait_cluster()
-            self.exchange(old, new)
-            self.exchange(new, old)
-            commits = json.loads(new.cli("log", "v", "--json").stdout)["commits"]
-            self.assertEqual([commit["uid"] for commit in commits], [None if older_voters else os.geteuid(), None])
-            new.cli("rm", "v", "/old")
-            new.cli("restore", "v", "/old")  # Its default message needs no feature.
-            self.assertEqual(old.cli("ls", "v").stdout, b"new\nold\n")
-            hub.publish("o/m", {"model.bin": b"weights"})
-            result = remora.run("import", "v", "hf://o/m", socket_path=new.socket, env={"HF_ENDPOINT": hub.url, "HOME": cluster.directory})
-            self.assertEqual(result.returncode, 2 if older_voters else 0, result.stderr)
-            if older_voters:  # The commit's message needs the feature `versions`.
-                self.assertRegex(result.stderr, rb"upgrade n\d first")
-            else:
-                self.assertEqual(old.cli("cat", "v", "/model.bin").stdout, b"weights")
+            files = {"/before": put(cluster[1], "/before", 5000)}
+            self.assertEqual(cluster[1].stop(), 0)
+            cluster[1].program = remora.REMORA
+            self.expect_refused(cluster[1].start(), cluster[2])
+            cluster[1].cli("put", "v", "-", "/alone", "--timeout", "1", input=b"", check=3)
+            files["/beside"] = put(cluster[2], "/beside", 5000)
+            restart(cluster[2], remora.REMORA)
+            files["/after"] = put(cluster[1], "/after", 5000)
+            restart(cluster[3], remora.REMORA)
+            assert_files(cluster.nodes, "v", files)
 
-    def test_older_voters(self):
-        self.check([1, 2, 3])
 
-    def test_mixed_voters(self):
-        self.check([2])
+@needs_older
+class RefusalOfTheRelease(Refusal):
+    def make_old(self, node):
+        node.program = OLDER
 
-    def test_current_voters(self):
-        self.check([])
+
+@needs_older
+class Leftovers(unittest.TestCase):
+    def test_its_stores_and_its_bucket_open(self):
+        server = self.enterContext(buckets.Minio())
+        cluster = bucket_cluster.BucketCluster(server=server)
+        cache = cluster.add("cache")
+        cache.environment = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+        for node in cluster.nodes:
+            node.program = OLDER
+        with cluster:
+            cluster.create("v")
+            cluster.create("abandoned")
+            files = {f"/{size}": put(cache, f"/{size}", size) for size in (100, 5000, 5 * MIB)}
+            for path, data in files.items():
+                cache.cli("put", "abandoned", "-", path, input=data)
+            secret = put(cache, "/secret", MIB)
+            for volume in "v", "abandoned":
+                cache.cli("tag", volume, "t")
+                cluster[1].cli("volume", "bucket", volume, "--wait")
+            cluster[1].cli("volume", "delete", "abandoned", "--yes")
+            with cache.api() as api:
+                api.write(api.view("v", label="work"), "draft", b"not committed")
+            for node in reversed(cluster.nodes):
+                self.assertEqual(node.stop(), 0)
+                node.program = remora.REMORA
+            cluster.start()
+            assert_files(cluster.nodes, "v@t", files)
+            cache.cli("commit", "v", "--label", "work")
+            assert_files(cluster.nodes, "v", {"/draft": b"not committed"})
+            cache.cli("tag", "v", "t", check=2)
+            self.assertIn(b"unrecorded-readers: offline", cluster[1].cli("purge", "v", "/secret", "--force", check=4).stdout)
+            cluster[1].cli("cluster", "forget", "unrecorded-readers")
+            wait_complete(cluster[1])
+            self.assertEqual([path for node in cluster.nodes for path in found(node, secret)], [])
+            cluster[1].cli("volume", "verify", "v")
+        with bucket_cluster.BucketCluster(1, server=server) as successor:
+            successor[1].cli("volume", "recover", "w", "--from", "s3://bucket/abandoned", "--force")
+            assert_files(successor.nodes, "w@t", files)
+
+    def test_a_purge_notices_a_rollback(self):
+        with remora.Cluster(1) as cluster:
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            for path in "/first", "/second":
+                put(voter, path, 1000)
+            for _ in range(2):
+                restart(voter, remora.REMORA)
+            voter.cli("purge", "v", "/first")
+            # A store in which no file has been appended to has nothing that format 6 lacks.
+            with open(os.path.join(voter.data, "FORMAT"), "w", encoding="ascii") as file:
+                file.write("remora store 6\n")
+            restart(voter, OLDER)
+            restart(voter, remora.REMORA)
+            self.assertIn(b"unrecorded-readers: offline", voter.cli("purge", "v", "/second", check=4).stdout)
+
+    def test_its_commands_work_with_this_node(self):
+        with remora.Alone() as node:
+            work_as_client(OLDER, node)
 
 
 if __name__ == "__main__":

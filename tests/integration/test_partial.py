@@ -16,7 +16,6 @@ from test_audit import records, scoped_key
 from test_mount import FUSE, mounted
 from test_purge import found, put, states, wait_complete
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 NAMES = [f"{number:05}" for number in range(2500)]  # Smaller volumes are not read in slices.
 LAST = f"data/{NAMES[-1]}"
 WEIGHTS = os.urandom(3 << 20)
@@ -260,17 +259,6 @@ class NewNode(unittest.TestCase):
 
 
 class OtherClusters(unittest.TestCase):
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-    def test_older_voters_send_the_map(self) -> None:
-        cluster = remora.Cluster(3)
-        cluster[2].program = cluster[3].program = str(PREVIOUS)
-        cache = cluster.add("cache")
-        with cluster:
-            cluster[1].cli("volume", "create", "v")
-            fill(cluster[1], "v")
-            self.assertEqual(cache.cli("cat", "v@t", LAST).stdout, data_of(LAST))
-            self.assertTrue(has_map(cache, "v"))
-
     def test_data_comes_from_the_bucket(self) -> None:
         with BucketCluster(1) as cluster:
             cluster.create("v")

@@ -1,159 +1,162 @@
-"""Nodes of the previous release and of this one work in one cluster, with tags, group commits, a bucket and a purge."""
-import concurrent.futures
+"""Nodes of the previous release and of this one work in one cluster, at every step of a rolling upgrade."""
+import errno
+import fcntl
+import itertools
 import json
 import os
+import subprocess
 import unittest
 
 import bucket_cluster
 import buckets
 import remora
+from shared_mounts import at_once, errno_of, read, write
+from test_conditional import increment, needs_fuse
 from test_leases import ask
-from test_purge import MIB, found, put, wait_complete
+from test_mount import mounted
+from test_purge import MIB, answer, found, put
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 
 
-def allow_rollback(node):
-    """A store in which no file has been appended to has nothing that format 6 lacks."""
-    with open(os.path.join(node.data, "FORMAT"), "w", encoding="ascii") as file:
-        file.write("remora store 6\n")
+def restart(node, program):
+    assert node.stop() == 0, node.tail()
+    node.program = program
+    node.start().wait_cluster()
 
 
-@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+def assert_files(nodes, version, files):
+    for node in nodes:
+        for path, data in files.items():
+            assert node.cli("cat", version, path).stdout == data, f"{version} {path} on {node.name}"
+
+
+def work_as_client(program, node):
+    def run(*words, data=None):
+        result = subprocess.run([program, "--socket", node.socket, *words], input=data, capture_output=True, check=False)
+        assert result.returncode == 0, (words, result.stderr)
+        return result.stdout
+
+    data = os.urandom(2 * MIB)
+    run("volume", "create", "c")
+    run("put", "c", "-", "/f", data=data)
+    run("tag", "c", "t")
+    run("mv", "c", "/f", "/g")
+    assert (run("ls", "c"), run("cat", "c@t", "/f")) == (b"g\n", data)
+    run("purge", "c", "/g", "--force")
+    run("volume", "gc", "--history", "c")
+    assert [one["name"] for one in json.loads(run("cluster", "members", "--json"))["members"]] == [node.name]
+
+
+def upgrade_in_steps(cluster, volume):
+    """Yields before, between and after the upgrades of the voters. The first one decides the volume's conditional commits."""
+    voters = {node.name: node for node in cluster.nodes}
+    yield "none"
+    for name in answer(cluster[1], "volume", "voters", volume)["voters"]:
+        restart(voters[name], remora.REMORA)
+        voters[name].cli("wait", "--redundant")
+        yield name
+
+
+@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
 class Previous(unittest.TestCase):
-    def assert_files(self, nodes, version, files):
-        for node in nodes:
-            for path, data in files.items():
-                self.assertTrue(node.cli("cat", version, path).stdout == data, f"{version} {path} on {node.name}")
+    def begin(self, cluster):
+        """All voters run the previous release, and so does one of the two caches."""
+        self.old, self.new = cluster.add("old"), cluster.add("new")
+        for node in cluster.nodes[:-1]:
+            node.program = PREVIOUS
+        self.old.environment = self.new.environment = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
+        self.caches = [self.old, self.new]
+        return self.enterContext(cluster)
 
-    def commit_as_group(self, nodes, volume):
-        shards = {f"/{nodes[0].name}-shard-{rank}": os.urandom(100_000) for rank in range(len(nodes))}
+    def commit_as_group(self, volume, step):
+        shards = {f"/{step}-shard-{rank}": os.urandom(100_000) for rank in range(2)}
 
-        def commit(rank, node, path):
-            with node.api() as api:
-                view = api.view(volume)
+        def commit(rank):
+            with self.caches[rank].api() as api:
+                view, path = api.view(volume), f"/{step}-shard-{rank}"
                 api.write(view, path, shards[path])
-                return api.call("view.group_commit", view=view, group=nodes[0].name, size=len(nodes), rank=rank)["commit"]
+                return api.call("view.group_commit", view=view, group=step, size=2, rank=rank)["commit"]
 
-        with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
-            self.assertEqual(len(set(pool.map(commit, range(len(nodes)), nodes, shards))), 1)
+        self.assertEqual(len(set(at_once(commit, range(2)))), 1)
         return shards
 
-    def work(self, cluster, volume, writer, other, purger):
+    def race(self, volume, step):
+        self.new.cli("put", "-f", volume, "-", "/counter", input=b"0")
+        at_once(lambda node: [increment(node, volume) for _ in range(3)], self.caches)
+        assert_files(self.caches, volume, {"/counter": b"6"})
+        self.assertEqual(sorted(at_once(lambda node: node.cli("tag", volume, step, check=None).returncode, self.caches)), [0, 2])
+
+    def work(self, cluster, volume, step, purger):
         """Returns the files that remain."""
-        files = {f"/{writer.name}-{size}": put(writer, f"/{writer.name}-{size}", size, volume) for size in (100, 5000, 5 * MIB)}
-        files |= self.commit_as_group([writer, other], volume)
-        secret = put(writer, "/secret", 2 * MIB, volume)
-        writer.cli("tag", volume, writer.name)
-        other.cli("tag", volume, writer.name, check=2)
-        self.assert_files(cluster.nodes, f"{volume}@{writer.name}", {**files, "/secret": secret})
-        status = json.loads(purger.cli("purge", volume, "/secret", "--force", "--json", check=4).stdout)["status"][volume]
-        # An older voter records no readers. An older purger shows that entry by its store id.
-        self.assertIn([one["node"] for one in status["nodes"] if one["state"] != "confirmed"], (["unrecorded-readers"], ["0" * 32]))
-        self.assertFalse(status["running"])
-        for node in cluster.nodes:
-            if node.program == PREVIOUS:  # 0.2 can confirm before it has removed the file's draft.
-                remora.wait_for("the draft is removed", lambda: not found(node, secret))
-            self.assertEqual(found(node, secret), [])
+        files = self.commit_as_group(volume, step)
+        for node, size in itertools.product(self.caches, (100, 5000, 5 * MIB)):
+            path = f"/{step}-{node.name}-{size}"
+            files[path] = put(node, path, size, volume)
+        secrets = [put(node, "/secret", 2 * MIB, volume) for node in self.caches]
+        self.race(volume, step)
+        assert_files(self.caches, f"{volume}@{step}", {**files, "/secret": secrets[-1]})
+        purger.cli("purge", volume, "/secret", "--force")
+        self.assertEqual([path for node in cluster.nodes for path in found(node, *secrets)], [])
         return files
 
-    def ask_each_other(self, cluster):
-        """Leases and the polls of history and views, in both directions."""
-        for owner, other in (cluster[1], cluster[3]), (cluster[3], cluster[1]):
-            self.assertEqual(ask(owner, "acquire", lease=owner.name, note=b"half")[0], "granted")
-            self.assertEqual(ask(other, "acquire", lease=owner.name), ("held", owner.name, b"half"))
-            put(owner, "/replaced", MIB, "plain")
-            put(owner, "/replaced", MIB, "plain")
-            with owner.api() as api:
-                voters = api.call("volume.free_history", name="plain")["voters"]
-            self.assertEqual([voter["bytes"] >= MIB for voter in voters], [True] * 3, voters)
+    def check_upgrade(self, cluster, volume):
+        files = {}
+        for i, step in enumerate(upgrade_in_steps(cluster, volume)):
+            files |= self.work(cluster, volume, step, purger=cluster[1 + i % 3])
+            owner, other = self.caches[i % 2], self.caches[1 - i % 2]
+            self.assertEqual(ask(owner, "acquire", lease=step, note=b"half")[0], "granted")
+            self.assertEqual(ask(other, "acquire", lease=step), ("held", owner.name, b"half"))
+        restart(self.old, remora.REMORA)
+        assert_files([self.old], volume, files)
+        for node in cluster.nodes:
+            self.assertNotRegex(node.tail(1 << 20), "peer_outdated|error=MALFORMED")
+        return files
 
-    def check(self, majority, minority):
+    def test_a_volume_with_shared_tags(self):
+        cluster = self.begin(remora.Cluster(3))
+        cluster[1].cli("volume", "create", "v", "--shared-tags")
+        self.check_upgrade(cluster, "v")
+
+    def test_a_volume_in_a_bucket_which_either_release_recovers(self):
         server = self.enterContext(buckets.Minio())
-        cluster = bucket_cluster.BucketCluster(server=server)
-        first, second = cluster.add("first"), cluster.add("second")
-        for node, program in zip(cluster.nodes, (majority, majority, minority, majority, minority)):
-            node.program = program
-        first.environment = second.environment = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
-        with cluster:
-            cluster[3].cli("volume", "create", "plain")
-            cluster.create("v")
-            for volume in "plain", "v":
-                files = self.work(cluster, volume, first, second, cluster[3]) | self.work(cluster, volume, second, first, cluster[1])
-            self.ask_each_other(cluster)
-            for node in cluster[1], cluster[3]:
-                node.cli("volume", "bucket", "v", "--wait")
-                node.cli("volume", "verify", "v")
-            for node in cluster.nodes:
-                if node.program == PREVIOUS:
-                    self.assertEqual(node.stop(), 0)
-                    node.program = remora.REMORA
-                    node.start().wait_cluster()
-            self.assert_files(cluster.nodes, "v@second", files)
-            cluster[1].cli("purge", "v", "--status", check=4)
-            remora.wait_for("no voter is older", lambda: cluster[1].cli("cluster", "forget", "unrecorded-readers", check=None).returncode == 0)
-            wait_complete(cluster[1])
-        successor = bucket_cluster.BucketCluster(1, server=server)
-        successor[1].program = minority
-        with successor:
-            successor[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
-            self.assert_files(successor.nodes, "v@second", files)
+        cluster = self.begin(bucket_cluster.BucketCluster(server=server))
+        cluster.create("v")
+        files = self.check_upgrade(cluster, "v")
+        cluster[1].cli("volume", "bucket", "v", "--wait")
+        cluster[1].cli("volume", "verify", "v")
+        for node in cluster.nodes:
+            node.kill()
+        for program in PREVIOUS, remora.REMORA:
+            successor = bucket_cluster.BucketCluster(1, server=server)
+            successor[1].program = program
+            with successor:
+                successor[1].cli("volume", "recover", "v", "--from", "s3://bucket/v", "--force")
+                assert_files(successor.nodes, "v", files)
 
-    def test_the_previous_release_works_beside_a_lost_file(self):
-        def lost_files():
-            return json.loads(voter.cli("volume", "bucket", "v", "--wait", "--json").stdout)["lost_files"]
+    @needs_fuse
+    def test_shared_mounts_and_their_locks(self):
+        cluster = self.begin(remora.Cluster(3))
+        cluster[1].cli("volume", "create", "v")
+        tops = [self.enterContext(mounted(node, "v", "--shared", name=f"top-{node.name}")) for node in self.caches]
+        write(f"{tops[0]}/log", b"")
+        expected = b""
+        for step in upgrade_in_steps(cluster, "v"):
+            self.assertEqual(sorted(at_once(lambda top, step=step: errno_of(os.mkdir, f"{top}/{step}"), tops)), [0, errno.EEXIST])
+            for mine, theirs in tops, reversed(tops):
+                with open(f"{mine}/log", "ab") as holder, open(f"{theirs}/log", "rb") as rival:
+                    fcntl.flock(holder, fcntl.LOCK_EX)
+                    self.assertEqual(errno_of(fcntl.flock, rival, fcntl.LOCK_EX | fcntl.LOCK_NB), errno.EAGAIN)
+                    holder.write(step.encode())
+                expected += step.encode()
+                self.assertEqual(read(f"{theirs}/log"), expected)
 
-        server = self.enterContext(buckets.Minio())
-        cluster = bucket_cluster.BucketCluster(1, server=server)
-        voter, cache = cluster[1], cluster.add("cache")
-        cache.program, cache.environment = PREVIOUS, {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
-        with cluster:
-            cluster.create("v")
-            data = put(voter, "/lost", MIB, "v")
-            lost_files()
-            remora.wait_for("the data is evicted", lambda: voter.cli("evict", "v") and not found(voter, data))
-            for key in cluster.objects("v/data/"):
-                server.s3.delete_object(Bucket="bucket", Key=key)
-            voter.cli("volume", "verify", "v", check=1)
-            files = {"/sound": put(cache, "/sound", MIB, "v")}
-            self.assertEqual((lost_files(), cache.cli("ls", "v").stdout.split()), (1, [b"lost", b"sound"]))
-            self.assertEqual(voter.stop(), 0)
-            allow_rollback(voter)
-            voter.program = PREVIOUS  # It keeps the record through a collection and a recovery point.
-            voter.start().wait_cluster()
-            voter.cli("volume", "gc", "v")
-            self.assert_files(cluster.nodes, "v", files)
-            cache.cli("put", "-f", "v", "-", "/lost", input=data)
-            voter.cli("volume", "bucket", "v", "--wait")
-            self.assertEqual(voter.stop(), 0)
-            voter.program = remora.REMORA
-            voter.start().wait_cluster()
-            remora.wait_for("the record is removed", lambda: lost_files() == 0)
-
-    def test_a_purge_notices_a_rollback(self):
-        def restart(program):
-            self.assertEqual(voter.stop(), 0)
-            allow_rollback(voter)
-            voter.program = program
-            voter.start().wait_cluster()
-
-        with remora.Cluster(1) as cluster:
-            voter = cluster[1]
-            voter.cli("volume", "create", "v")
-            for path in "/first", "/second":
-                put(voter, path, 1000)
-            for _ in range(2):
-                restart(remora.REMORA)
-            voter.cli("purge", "v", "/first")
-            restart(PREVIOUS)
-            restart(remora.REMORA)
-            self.assertIn(b"unrecorded-readers: offline", voter.cli("purge", "v", "/second", check=4).stdout)
-
-    def test_one_voter_is_upgraded(self):
-        self.check(PREVIOUS, remora.REMORA)
-
-    def test_one_voter_is_left_to_upgrade(self):
-        self.check(remora.REMORA, PREVIOUS)
+    def test_the_commands_of_each_release_work_with_the_node_of_the_other(self):
+        for client, server in (PREVIOUS, remora.REMORA), (remora.REMORA, PREVIOUS):
+            cluster = remora.Cluster(1)
+            cluster[1].program = server
+            with cluster:
+                work_as_client(client, cluster[1])
 
 
 if __name__ == "__main__":

@@ -11,7 +11,6 @@ import remora
 
 MIB = 1 << 20
 FUSE = os.environ.get("REMORA_FUSE") == "1"
-OLDER = os.environ.get("REMORA_OLDER")
 SIZES = (100, 5000, remora.scale(3 * MIB, 100 * MIB))  # in the entry, in the delta and a pack, in a file of its own
 
 
@@ -186,23 +185,6 @@ class InCluster(unittest.TestCase):
                 self.assertEqual(found(cluster[i], *secrets), [])
                 self.assertEqual(node.cli("ls", name, "/patients").stdout, b"patients/4712.dcm\n")
                 self.assertEqual(node.cli("cat", name, "/patients/4712.dcm").stdout, kept)
-
-    @unittest.skipUnless(OLDER, "REMORA_OLDER names an earlier release")
-    def test_an_older_cache_purges_after_its_upgrade(self):
-        cluster = remora.Cluster(3)
-        cache = cluster.add("cache")
-        cache.program = OLDER
-        with cluster:
-            cluster[1].cli("volume", "create", "v")
-            secrets = [put(cache, "/secret", size) for size in SIZES]
-            self.assertEqual(states(answer(cluster[1], "purge", "v", "/secret", check=4))["cache"], "outdated")
-            self.assertEqual(cache.cli("ls", "v").stdout, b"")
-            put(cache, "/other", 100)
-            cache.stop()
-            cache.program = remora.REMORA
-            cache.start()
-            wait_complete(cluster[1])
-            self.assertEqual(found(cache, *secrets), [])
 
 
 class JustWritten(remora.AloneTest):

@@ -14,21 +14,17 @@ from metrics import get, parse
 from terminal import Terminal
 
 LARGE = bytes(range(256)) * 300  # file data of its own, not part of a commit's record
-OLDER = os.environ.get("REMORA_OLDER")  # the program of an earlier release
 
 
 class Restored(unittest.TestCase):
-    def begin(self, voters=3, voters_program=remora.REMORA, cache_program=remora.REMORA):
+    def begin(self, voters=3):
         """The snapshot has the volume v with the files kept and changed."""
         self.cluster = remora.Cluster(voters)
         self.addCleanup(self.cluster.close)
         self.voters = list(self.cluster.nodes)
-        for voter in self.voters:
-            voter.program = voters_program
         self.cluster.start()
         self.port = remora.free_ports(1)[0]
         self.cache = self.cluster.add("cache", "--metrics", f"127.0.0.1:{self.port}")
-        self.cache.program = cache_program
         self.cache.start().wait_cluster()
         self.voters[0].cli("volume", "create", "v")
         self.put("kept", b"in the snapshot")
@@ -231,26 +227,6 @@ class Restored(unittest.TestCase):
                 said = self.cache.cli(*command, check=1).stderr
                 self.assertIn(b"is a rescued copy", said)
                 self.assertNotIn(b"volume create", said)
-
-    @unittest.skipUnless(OLDER, "needs the program of an earlier release: REMORA_OLDER")
-    def test_voters_of_an_earlier_release(self):
-        for voters, commits in (3, 0), (3, 2), (3, 3), (1, 2), (1, 3):
-            with self.subTest(voters=voters, commits=commits):
-                self.begin(voters, voters_program=OLDER)
-                before = self.reuse_dots(commits)
-                remora.wait_for("the cache does not follow", lambda: self.files(self.cache) == self.files(self.voters[0]))
-                self.assertEqual(self.files(self.cache, self.rescued()), before)
-
-    @unittest.skipUnless(OLDER, "needs the program of an earlier release: REMORA_OLDER")
-    def test_a_cache_that_diverged_before_its_upgrade(self):
-        self.begin(voters=1, cache_program=OLDER)
-        before = self.reuse_dots(3)
-        self.assertEqual(self.files(self.cache), {**before, "changed": b"of the restored voters"})
-        self.cache.stop()
-        self.cache.program = remora.REMORA
-        self.cache.start()
-        self.assertEqual(self.files(self.cache), self.files(self.voters[0]))
-        self.assertEqual(self.files(self.cache, self.rescued()), before)
 
 
 if __name__ == "__main__":

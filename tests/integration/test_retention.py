@@ -9,7 +9,6 @@ import rotation
 
 MIB = 1 << 20
 FUSE = os.environ.get("REMORA_FUSE") == "1"
-OLDER = os.environ.get("REMORA_OLDER")
 
 
 def put(node, path, size, volume="v"):
@@ -216,24 +215,6 @@ class Alone(unittest.TestCase):
                     entries = [{"path": f"file-{batch}-{i}", "kind": "file", "data": os.urandom(6000)} for i in range(80)]
                     api.call("fs.put", view=view, entries=entries)
                 self.assertEqual(api.commit(view)["paths"], 400, step)
-
-
-@unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without features")
-class Older(unittest.TestCase):
-    def test_no_history_is_freed_while_an_older_cache_reads_the_volume(self):
-        cluster = remora.Cluster(1, arguments=["--capacity", "8M"])
-        cache = cluster.add("cache")
-        cache.program = OLDER
-        with cluster, cache.api() as api:
-            cluster[1].cli("volume", "create", "v")
-            data = put(cluster[1], "/f", 5 * MIB)
-            view = api.view("v", read_only=True)
-            cluster[1].cli("rm", "v", "/f")
-            self.assertIn(b"node cache runs an older version", cluster[1].cli("put", "v", "-", "/g", input=os.urandom(5 * MIB), check=5).stderr)
-            self.assertIn(b"node cache runs an older version", cluster[1].cli("volume", "gc", "--history", "v", check=2).stderr)
-            self.assertEqual(api.read(view, "f"), data)
-            self.assertEqual(cache.stop(), 0)
-            remora.wait_for("the history is freed", lambda: cluster[1].cli("put", "v", "-", "/g", input=os.urandom(5 * MIB), check=None).returncode == 0)
 
 
 if __name__ == "__main__":

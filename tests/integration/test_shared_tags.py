@@ -1,6 +1,5 @@
 """Shared tags (docs/guides/versions.md), and the tests of other features again with such tags."""
 import concurrent.futures
-import os
 import pathlib
 import unittest
 import unittest.mock
@@ -9,8 +8,6 @@ from typing import Any
 import remora
 import test_purge
 from test_tags import answer, change, fill, needs_fuse, put, tree
-
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 
 
 def enable(node: remora.Node) -> None:
@@ -127,70 +124,6 @@ class ManyNodes(unittest.TestCase):
             self.assertEqual(sorted(codes), [0, 2, 2, 2])
             list(pool.map(lambda name: cluster[2].cli("tag", "v", "--delete", name), shared(cluster[1])))
             self.assertEqual(inodes(cluster[1]), len(cluster.nodes) + 2)  # The store keeps two entries.
-
-
-@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
-class WithThePreviousRelease(unittest.TestCase):
-    def setUp(self) -> None:
-        self.cluster = remora.Cluster(1)
-        self.voter, self.old = self.cluster[1], self.cluster.add("old")
-        self.voter.program = self.old.program = PREVIOUS
-        self.enterContext(self.cluster)
-        fill(self.voter)
-        self.voter.cli("tag", "v", "production")
-        self.first = tree(self.old, "v@production")
-        self.upgrade(self.voter)
-        enable(self.voter)
-        change(self.voter)
-        self.voter.cli("tag", "v", "new")
-
-    def upgrade(self, node: remora.Node) -> None:
-        node.stop()
-        node.program = remora.REMORA
-        node.start().wait_cluster()
-
-    def test_its_cache_gets_the_right_tree_or_an_error_and_damages_nothing(self) -> None:
-        voter, old, at = self.voter, self.old, f"{self.cluster.directory}/out"
-        second = tree(voter, "v")
-        self.assertEqual((tree(old, "v"), tree(old, "v@production")), (second, self.first))
-        for words in (["ls", "v@new"], ["get", "v@new", "/", at], ["checkout", "v@new", at], ["warm", "v@new"], ["pin", "v@new"],
-                      ["diff", "v", "v@new"], ["restore", "v@new"], ["volume", "clone", "v@new", "w"], ["tag", "v@new", "other"],
-                      ["watch", "v@new"], ["purge", "v", "/new", "--force"]):
-            self.assertNotEqual(old.cli(*words, check=None, timeout=60 * remora.SLOW).returncode, 0, words)
-        for name in ("moved", "deleted"):
-            voter.cli("tag", "v@new", name)
-        old.cli("tag", "v@production", "moved", "--force")
-        old.cli("tag", "v", "--delete", "deleted")
-        old.cli("tag", "v", "new", check=2)
-        self.assertTrue(answer(old, "volume", "fsck", "v")["fits"])
-        self.upgrade(old)
-        for node in (voter, old):
-            self.assertEqual((tree(node, "v@new"), tree(node, "v@moved")), (second, self.first))
-
-    @needs_fuse
-    def test_a_tag_that_it_may_follow_stays_a_copy(self) -> None:
-        at = pathlib.Path(self.cluster.directory, "mount")
-        self.old.cli("mount", "v@production", str(at), "--follow")
-        self.voter.cli("tag", "v@new", "production", "--force")
-        remora.wait_for("the mount has followed", (at / "new").exists)
-        self.old.cli("umount", str(at))
-        self.upgrade(self.old)
-        remora.wait_for("a move makes it a shared tag", lambda: self.voter.cli("tag", "v@new", "production", "--force")
-                        and shared(self.voter)["production"])
-
-    def test_its_cache_erases_what_is_purged_from_shared_tags(self) -> None:
-        voter = self.voter
-        secrets = [test_purge.put(voter, "/d/file", 100), os.urandom(40).hex().encode()]
-        with voter.api() as api:
-            view = api.view("v")
-            api.call("fs.put", view=view, entries=[{"path": "d/link", "kind": "symlink", "target": secrets[1].decode()}])
-            api.commit(view)
-        voter.cli("tag", "v", "secret")
-        self.old.cli("ls", "v")
-        self.assertTrue(test_purge.found(self.old, secrets[1]))
-        voter.cli("cluster", "forget", "unrecorded-readers")
-        voter.cli("purge", "v", "/d", "-r", "--force")
-        self.assertEqual(test_purge.found(self.old, *secrets), [])
 
 
 class WithSharedTags(unittest.TestSuite):

@@ -10,8 +10,6 @@ import unittest
 import remora
 
 RESERVED = ".remora~5f0c9ae1b7d3"
-OLDER = os.environ.get("REMORA_OLDER")
-IMAGE_DELTAS = 200  # A new cache that lacks this many commits gets an image.
 LARGE = 200_000  # bytes: more than a commit's record carries
 needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
 
@@ -370,38 +368,6 @@ class ManyNodes(unittest.TestCase):
                 node.kill()
             for node in (new, cache):
                 self.assertEqual(tree(node, "v@stable"), tagged)
-
-    @unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without tags")
-    def test_an_older_cache_reads_a_volume_with_tags_from_the_log_and_from_an_image(self):
-        cluster = remora.Cluster(1)
-        voter, early = cluster[1], cluster.add("early")
-        early.program = OLDER
-        with cluster:
-            fill(voter)
-            self.assertEqual(tree(early, "v"), tree(voter, "v"))
-            voter.cli("tag", "v", "stable")
-            voter.cli("tag", "v", "moved")
-            change(voter)
-            voter.cli("tag", "v", "moved", "--force")
-            self.assertEqual(tree(early, "v"), tree(voter, "v"))
-            refused = early.cli("put", "v", "-", f"/{RESERVED}/tags/forged", input=b"x", check=None)
-            self.assertIn(b"refuse it: read-only", refused.stderr)
-            with early.api() as api:
-                view = api.view("v")
-                for i in range(IMAGE_DELTAS):
-                    api.write(view, "counter", b"%d" % i)
-                    api.commit(view)
-            late = cluster.add("late")
-            late.program = OLDER
-            late.start().wait_cluster()
-            for node in (early, late):
-                self.assertEqual(tree(node, "v"), tree(voter, "v"))
-                self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
-                node.cli("ls", "v@stable", check=1)
-            self.assertEqual([answer(node, "log", "v")["cut"] for node in (early, late)], [False, True])
-            late.stop()
-            late.program = remora.REMORA
-            self.assertEqual(tree(late.start(), "v@stable"), tree(voter, "v@stable"))
 
     @remora.full("a million files")
     def test_a_tree_larger_than_one_commit_is_tagged_and_deleted(self):

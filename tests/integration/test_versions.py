@@ -273,28 +273,6 @@ class Protocol(unittest.TestCase):
             for node in cluster.nodes:
                 self.assertNotIn("refuse", node.tail(1 << 20).replace("without the cluster's key was refused", ""))
 
-    def test_contents_pass_between_nodes_with_turns_and_without(self):
-        """Whoever has them first. What a node of the first versions does not know, nobody says to it."""
-        for first, second in (("0", "1"), ("1", "0")):
-            cluster = remora.Cluster(1)
-            for name in ("a", "b", "c", "d"):
-                cluster.add(name)
-            for node, turns in zip(cluster.nodes, (first, first, second, first, second)):
-                node.program = NEXT
-                node.environment = {"REMORA_TURNS": turns}
-            with cluster:
-                cluster[1].cli("volume", "create", "v")
-                for writer in (cluster[1], cluster.nodes[2]):  # of either kind
-                    content = os.urandom(12 << 20)
-                    writer.cli("put", "v", "-", f"/{writer.name}", input=content)
-
-                    def reader(node, name=writer.name, content=content):
-                        return lambda _: self.assertEqual(node.cli("cat", "v", f"/{name}").stdout, content)
-                    with remora.Threads(*map(reader, cluster.nodes)):
-                        pass
-                for node in cluster.nodes:
-                    self.assertNotIn("error=MALFORMED", node.tail(1 << 20))
-
     def test_voters_change_between_them(self):
         with remora.Cluster(1) as cluster:
             cluster[1].cli("volume", "create", "v")

@@ -1,12 +1,10 @@
-"""Settings and features of volumes, and the rule that keeps older nodes away from features."""
+"""Settings and features of volumes."""
 import json
-import os
 import unittest
 
 import remora
 
 # The program of a release without features, such as commit 72f448f0.
-OLDER = os.environ.get("REMORA_OLDER")
 DAY_MS = 86_400_000
 
 
@@ -66,56 +64,6 @@ class Alone(remora.AloneTest):
                 self.assertEqual(caught.exception.symbol, "INVALID")
         self.assertEqual(settings(self.node, "v"), ([], None, True))
         self.assertEqual(volume(self.node, "w"), {})
-
-
-@unittest.skipIf(OLDER is None, "REMORA_OLDER names the program of a release without features")
-class Older(unittest.TestCase):
-    def upgrade(self, node):
-        self.assertEqual(node.stop(), 0)
-        node.program = remora.REMORA
-        node.start().wait_cluster()
-
-    def refused(self, node, older, *arguments):
-        self.assertIn(f"upgrade {older}", node.cli(*arguments, check=2).stderr.decode())
-
-    def test_features_wait_for_the_last_voter_and_then_exclude_older_nodes(self):
-        cluster = remora.Cluster(3)
-        cache, storage, current = cluster.add("cache"), cluster.add("storage", "--vote"), cluster.add("current")
-        for node in (cluster[1], cluster[2], cluster[3], cache, storage):
-            node.program = OLDER
-        with cluster:
-            cluster[1].cli("volume", "create", "v")
-            cluster[1].cli("volume", "voters", "v", "--set", "n1,n2,n3")
-            self.assertIn(b"upgrade it first", cache.cli("volume", "create", "w", "--history", "1d", check=2).stderr)
-            self.assertIn(b"upgrade it first", cache.cli("volume", "create", "w", "--bucket", "s3://bucket/w", check=2).stderr)
-            remora.wait_for("the change of voters ends", lambda: volume(current, "v")["phase"] == "final"
-                            and "storage" not in str(volume(current, "v")["voters"]))
-            self.refused(current, "n", "volume", "set", "v", "--history", "1d")  # The leader is older, too.
-            self.upgrade(cluster[1])
-            self.upgrade(cluster[2])
-            remora.wait_for("the upgrades are known", lambda: all(
-                node.cli("cluster", "members").stdout.count(b"features=") == 3 for node in (cluster[1], cluster[2], current)))
-            for node in (cluster[1], cluster[2], current):
-                self.refused(node, "n3", "volume", "set", "v", "--history", "1d")
-                self.refused(node, "n3", "volume", "create", "w", "--history", "1d")
-            self.assertEqual((settings(current, "v"), volume(current, "w")), (([], None, False), {}))
-            self.upgrade(cluster[3])
-            remora.wait_for("the feature is enabled", lambda: current.cli("volume", "set", "v", "--history", "1d", check=None).returncode == 0)
-
-            self.refused(current, "storage", "volume", "voters", "v", "--set", "n1,n2,storage")
-            storage.cli("volume", "voters", "v", "--set", "storage", check=2)
-            current.cli("volume", "create", "plain")
-            current.cli("volume", "voters", "plain", "--set", "storage")
-            self.refused(current, "storage", "volume", "set", "plain", "--history", "1d")
-            for name in ("v", "plain"):
-                cache.cli("put", name, "-", "/file", input=b"from an older cache")
-                self.assertEqual(current.cli("cat", name, "/file").stdout, b"from an older cache")
-
-            self.upgrade(cache)
-            remora.wait_for("the cache has the fields that it dropped", lambda: settings(cache, "v") == (["versions"], DAY_MS, False))
-            self.assertEqual(settings(cache, "plain"), ([], None, True))
-            for node in cluster.nodes:
-                self.assertNotIn("MALFORMED", node.tail(1 << 20))
 
 
 if __name__ == "__main__":

@@ -256,23 +256,6 @@ static void writer_builds_on_no_claim_of_another_node(void **state)
     test_bucket_end(&log.test);
 }
 
-static void configure_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    test_bucket_configure(context, node, options);
-    if (node == 2)
-        options->self.features &= ~GOSSIP_FEATURE_APPENDS;
-}
-
-static void older_voter_keeps_the_format(void **state)
-{
-    struct log log;
-    (void)state;
-    begin(&log, BY_VOTERS, configure_older);
-    append(&log, WRITER, 2, SETTLE_MS);
-    assert_int_equal(last_location(&log).extent.prefix.n, 0);
-    end(&log);
-}
-
 static void append_does_not_rely_on_a_missing_object(void **state)
 {
     char path[WORLD_BUCKET_PATH_SIZE];
@@ -379,7 +362,6 @@ int main(void)
         cmocka_unit_test(follower_downloads_only_new_parts_unless_the_file_was_replaced),
         cmocka_unit_test(voter_builds_on_no_claim),
         cmocka_unit_test(writer_builds_on_no_claim_of_another_node),
-        cmocka_unit_test(older_voter_keeps_the_format),
         cmocka_unit_test(append_does_not_rely_on_a_missing_object),
         cmocka_unit_test(damaged_part_is_repaired),
         cmocka_unit_test(retired_prefix_stays_while_it_is_needed),

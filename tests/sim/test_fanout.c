@@ -96,9 +96,6 @@ static void links_and_buffers_are_those_of_a_real_network(void **state)
     options.rate = 3750000;
     options.swarm.request_ms_min = 300; /* a chunk takes as long on an idle link */
     assert_true(run_and_forget(&options).duplicate < 0.01);
-    options.older = 100;
-    options.socket = 64 * MIB;
-    assert_true(run_and_forget(&options).duplicate > 0.1);
 }
 
 /* Where the nodes share few processors, messages are what keeps real links from being full. */
@@ -119,19 +116,6 @@ static void a_long_transfer_is_near_the_bound_with_few_messages(void **state)
     assert_true(result.messages <
                 11 /* for each chunk that arrives */ * options.nodes * (options.size / MIB));
     fanout_result_close(&result);
-}
-
-/* Whichever of them has the content at first. */
-static void older_nodes_take_part(void **state)
-{
-    (void)state;
-    for (uint64_t seed = 1; seed <= 6; seed++) {
-        struct fanout_options options;
-        begin(&options);
-        options.seed = seed;
-        options.older = 50;
-        run_and_forget(&options);
-    }
 }
 
 static void slow_nodes_get_it_too(void **state)
@@ -435,13 +419,13 @@ static void readers_keep_up_with_the_first_at_a_fast_bucket(void **state)
     }
 }
 
-static void a_model_arrives_among_crashes_and_nodes_without_batches(void **state)
+static void a_model_arrives_among_crashes(void **state)
 {
     (void)state;
     for (int order = 0; order < 3; order++) {
         struct fanout_options options;
         begin_model(&options, order);
-        options.unbatched = options.crash = 30;
+        options.crash = 30;
         options.bucket = order == 1;
         assert_true(run_and_forget(&options).last < 1.6);
     }
@@ -469,7 +453,6 @@ int main(void)
         cmocka_unit_test(differences_reach_another_zone_faster_than_its_link),
         cmocka_unit_test(links_and_buffers_are_those_of_a_real_network),
         cmocka_unit_test(a_long_transfer_is_near_the_bound_with_few_messages),
-        cmocka_unit_test(older_nodes_take_part),
         cmocka_unit_test(slow_nodes_get_it_too),
         cmocka_unit_test(crashes_leave_the_others_whole),
         cmocka_unit_test(the_seed_ends_when_it_is_told_to),
@@ -488,7 +471,7 @@ int main(void)
         cmocka_unit_test(a_long_link_between_zones_is_filled),
         cmocka_unit_test(a_model_leaves_its_bucket_once_in_every_read_order),
         cmocka_unit_test(readers_keep_up_with_the_first_at_a_fast_bucket),
-        cmocka_unit_test(a_model_arrives_among_crashes_and_nodes_without_batches),
+        cmocka_unit_test(a_model_arrives_among_crashes),
         cmocka_unit_test(small_shards_cost_about_as_much_as_one_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,8 +6,7 @@
 enum {
     VOTERS = 3,
     CACHE = 3,
-    OLDER = 4,
-    NODES = 5,
+    NODES = 4,
     LARGE = 70000 /* bytes: they do not travel with the commit */
 };
 
@@ -29,13 +28,6 @@ static int count_access(void *is_full, const struct gossip_volume *volume, const
     return 0;
 }
 
-static void downgrade(void *context, size_t node, struct gossip_peer_options *options)
-{
-    (void)context;
-    if (node == OLDER)
-        options->self.features &= ~GOSSIP_FEATURE_SAFEGUARDS;
-}
-
 static void change_settings(size_t node, struct gossip_settings settings)
 {
     const struct gossip_control_request request = {
@@ -50,7 +42,6 @@ static struct test_three *begin(void)
     struct world_options options;
     world_options_default(&options);
     options.nodes = NODES;
-    options.configure = downgrade;
     memset(&fixture, 0, sizeof fixture);
     memset(fixture.large, 'x', LARGE);
     test_three_begin(three, &options);
@@ -102,28 +93,11 @@ static void a_majority_of_logs_is_needed_and_no_change_is_lost(void **state)
     test_three_end(three);
 }
 
-/* It was a reader before, so voters would push commits to it. */
-static void an_older_node_gets_nothing(void **state)
-{
-    struct test_three *three = begin();
-    (void)state;
-    for (size_t i = 0; i < VOTERS; i++)
-        test_publish(three, i, "small", "secret");
-    assert_int_equal(world_view_reload(three->world, OLDER, &three->views[OLDER]), REPLICA_E_DENIED);
-    test_put_text(three->world, OLDER, &three->views[OLDER], "own", "text");
-    assert_int_equal(world_view_commit(three->world, OLDER, &three->views[OLDER]), REPLICA_E_DENIED);
-    world_run_for(three->world, 30000);
-    assert_int_equal(replica_volume_state(world_volume(three->world, OLDER, &three->volume))->stored.n, 0);
-    assert_true(fixture.denied > 0);
-    test_three_end(three);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_are_reported_while_the_volume_is_audited),
         cmocka_unit_test(a_majority_of_logs_is_needed_and_no_change_is_lost),
-        cmocka_unit_test(an_older_node_gets_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

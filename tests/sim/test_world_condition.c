@@ -388,13 +388,13 @@ static void a_fenced_writer_cannot_commit_after_its_return(void **state)
     end(&cluster);
 }
 
-static struct world_call *vanish_while_tagging(struct cluster *cluster, uint8_t type)
+static struct world_call *vanish_while_tagging(struct cluster *cluster)
 {
     struct test_tagging tagging;
     test_tag_prepare(&cluster->three, WRITER, REPLICA_TAG_CREATE, &tagging);
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = tagging.view, .ops = &tagging.ops, .timeout_ms = UINT32_MAX};
-    cluster->rules[0] = (struct rule){WRITER, ANY, type, DROP};
+    cluster->rules[0] = (struct rule){WRITER, ANY, QUORUM_SEQUENCE, DROP};
     struct world_call *call = world_call_request(cluster->world, WRITER, &request);
     replica_op_list_close(&tagging.ops);
     (void)await_minting(cluster, WRITER);
@@ -410,7 +410,7 @@ static void a_dead_rival_blocks_no_tag(void **state)
     struct cluster cluster;
     (void)state;
     begin(&cluster, 1, NODES, 0);
-    struct world_call *lost = vanish_while_tagging(&cluster, QUORUM_SEQUENCE);
+    struct world_call *lost = vanish_while_tagging(&cluster);
     assert_int_equal(test_tag_change(&cluster.three, RIVAL, REPLICA_TAG_CREATE), 0);
     for (uint64_t i = 0; i < 1100 /* more outcomes than the log remembers */; i++) {
         replica_u64_encode(i, &filler.attempt.bytes[8]);
@@ -657,65 +657,6 @@ static void one_rival_wins_while_all_voters_change(void **state)
     end(&cluster);
 }
 
-/* Older nodes */
-
-static void make_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    if (node == *(const size_t *)context)
-        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
-}
-
-static void an_older_voter_is_named_and_tags_still_work(void **state)
-{
-    size_t older = 1;
-    struct world_options options;
-    struct cluster cluster;
-    char name[GOSSIP_NAME_MAX + 1], expected[2 * GOSSIP_NAME_MAX];
-    (void)state;
-    world_options_default(&options);
-    options.nodes = NODES;
-    options.configure = make_older;
-    options.context = &older;
-    begin_with(&cluster, &options);
-    struct world_call *call = start_claim(&cluster, WRITER, "lock", WORLD_CLAIM_WRITE);
-    assert_int_equal(await(&cluster, call), REPLICA_E_REFUSED);
-    gossip_member_name(world_peer(cluster.world, WRITER)->member, &world_peer(cluster.world, older)->self,
-                       name);
-    snprintf(expected, sizeof expected, "upgrade %s first", name);
-    assert_non_null(
-        memmem(world_call_answer(call)->data, world_call_answer(call)->size, expected, strlen(expected)));
-    assert_int_equal(test_tag_change(&cluster.three, WRITER, REPLICA_TAG_CREATE), 0);
-    end(&cluster);
-}
-
-/* The creation is stamped while a voter is older, and returns after the upgrade. */
-static void an_older_writer_loses_its_tag_for_good(void **state)
-{
-    (void)state;
-    for (int has_rival = 0; has_rival < 2; has_rival++) {
-        size_t older = 1;
-        struct world_options options;
-        struct cluster cluster;
-        world_options_default(&options);
-        options.nodes = NODES;
-        options.configure = make_older;
-        options.context = &older;
-        begin_with(&cluster, &options);
-        struct world_call *lost = vanish_while_tagging(&cluster, QUORUM_MINT);
-        world_run_for(cluster.world, MINUTE_MS);
-        assert_int_equal(test_tag_change(&cluster.three, RIVAL, REPLICA_TAG_CREATE), REPLICA_E_EXISTS);
-        world_node_crash(cluster.world, older, true);
-        older = WORLD_NODE_NONE;
-        world_node_boot(cluster.world, 1);
-        world_run_for(cluster.world, 3000);
-        if (has_rival)
-            assert_int_equal(test_tag_change(&cluster.three, RIVAL, REPLICA_TAG_CREATE), 0);
-        world_link_rejoin(cluster.world, WRITER);
-        assert_int_equal(await(&cluster, lost), has_rival ? REPLICA_E_EXPIRED : 0);
-        end(&cluster);
-    }
-}
-
 /* The first commit has its majority when the sequencer has minted a second one, which a loss of power could still take. */
 static void an_outcome_waits_until_the_dots_that_it_names_are_durable(void **state)
 {
@@ -769,8 +710,6 @@ int main(void)
         cmocka_unit_test(a_new_sequencer_waits_for_the_cut),
         cmocka_unit_test(a_sequencer_is_replaced_while_a_new_voter_learns),
         cmocka_unit_test(one_rival_wins_while_all_voters_change),
-        cmocka_unit_test(an_older_voter_is_named_and_tags_still_work),
-        cmocka_unit_test(an_older_writer_loses_its_tag_for_good),
         cmocka_unit_test(an_outcome_waits_until_the_dots_that_it_names_are_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

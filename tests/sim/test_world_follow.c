@@ -223,35 +223,6 @@ static void followers_move_to_new_voters(void **state)
     end(&scene);
 }
 
-/* context: the number of nodes that are older, from node 0 on. */
-static void make_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    if (node < *(const size_t *)context)
-        options->self.features = 0;
-}
-
-/* Followers use the one newer voter; without any, they depend on the digests. */
-static void older_voters_are_not_asked(void **state)
-{
-    (void)state;
-    for (size_t older = 2; older <= 3; older++) {
-        struct world_options options;
-        struct scene scene;
-        world_options_default(&options);
-        options.nodes = NODES;
-        options.configure = make_older;
-        options.context = &older;
-        begin(&scene, &options, 0);
-        world_network_set_filter(scene.world, filter, &scene);
-        follow_all(&scene);
-        (void)commit(&scene);
-        assert_in_range(await_followers(&scene), 0, older == 2 ? PROMPT_MS : 5000);
-        for (size_t i = 0; i < older; i++)
-            assert_int_equal(scene.subscribed[i], 0);
-        end(&scene);
-    }
-}
-
 static void no_random_pushes(void *context, size_t node, struct gossip_peer_options *options)
 {
     (void)context;
@@ -426,7 +397,6 @@ int main(void)
         cmocka_unit_test(a_lost_push_is_repaired),
         cmocka_unit_test(followers_leave_a_dead_voter_and_return_to_it),
         cmocka_unit_test(followers_move_to_new_voters),
-        cmocka_unit_test(older_voters_are_not_asked),
         cmocka_unit_test(pushes_end_with_the_lease),
         cmocka_unit_test(only_a_reader_may_subscribe),
         cmocka_unit_test(pushes_skip_plain_nodes_once_encryption_is_required),

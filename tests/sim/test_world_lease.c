@@ -374,44 +374,6 @@ static void the_offer_of_committed_data_lapses_without_a_collection(void **state
 
 /* Tags */
 
-static struct world_call *vanish_while_tagging(struct test_three *three)
-{
-    struct test_tagging tagging;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .ops = &tagging.ops, .timeout_ms = UINT32_MAX};
-    struct world_call *call;
-    test_tag_prepare(three, WRITER, REPLICA_TAG_CREATE, &tagging);
-    request.view = tagging.view;
-    call = world_call_request(three->world, WRITER, &request);
-    replica_op_list_close(&tagging.ops);
-    stamp_in_private(three, &tagging.view);
-    world_link_isolate(three->world, WRITER);
-    world_network_set_filter(three->world, NULL, NULL);
-    return call;
-}
-
-static void make_one_voter_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    shorten_lease(context, node, options);
-    if (node == 2)
-        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
-}
-
-/* Only the kept proposal excludes rivals then. */
-static void a_tag_is_not_aborted_while_a_voter_is_older(void **state)
-{
-    struct test_three three;
-    struct world_call *lost;
-    (void)state;
-    begin(&three, make_one_voter_older);
-    lost = vanish_while_tagging(&three);
-    world_run_for(three.world, 2 * SHORT_LEASE_MS);
-    expect_proposals(&three, 1);
-    world_link_rejoin(three.world, WRITER);
-    assert_int_equal(world_call_wait(three.world, lost), 0);
-    end(&three);
-}
-
 /* Groups */
 
 /* No node is left to ask for a verdict, and a restart has made one voter forget the roles of its proposals. */
@@ -456,7 +418,6 @@ int main(void)
         cmocka_unit_test(a_forgotten_commit_is_not_published_again),
         cmocka_unit_test(a_longer_retention_brings_no_forgotten_commit_back),
         cmocka_unit_test(new_voters_know_what_was_forgotten),
-        cmocka_unit_test(a_tag_is_not_aborted_while_a_voter_is_older),
         cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),
         cmocka_unit_test(the_offer_of_committed_data_lapses_without_a_collection),
     };

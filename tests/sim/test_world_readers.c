@@ -18,7 +18,7 @@ enum { ABSENT = GOSSIP_SURVEY_STATES_N, GAP = NODES };
 static struct test_three three;
 static struct gossip_survey *survey;
 static const struct gossip_survey_result *result;
-static uint32_t ephemeral, older; /* sets of nodes */
+static uint32_t ephemeral; /* a set of nodes */
 
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
 {
@@ -28,8 +28,6 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
     options->control.changes = 0;
     if (ephemeral >> node & 1)
         options->self.features |= GOSSIP_MEMBER_EPHEMERAL;
-    if (older >> node & 1)
-        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
 }
 
 static void open_view(size_t node)
@@ -65,7 +63,7 @@ static int end(void **state)
 {
     (void)state;
     gossip_survey_destroy(&survey);
-    ephemeral = older = 0;
+    ephemeral = 0;
     test_three_end(&three);
     return 0;
 }
@@ -406,23 +404,6 @@ static void a_volume_from_before_the_upgrade_has_a_gap(void **state)
     assert_true(is_confirmed(0));
 }
 
-static void the_gap_stays_open_while_a_voter_is_older(void **state)
-{
-    (void)state;
-    older = 1 << 1 | 1 << 2;
-    begin(9);
-    stop(STRANGER);
-    purge(0);
-    assert_int_equal(forget(0, GOSSIP_READERS_GAP), 0);
-    assert_false(is_confirmed(0));
-    assert_int_equal(state_of(STRANGER), GOSSIP_SURVEY_OFFLINE);
-    test_change_ask(&three, 0, (size_t[]){SPARE, SPARE_2, SPARE_3}, 3);
-    world_run_for(three.world, 30000);
-    assert_false(is_confirmed(SPARE));
-    assert_int_equal(forget(0, GOSSIP_READERS_GAP), 1);
-    assert_true(is_confirmed(SPARE));
-}
-
 /* Loses the first message of each type on each link. */
 static int lose_first(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
@@ -493,7 +474,6 @@ int main(void)
         cmocka_unit_test_teardown(a_forgotten_node_purges_before_it_serves, end),
         cmocka_unit_test_teardown(ephemeral_nodes_are_forgotten_when_they_are_gone, end),
         cmocka_unit_test_teardown(a_volume_from_before_the_upgrade_has_a_gap, end),
-        cmocka_unit_test_teardown(the_gap_stays_open_while_a_voter_is_older, end),
         cmocka_unit_test_teardown(a_survey_survives_loss_and_waits_only_for_silent_readers, end),
         cmocka_unit_test_teardown(many_readers_are_handed_over_listed_and_forgotten, end),
         cmocka_unit_test_teardown(a_relayed_description_makes_no_node_ephemeral, end),

@@ -1,4 +1,4 @@
-/* Tags in a cluster: exclusive creation (gossip/src/volume/quorum/quorum_tag.c), views of tags, and pins of versions. */
+/* Tags in a cluster: exclusive creation , views of tags, and pins of versions. */
 #include "tag_support.h"
 
 #include "peer/peer.h"
@@ -14,30 +14,9 @@
 #define RIVAL  4
 #define LARGE  (2 * GOSSIP_CARRIED_MAX)
 
-enum { PASS, DROP, HOLD };
-
 static void begin_cluster(struct test_three *three, uint64_t seed)
 {
     test_three_default(three, seed, 5 /* nodes */);
-    test_publish(three, 0, "file", "first");
-}
-
-static void make_one_voter_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    (void)context;
-    if (node == 1)
-        options->self.features &= ~GOSSIP_FEATURE_LIFETIMES;
-}
-
-/* Tags are then created without conditions. */
-static void begin_mixed_cluster(struct test_three *three, uint64_t seed)
-{
-    struct world_options options;
-    world_options_default(&options);
-    options.seed = seed;
-    options.nodes = 5;
-    options.configure = make_one_voter_older;
-    test_three_begin(three, &options);
     test_publish(three, 0, "file", "first");
 }
 
@@ -63,120 +42,12 @@ static void exactly_one_of_concurrent_creations_succeeds(void **state)
     }
 }
 
-static void at_most_one_of_concurrent_creations_succeeds(void **state)
-{
-    size_t winners = 0;
-    (void)state;
-    for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct world_call *calls[2];
-        struct test_tagging taggings[2];
-        struct test_three three;
-        size_t succeeded = 0;
-        begin_mixed_cluster(&three, seed);
-        if (seed % 2 ==
-            0) /* The two others may be split between the rivals, which must not wait for the deadline. */
-            world_node_crash(three.world, 2, false);
-        for (size_t i = 0; i < 2; i++)
-            test_tag_prepare(&three, WRITER + i, REPLICA_TAG_CREATE, &taggings[i]);
-        for (size_t i = 0; i < 2; i++)
-            calls[i] = test_tag_start(&three, WRITER + i, &taggings[i]);
-        for (size_t i = 0; i < 2; i++) {
-            const int code = world_call_wait(three.world, calls[i]);
-            assert_true(code == 0 || code == REPLICA_E_EXISTS);
-            succeeded += code == 0;
-        }
-        assert_in_range(succeeded, seed % 2, 1);
-        winners += succeeded;
-        test_three_end(&three);
-    }
-    assert_true(winners > 10);
-}
-
-static int drop_type(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
-{
-    (void)from;
-    (void)to;
-    return module == GOSSIP_MODULE_QUORUM && type == *(const uint8_t *)context ? DROP : PASS;
-}
-
-static int drop_mint_of_writer(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
-{
-    (void)context;
-    (void)to;
-    return from == WRITER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT ? DROP : PASS;
-}
-
-/* The voters lose power in between, so that they must read the proposal from their logs, and prepare it again. */
-static void a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit(void **state)
-{
-    struct test_tagging first, second;
-    struct world_call *stamped;
-    struct test_three three;
-    (void)state;
-    begin_mixed_cluster(&three, 1);
-    test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
-    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
-    world_network_set_filter(three.world, drop_mint_of_writer, NULL);
-    world_link_cut(three.world, WRITER, 2);
-    stamped = test_tag_start(&three, WRITER, &first);
-    while (replica_view_info(world_view_find(three.world, WRITER, &first.view))->commit !=
-           REPLICA_COMMIT_STAMPED)
-        world_run_for(three.world, 1);
-    for (size_t voter = 0; voter < 3; voter++) {
-        world_node_crash(three.world, voter, false);
-        world_node_boot(three.world, voter);
-    }
-    assert_int_equal(test_tag_commit(&three, RIVAL, &second), REPLICA_E_EXISTS);
-    assert_int_equal(test_tag_change(&three, RIVAL, REPLICA_TAG_MOVE), 0);
-    world_link_mend(three.world, WRITER, 2);
-    world_link_cut(three.world, WRITER,
-                   0); /* It now needs the voter that has the tag, and has never seen the proposal. */
-    world_network_set_filter(three.world, NULL, NULL);
-    assert_int_equal(world_call_wait(three.world, stamped), 0);
-    test_three_end(&three);
-}
-
-static bool is_stored_everywhere(void *context)
-{
-    const struct test_three *three = context;
-    for (size_t voter = 0; voter < 3; voter++) {
-        const struct replica_volume_state *volume =
-            replica_volume_state(world_volume(three->world, voter, &three->volume));
-        if (replica_vector_covers(&volume->applied, &volume->stored))
-            return false;
-    }
-    return true;
-}
-
-static void a_stored_creation_blocks_another_before_and_after_it_is_applied(void **state)
-{
-    uint8_t acks = QUORUM_HELD;
-    struct test_tagging first, second, third;
-    struct world_call *call;
-    struct test_three three;
-    (void)state;
-    begin_mixed_cluster(&three, 1);
-    test_tag_prepare(&three, WRITER, REPLICA_TAG_CREATE, &first);
-    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &second);
-    test_tag_prepare(&three, RIVAL, REPLICA_TAG_CREATE, &third);
-    world_run_for(three.world, 1000);
-    world_network_set_filter(three.world, drop_type, &acks);
-    call = test_tag_start(&three, WRITER, &first);
-    assert_true(world_run_until(three.world, is_stored_everywhere, &three, 1000));
-    assert_int_equal(test_tag_commit(&three, RIVAL, &second), REPLICA_E_EXISTS);
-    world_network_set_filter(three.world, NULL, NULL);
-    assert_int_equal(world_call_wait(three.world, call), 0);
-    world_run_for(three.world, 2000);
-    assert_int_equal(test_tag_commit(&three, RIVAL, &third), REPLICA_E_EXISTS);
-    test_three_end(&three);
-}
-
 static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state)
 {
     struct test_tagging again;
     struct test_three three;
     (void)state;
-    begin_mixed_cluster(&three, 1);
+    begin_cluster(&three, 1);
     assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
     world_run_for(three.world, 2000);
     world_link_isolate(three.world, 2);
@@ -188,7 +59,6 @@ static void a_voter_that_missed_the_deletion_accepts_the_name_again(void **state
     test_three_end(&three);
 }
 
-/* This is what a node of an earlier release would send if its user wrote below the reserved name. */
 static void voters_refuse_an_ordinary_commit_of_reserved_paths(void **state)
 {
     struct test_tagging disguised;
@@ -384,9 +254,6 @@ int main(void)
         cmocka_unit_test(a_shared_tag_cannot_build_on_removed_records),
         cmocka_unit_test(a_dead_writer_blocks_no_shared_tag),
         cmocka_unit_test(exactly_one_of_concurrent_creations_succeeds),
-        cmocka_unit_test(at_most_one_of_concurrent_creations_succeeds),
-        cmocka_unit_test(a_kept_proposal_blocks_a_creation_but_no_move_and_no_stamped_commit),
-        cmocka_unit_test(a_stored_creation_blocks_another_before_and_after_it_is_applied),
         cmocka_unit_test(a_voter_that_missed_the_deletion_accepts_the_name_again),
         cmocka_unit_test(voters_refuse_an_ordinary_commit_of_reserved_paths),
         cmocka_unit_test(a_reload_resolves_the_tag_again),

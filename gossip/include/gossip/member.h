@@ -37,7 +37,7 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_VERSIONS   (1u << 0) /* tags, group commits, commit messages, retention per volume */
 #define GOSSIP_FEATURE_BUCKETS    (1u << 1) /* data in an object store */
 #define GOSSIP_FEATURE_SAFEGUARDS (1u << 2) /* encryption, the audit log, erasure */
-/* Leases and conditional commits. A sender checks each receiver. A volume records it when its sequencer is replaced. */
+/* Leases and conditional commits. A volume records it when its sequencer is replaced. */
 #define GOSSIP_FEATURE_LIFETIMES   (1u << 3)
 #define GOSSIP_FEATURE_BATCHES     (1u << 4) /* Transfers share messages and turns. No volume records it. */
 #define GOSSIP_FEATURE_SLICES      (1u << 5) /* A voter gives slices: replica/slice.h. No volume records it. */
@@ -46,10 +46,13 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_SHARED_TAGS (1u << 8) /* replica/tag_store.h; only an operator enables it */
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
-/* All features that this version supports. */
-#define GOSSIP_FEATURES                                                                                      \
+/* The oldest release that this one works with, and its features. No peer lacks them, so no sender checks for them. */
+#define GOSSIP_OLDEST_RELEASE "0.3"
+#define GOSSIP_REQUIRED_FEATURES                                                                             \
     (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES | GOSSIP_FEATURE_BATCHES | GOSSIP_FEATURE_SLICES |    \
      GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_BUNDLES | GOSSIP_FEATURE_SHARED_TAGS)
+/* All features that this version supports. */
+#define GOSSIP_FEATURES GOSSIP_REQUIRED_FEATURES
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */
@@ -68,8 +71,7 @@ struct gossip_member_record {
     enum gossip_member_state state;
     uint32_t roles;
     uint64_t capacity_free; /* bytes; a hint for placement */
-    enum gossip_store_state
-        store_state;  /* An older member is FULL without free capacity, and never FAILED. */
+    enum gossip_store_state store_state;
     const char *name; /* for people; the host name by default */
     const char *zone;
     const char *endpoint; /* control address: tcp://host:port; data is on port + 1 */
@@ -104,6 +106,7 @@ struct gossip_member_options {
     uint32_t rejoin_ms; /* … of an answered one where nobody is now: 60000 */
     uint32_t full_ms;   /* between comparisons of everything with one member; 30000 */
     uint32_t gone_s;    /* for which the dead are remembered, and tried now and then; 86400 */
+    uint32_t required_features; /* A node that lacks one of them is refused; 0 */
 };
 void gossip_member_options_default(struct gossip_member_options *options);
 
@@ -167,5 +170,18 @@ bool gossip_member_next_unhealthy(const struct gossip_member *member, size_t *cu
 /* A random alive member that is not self; false if alone. */
 bool gossip_member_pick(const struct gossip_member *member, struct gossip_random *random,
                         struct replica_id *ret_store);
+
+/* A node that is refused, because its own description lacks a required feature. It is no member. Each of its messages to
+ * this module is reported as a fault with the code VERSION. */
+struct gossip_outdated {
+    struct replica_id store;
+    uint64_t generation, heard_ms;
+    char name[GOSSIP_NAME_MAX + 1], version[GOSSIP_VERSION_MAX + 1], endpoint[GOSSIP_ENDPOINT_MAX + 1];
+};
+/* These return pointers that are valid until the next step. NULL: the store is not known to be outdated; i is too high. */
+const struct gossip_outdated *gossip_member_outdated_find(const struct gossip_member *member,
+                                                          const struct replica_id *store);
+const struct gossip_outdated *gossip_member_outdated_at(const struct gossip_member *member, size_t i);
+uint32_t gossip_member_required_features(const struct gossip_member *member);
 
 #endif

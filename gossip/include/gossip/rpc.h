@@ -48,7 +48,6 @@ enum gossip_rpc_state {
     GOSSIP_RPC_ANSWERED,
     GOSSIP_RPC_SILENT,
     GOSSIP_RPC_OFFLINE, /* This is also the state of a target that has not been considered yet. */
-    GOSSIP_RPC_OLDER,   /* The node lacks the kind's features. */
 };
 
 struct gossip_rpc_target {
@@ -64,7 +63,7 @@ struct gossip_rpc_call;
 struct gossip_rpc_kind {
     uint8_t module, type; /* of the question */
     enum gossip_rpc_audience audience;
-    uint32_t features; /* If not 0, only live members with these features are asked. */
+    bool skips_offline; /* Only live members are asked. */
     uint32_t repeat_ms;
     uint32_t first_repeat_ms; /* 0: repeat_ms */
     uint32_t switch_ms;       /* ONE: the silence after which `choose` should name another node */

@@ -12,7 +12,7 @@
 /* Why a voter could not find out which history is safe to free. The values are those of the protocol. */
 enum gossip_space_obstacle {
     GOSSIP_SPACE_NO_OBSTACLE,
-    GOSSIP_SPACE_OLDER_NODE,  /* A node reads the volume, and its version cannot report its views. */
+    GOSSIP_SPACE_OLDER_NODE,  /* Only a voter of 0.3 reports it: a node of 0.1 reads the volume. */
     GOSSIP_SPACE_SILENT_NODE, /* A live node has not reported its views. */
     GOSSIP_SPACE_OBSTACLES
 };

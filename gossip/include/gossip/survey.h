@@ -8,7 +8,6 @@
 
 #define GOSSIP_SURVEY_REASON_MAX 255
 /* In one report. The rest is left out, since one offline member keeps the purge incomplete. */
-#define GOSSIP_SURVEY_OFFLINE_MAX 1024
 
 enum { GOSSIP_SURVEY_ASK = 1, GOSSIP_SURVEY_REPORT = 2 };
 
@@ -29,8 +28,6 @@ struct gossip_survey_report {
 struct gossip_survey_answer {
     struct replica_id id;
     struct gossip_survey_report report;
-    size_t offline_n;
-    struct replica_id offline[GOSSIP_SURVEY_OFFLINE_MAX];
 };
 void gossip_survey_code_answer(struct replica_codec *c, struct gossip_survey_answer *answer);
 
@@ -43,7 +40,6 @@ enum gossip_survey_state {
     GOSSIP_SURVEY_ERASING,
     GOSSIP_SURVEY_COPIES,
     GOSSIP_SURVEY_OFFLINE,
-    GOSSIP_SURVEY_OUTDATED,
     GOSSIP_SURVEY_STATES_N
 };
 

@@ -36,8 +36,6 @@ struct gossip_swarm_options {
     uint32_t request_ms_min; /* least deadline of a request; 2000 */
     uint32_t stalled_ms;     /* without any progress: a visible state; 10000 */
     uint32_t search_ms;      /* between searches for holders; 1000, backing off to 10000 */
-    bool
-        turns; /* gives and takes turns and runs; false: behaves as older versions do towards this one; true */
 };
 void gossip_swarm_options_default(struct gossip_swarm_options *options);
 
@@ -103,8 +101,6 @@ struct gossip_swarm_directory {
     /* Whether the content may be prefetched: it has not been purged since it was listed. NULL: always. */
     bool (*may_prefetch)(void *context, const struct replica_id *volume,
                          const struct replica_content_id *content);
-    /* Whether that store has GOSSIP_FEATURE_BATCHES. NULL: none has. */
-    bool (*takes_batches)(void *context, const struct replica_id *store);
 };
 
 struct gossip_swarm;

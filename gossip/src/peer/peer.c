@@ -29,6 +29,7 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 {
     memset(options, 0, sizeof *options);
     gossip_member_options_default(&options->member);
+    options->member.required_features = GOSSIP_REQUIRED_FEATURES;
     gossip_control_options_default(&options->control);
     gossip_replication_options_default(&options->replication);
     gossip_quorum_options_default(&options->quorum);
@@ -127,14 +128,6 @@ static bool may_prefetch(void *context, const struct replica_id *volume,
 {
     const struct gossip_peer *peer = context;
     return retention_purge_contents_admits(&peer->retention, volume, content);
-}
-
-static bool takes_batches(void *context, const struct replica_id *store)
-{
-    const struct gossip_peer *peer = context;
-    struct gossip_member_record record;
-    return gossip_member_find(peer->member, store, &record) &&
-           (record.features & GOSSIP_FEATURE_BATCHES) != 0;
 }
 
 /* The voters are served in any case, because a purge waits for the commits that they prepare. */
@@ -307,7 +300,6 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .bases = peer_bases_of,
                                                .siblings = peer_siblings_of,
                                                .may_prefetch = may_prefetch,
-                                               .takes_batches = takes_batches,
                                                .caches = caches};
     struct gossip_control_options control = options->control;
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,

@@ -539,6 +539,13 @@ static int finish_step(struct gossip_peer *peer, const struct gossip_peer_event 
     return rv;
 }
 
+/* Membership still hears an outdated node, and so notices its upgrade. */
+static bool is_from_outdated(const struct gossip_peer *peer, const struct gossip_peer_event *event)
+{
+    return event->module != GOSSIP_MODULE_MEMBER &&
+           gossip_member_outdated_find(peer->member, &event->message.from->store) != NULL;
+}
+
 int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *event,
                      struct gossip_update *update)
 {
@@ -554,16 +561,18 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     activity_begin_step(&peer->table);
     gossip_rpc_begin_step(&peer->rpc, event->time.now_ms, update);
     bucket_begin_step(peer->bucket, event->time, update);
+    const bool is_refused = event->kind == GOSSIP_PEER_EVENT_MESSAGE && is_from_outdated(peer, event);
+    const bool is_message = event->kind == GOSSIP_PEER_EVENT_MESSAGE && !is_refused;
     const bool is_handled =
-        event->kind == GOSSIP_PEER_EVENT_MESSAGE &&
-        gossip_rpc_route(&peer->rpc, event->module, &event->message, peer->running.failed != 0, &rv);
+        is_refused || (is_message && gossip_rpc_route(&peer->rpc, event->module, &event->message,
+                                                      peer->running.failed != 0, &rv));
     if (!is_handled && (peer->running.failed == 0 || peer_failed_takes(peer, event, update)))
         rv = route(peer, event, update);
-    if (rv == 0 && event->kind == GOSSIP_PEER_EVENT_MESSAGE)
+    if (rv == 0 && is_message)
         quorum_readiness_receive(&peer->readiness, event->module, &event->message, update);
     if (rv == REPLICA_E_MALFORMED || rv == REPLICA_E_DENIED) {
         peer->malformed++;
-        if (event->kind == GOSSIP_PEER_EVENT_MESSAGE)
+        if (is_message)
             blame_sender(event->message.from, rv, update);
         rv = 0;
     }

@@ -70,7 +70,7 @@ static bool encode_handover_question(const struct gossip_rpc_call *call, const s
 
 static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICATION,
                                                 .type = MESSAGE_HANDOVER_ASK,
-                                                .features = GOSSIP_FEATURE_LIFETIMES,
+                                                .skips_offline = true,
                                                 .first_repeat_ms =
                                                     50, /* The voter may not know of the change yet. */
                                                 .repeat_ms = REPEAT_MS,
@@ -112,25 +112,6 @@ bool retention_handover_is_behind(const struct gossip_retention *retention, cons
             !replica_vector_covers(&replica_volume_state(replica)->applied, &handover->goal));
 }
 
-/* Older voters have no leases, and count as finished. The others need a majority of their own, unless the rest of them cannot
- * answer: it must remain possible to replace these. */
-static bool has_enough_lists(const struct gossip_retention *retention, const struct handover *handover,
-                             const struct gossip_configuration *configuration)
-{
-    const gossip_seat_set older = readers_older_seats(retention->control, configuration),
-                          complete = lists_complete(&handover->call, configuration);
-    size_t complete_n = 0, newer_n = 0, awaited_n = 0;
-    for (size_t i = 0; i < configuration->voters_n; i++) {
-        const bool is_complete = (complete >> i & 1) != 0, is_newer = is_complete || (older >> i & 1) == 0;
-        complete_n += is_complete;
-        newer_n += is_newer;
-        awaited_n +=
-            is_newer && !is_complete && retention_handover_can_answer(retention, &configuration->voters[i]);
-    }
-    return lists_are_majority(configuration, complete | older) &&
-           (complete_n > newer_n / 2 || awaited_n == 0);
-}
-
 static int continue_handover(struct gossip_retention *retention, struct handover *handover, uint64_t now_ms,
                              struct gossip_update *update)
 {
@@ -141,7 +122,7 @@ static int continue_handover(struct gossip_retention *retention, struct handover
         return 0;
     }
     if (handover->check_ms == 0 && !REPLICA_MUTANT(LEASES_NOT_HANDED_OVER) &&
-        (handover->pass_ms == 0 || !has_enough_lists(retention, handover, &volume->configuration))) {
+        (handover->pass_ms == 0 || !lists_are_majority(&handover->call, &volume->configuration))) {
         if (now_ms < handover->pass_ms) {
             gossip_update_wake(update, handover->pass_ms);
             return 0;

@@ -244,7 +244,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
 static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICATION,
                                                 .type = MESSAGE_HISTORY_ASK,
                                                 .audience = GOSSIP_RPC_SEATS,
-                                                .features = GOSSIP_FEATURE_VERSIONS,
+                                                .skips_offline = true,
                                                 .repeat_ms = ASK_AGAIN_MS,
                                                 .encode = encode_question};
 
@@ -362,7 +362,6 @@ int retention_history_request(struct gossip_retention *retention, const struct g
     return gossip_rpc_start(retention->rpc, &request->call);
 }
 
-/* Of an older voter, every sign of life counts. */
 static void note_progress(struct history_request *request, const struct replica_id *from, uint64_t progress,
                           struct gossip_update *update)
 {

@@ -125,7 +125,7 @@ static bool encode_list(const struct gossip_rpc_call *call, const struct replica
 static const struct gossip_rpc_kind LEASE = {.module = GOSSIP_MODULE_REPLICATION,
                                              .type = MESSAGE_LEASE,
                                              .audience = GOSSIP_RPC_SEATS,
-                                             .features = GOSSIP_FEATURE_LIFETIMES,
+                                             .skips_offline = true,
                                              .repeat_ms = REPEAT_MS,
                                              .encode = encode_list};
 
@@ -198,8 +198,7 @@ static bool has_granted_all(const struct opened_lease *lease, const struct gossi
 static bool is_complete(const struct opened_lease *lease)
 {
     for (size_t i = 0; i < lease->call.n; i++)
-        if (lease->call.targets[i].state != GOSSIP_RPC_OLDER &&
-            !has_granted_all(lease, &lease->call.targets[i]))
+        if (!has_granted_all(lease, &lease->call.targets[i]))
             return false;
     return true;
 }
@@ -276,7 +275,7 @@ int retention_opened_flush(struct gossip_retention *retention, const struct repl
     int rv = REPLICA_MUTANT(FREE_BEFORE_LEASES_FLUSHED) ? 0 : scan_opened(retention, true);
     REPLICA_LIST_EACH (struct opened_lease, lease, &retention->opened.leases, link) {
         const struct gossip_rpc_target *target = gossip_rpc_find(&lease->call, voter);
-        if (rv != 0 || target == NULL || target->state == GOSSIP_RPC_OLDER || has_granted_all(lease, target))
+        if (rv != 0 || target == NULL || has_granted_all(lease, target))
             continue;
         if (lease->sent_ms != retention->running->time.now_ms)
             rv = send_lease(retention, lease);

@@ -79,11 +79,10 @@ void purge_return_follow(struct purge_returns *returns, const struct replica_id 
 static bool judge_answers(const struct gossip_retention *retention, struct return_check *check)
 {
     const struct replica_volume *replica = attached_volume_replica(retention->table, &check->call.volume);
-    size_t answered = 0, older = 0;
+    size_t answered = 0;
     bool agrees = false;
     for (size_t i = 0; i < check->call.n; i++) {
         const struct gossip_survey_report *report = check->call.targets[i].answer;
-        older += check->call.targets[i].state == GOSSIP_RPC_OLDER;
         if (report == NULL || report->progress == GOSSIP_PURGE_NO_REPLICA)
             continue;
         answered++;
@@ -92,8 +91,7 @@ static bool judge_answers(const struct gossip_retention *retention, struct retur
     }
     if (answered > 0 || (check->call.n > 0 && !gossip_rpc_is_running(&check->call)))
         check->is_behind = answered > 0;
-    return older > 0 /* Such a voter has no purges. */ ||
-           (agrees && retention_purge_has_hidden(retention, &check->call.volume));
+    return agrees && retention_purge_has_hidden(retention, &check->call.volume);
 }
 
 static void continue_check(struct purge_returns *returns, struct return_check *check, uint64_t now_ms)

@@ -465,15 +465,8 @@ static int scan_volume(struct gossip_retention *retention, const struct attached
                        uint64_t now_ms, struct gossip_update *update)
 {
     struct reclaim_run *run = &retention->reclaim.run;
-    const struct replica_id *older = retention_shown_older_reader(retention, attached, now_ms);
     struct replica_reclaim_scope scope;
-    int rv;
-    if (older != NULL) {
-        run->holders.obstacle = GOSSIP_SPACE_OLDER_NODE;
-        run->holders.obstacle_node = *older;
-        return 0;
-    }
-    rv = retention_shown_scope(retention, attached, now_ms, &scope);
+    const int rv = retention_shown_scope(retention, attached, now_ms, &scope);
     return rv != 0 ? rv : replica_reclaim_scan(&run->found, attached->volume, &scope, &update->reads);
 }
 

@@ -36,7 +36,6 @@ struct retention_shown {
     struct shown_report own;
     struct gossip_rpc_call poll; /* Its targets are in the order of the reports. */
     bool hurries;
-    struct replica_id older;  /* a live node that cannot report; zero: none */
     struct replica_id silent; /* a live node that has not answered; zero: none */
     /* The snapshots of one volume: first those of other nodes, then this node's own. They borrow from the reports. */
     struct replica_id volume;
@@ -51,10 +50,6 @@ bool retention_shown_is_known(struct gossip_retention *retention);
 /* What must stay of a volume, as of the last poll. It is valid until the next call. Errors: NOMEM. */
 int retention_shown_scope(struct gossip_retention *retention, const struct attached_volume *attached,
                           uint64_t now_ms, struct replica_reclaim_scope *ret_scope);
-/* A live node that may read the volume and cannot report its views; NULL: there is none. */
-const struct replica_id *retention_shown_older_reader(const struct gossip_retention *retention,
-                                                      const struct attached_volume *attached,
-                                                      uint64_t now_ms);
 /* The nodes that lack commits have had time enough to catch up. */
 void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms);
 extern const struct gossip_rpc_handler retention_shown_handlers[];

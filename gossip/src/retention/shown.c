@@ -25,8 +25,6 @@
 #define ASK_AGAIN_MS 250
 #define SILENT_MS    1000  /* After this time, a node's previous answer is used. */
 #define EXCUSED_MS   30000 /* A node that cannot catch up delays one run in this time. */
-/* An older node that has a volume sends a digest to one of its voters every second. */
-#define OLDER_READER_MS 60000
 
 #define VOLUME_SNAPSHOTS_MAX 128          /* in one answer; the last one stands for all later states */
 #define ENTRIES_SIZE_MAX     (128 * 1024) /* A longer answer is replaced by one that protects everything. */
@@ -334,13 +332,10 @@ static int list_nodes(struct gossip_retention *retention)
     size_t cursor = 0, n = 0;
     if (reports == NULL)
         return REPLICA_E_NOMEM;
-    shown->older = (struct replica_id){{0}};
     while (gossip_member_next(retention->member, &cursor, &record)) {
         if (record.state > GOSSIP_MEMBER_SUSPECT || replica_id_equal(&record.store, &retention->self))
             continue;
-        if ((record.features & GOSSIP_FEATURE_VERSIONS) == 0) {
-            shown->older = record.store;
-        } else if ((before = find_report(shown, &record.store)) != NULL) {
+        if ((before = find_report(shown, &record.store)) != NULL) {
             reports[n++] = *before;
             replica_buffer_init(&before->entries);
         } else {
@@ -502,21 +497,6 @@ void retention_shown_excuse(struct gossip_retention *retention, uint64_t now_ms)
     for (size_t i = 0; i < retention->shown.reports_n; i++)
         if (retention->shown.reports[i].is_behind)
             retention->shown.reports[i].excused_until_ms = now_ms + EXCUSED_MS;
-}
-
-const struct replica_id *retention_shown_older_reader(const struct gossip_retention *retention,
-                                                      const struct attached_volume *attached, uint64_t now_ms)
-{
-    const struct attached_trim *trim = &attached->trim;
-    if (replica_id_is_zero(&retention->shown.older))
-        return NULL;
-    if (now_ms < trim->older_reader_ms + OLDER_READER_MS &&
-        gossip_member_is_alive(retention->member, &trim->older_reader))
-        return &trim->older_reader;
-    /* Other older readers may have been heard before that one, or before this node became a voter. */
-    return now_ms < trim->older_reader_ms + OLDER_READER_MS || trim->older_reader_ms == 0
-               ? &retention->shown.older
-               : NULL;
 }
 
 /* The snapshots of one volume */

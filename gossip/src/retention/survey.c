@@ -26,6 +26,8 @@ struct gossip_survey {
     size_t capacity;
 };
 
+#define UNUSED_IDS_MAX 1024
+
 struct survey_question {
     struct replica_id id, volume;
 };
@@ -50,8 +52,9 @@ void gossip_survey_code_answer(struct replica_codec *c, struct gossip_survey_ans
     replica_codec_text(c, answer->report.bucket_reason, sizeof answer->report.bucket_reason);
     replica_codec_bool(c, &answer->report.store.has_failed);
     replica_codec_bool(c, &answer->report.store.has_quarantine);
-    REPLICA_CODEC_EACH (c, i, &answer->offline_n, GOSSIP_SURVEY_OFFLINE_MAX)
-        replica_codec_id(c, &answer->offline[i]);
+    size_t unused_n = 0; /* Release 0.3 lists offline readers for an asker that it does not know. */
+    REPLICA_CODEC_EACH (c, i, &unused_n, UNUSED_IDS_MAX)
+        replica_codec_id(c, &(struct replica_id){{0}});
     replica_codec_end(c);
     if (replica_codec_is_decoding(c)) /* A newer version may have further stages. */
         answer->report.progress =
@@ -86,19 +89,6 @@ static bool may_ask(const struct gossip_retention *retention, const struct gossi
            gossip_rpc_permits(retention->rpc, from, volume, GOSSIP_RPC_MAY_READ);
 }
 
-/* An older node cannot list the records. */
-static void add_offline_readers(const struct gossip_readers *readers, const struct replica_id *id,
-                                struct gossip_survey_answer *answer)
-{
-    const struct readers_volume *volume = readers_table_volume(readers, id);
-    for (size_t i = 0; volume != NULL && i < volume->n && answer->offline_n < GOSSIP_SURVEY_OFFLINE_MAX;
-         i++) {
-        const struct gossip_reader reader = readers_table_entry(readers, &volume->records[i]).reader;
-        if (!reader.is_forgotten && !gossip_member_is_alive(readers->rpc->member, &reader.store))
-            answer->offline[answer->offline_n++] = reader.store;
-    }
-}
-
 static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     const struct survey_responder *responder = context;
@@ -112,9 +102,6 @@ static int receive_question(void *context, const struct gossip_message *message,
         quorum_partial_wake(attached, update);
     struct gossip_survey_answer answer = {.id = question.id,
                                           .report = own_report(responder, &question.volume)};
-    if (!control_feature_is_supported(responder->retention->control, &message->from->store,
-                                      GOSSIP_FEATURE_LIFETIMES))
-        add_offline_readers(responder->readers, &question.volume, &answer);
     GOSSIP_RPC_SEND(update, &message->from->store, GOSSIP_MODULE_SURVEY, GOSSIP_SURVEY_REPORT,
                     gossip_survey_code_answer, &answer, false);
     return 0;
@@ -134,7 +121,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
 static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_SURVEY,
                                                 .type = GOSSIP_SURVEY_ASK,
                                                 .audience = GOSSIP_RPC_MEMBERS,
-                                                .features = GOSSIP_FEATURE_SAFEGUARDS,
+                                                .skips_offline = true,
                                                 .repeat_ms = REPEAT_MS,
                                                 .encode = encode_question};
 
@@ -161,11 +148,6 @@ static int receive_answer(void *context, const struct gossip_message *message, s
     struct gossip_rpc_call *call = gossip_rpc_match(responder->retention->rpc, &QUESTION, answer.id, from);
     if (call == NULL)
         return 0;
-    /* An older voter lists the offline members that it knows. */
-    for (size_t i = 0; i < answer.offline_n && gossip_rpc_find(call, from)->has_seat; i++)
-        if (gossip_rpc_find(call, &answer.offline[i]) == NULL &&
-            gossip_rpc_add(call, &answer.offline[i]) == NULL)
-            return REPLICA_E_NOMEM;
     return gossip_rpc_accept_copy(call, from, &answer.report, sizeof answer.report);
 }
 
@@ -198,11 +180,11 @@ static int take_reader(struct readers_list *list, const struct readers_entry *en
                : add_node(list->call.context, &entry->reader);
 }
 
-/* Without the records of a seat, its report does not count. An older seat has none, and makes a gap. */
+/* Without the records of a seat, its report does not count.  */
 static bool lacks_records(const struct gossip_survey *survey, const struct gossip_rpc_target *member)
 {
     const struct gossip_rpc_target *seat = gossip_rpc_find(&survey->list.call, &member->store);
-    return seat != NULL && seat->state != GOSSIP_RPC_ANSWERED && seat->state != GOSSIP_RPC_SKIPPED;
+    return seat != NULL && seat->state != GOSSIP_RPC_ANSWERED;
 }
 
 static enum gossip_survey_state judge_report(const struct gossip_survey *survey,
@@ -232,7 +214,7 @@ static void judge_node(const struct gossip_survey *survey, struct gossip_survey_
         node->state = judge_report(survey, member->answer);
     } else {
         node->state = member->state == GOSSIP_RPC_OFFLINE ? GOSSIP_SURVEY_OFFLINE
-                      : member->state == GOSSIP_RPC_OLDER ? GOSSIP_SURVEY_OUTDATED
+
                                                           : GOSSIP_SURVEY_ERASING;
     }
 }
@@ -242,11 +224,6 @@ static int add_members(struct gossip_survey *survey)
 {
     const struct gossip_survey_result *result = &survey->result;
     int rv = 0;
-    for (size_t i = 0; rv == 0 && i < survey->call.n; i++)
-        if (survey->call.targets[i].has_seat &&
-            control_feature_is_lacking(survey->rpc->control, &survey->call.targets[i].store,
-                                       GOSSIP_FEATURE_LIFETIMES))
-            rv = add_node(survey, &(struct gossip_reader){.name = GOSSIP_READERS_GAP});
     const bool has_gap = result->n > 0 && replica_id_is_zero(&result->nodes[0].reader.store);
     for (size_t i = 0; rv == 0 && i < survey->call.n; i++) {
         const struct gossip_rpc_target *member = &survey->call.targets[i];

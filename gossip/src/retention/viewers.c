@@ -144,7 +144,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
 static const struct gossip_rpc_kind QUESTION = {.module = GOSSIP_MODULE_REPLICATION,
                                                 .type = MESSAGE_VIEWERS_ASK,
                                                 .audience = GOSSIP_RPC_MEMBERS,
-                                                .features = GOSSIP_FEATURE_LIFETIMES,
+                                                .skips_offline = true,
                                                 .repeat_ms = ASK_AGAIN_MS,
                                                 .encode = encode_question};
 
@@ -193,8 +193,7 @@ size_t retention_viewers_count_silent(const struct retention_viewers *viewers)
 {
     size_t n = 0;
     for (size_t i = 0; i < viewers->call.n; i++)
-        n += viewers->call.targets[i].state == GOSSIP_RPC_SILENT ||
-             viewers->call.targets[i].state == GOSSIP_RPC_OLDER;
+        n += viewers->call.targets[i].state == GOSSIP_RPC_SILENT;
     return n;
 }
 

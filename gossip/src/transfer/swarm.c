@@ -18,7 +18,6 @@ void gossip_swarm_options_default(struct gossip_swarm_options *options)
         .request_ms_min = 2000,
         .stalled_ms = 10000,
         .search_ms = 1000,
-        .turns = true,
     };
 }
 

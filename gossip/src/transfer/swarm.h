@@ -84,17 +84,17 @@ enum swarm_message {
     SWARM_ASK = 4,
     SWARM_REFUSE = 5,
     SWARM_CANCEL = 6,
-    SWARM_WISH = 7, /* this and the next one only between nodes that both know them: SWARM_FEATURE_TURNS */
+    SWARM_WISH = 7, /* This and the next one follow SWARM_FEATURE_TURNS. */
     SWARM_TURN = 8,
-    SWARM_WAIT = 9,  /* only in answer to a read-through request */
-    SWARM_BATCH = 10 /* only to nodes with GOSSIP_FEATURE_BATCHES */
+    SWARM_WAIT = 9, /* only in answer to a read-through request */
+    SWARM_BATCH = 10
 };
 
 /* In WISH and TURN between such nodes, the empty content stands for all that both fetch (swarm_pool.c). */
 #define SWARM_ANY_CONTENT ((struct replica_content_id){.length = 0})
 
 /* Feature bits in CONNECT and MAP. */
-#define SWARM_FEATURE_TURNS     4u /* 1 stood for turns of single chunks; those nodes are served without turns */
+#define SWARM_FEATURE_TURNS     4u /* 1 is reserved. */
 #define SWARM_FEATURE_FETCHES   2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
 #define SWARM_FEATURE_IMPORTS   8u /* the sender reads from the bucket what no peer has: swarm_import.h */
 #define SWARM_FEATURE_SEEKS     16u /* The sender knows no path of the content, and asks for bases. */
@@ -799,7 +799,6 @@ void swarm_send_have(struct gossip_swarm *swarm, const struct swarm_holder *hold
 
 /* swarm_batch.c: several messages in one */
 
-bool swarm_batch_is_taken(const struct gossip_swarm *swarm, const struct replica_id *store);
 /* Sends swarm->payload. */
 void swarm_batch_send(struct gossip_swarm *swarm, const struct replica_id *to, enum swarm_message type,
                       bool may_join);

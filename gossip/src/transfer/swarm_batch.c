@@ -6,12 +6,6 @@
 
 #include <assert.h>
 
-bool swarm_batch_is_taken(const struct gossip_swarm *swarm, const struct replica_id *store)
-{
-    return swarm->options.turns && swarm->directory.takes_batches != NULL &&
-           swarm->directory.takes_batches(swarm->directory.context, store);
-}
-
 static void flush(struct gossip_swarm *swarm, struct swarm_peer *peer)
 {
     assert(peer->batch.n > 0);
@@ -42,8 +36,7 @@ static void add_part(struct gossip_swarm *swarm, struct swarm_peer *peer, enum s
 void swarm_batch_send(struct gossip_swarm *swarm, const struct replica_id *to, enum swarm_message type,
                       bool may_join)
 {
-    const bool joins = (swarm->is_job_shared || swarm->answers_batch) && may_join && !swarm->payload.failed &&
-                       swarm_batch_is_taken(swarm, to);
+    const bool joins = (swarm->is_job_shared || swarm->answers_batch) && may_join && !swarm->payload.failed;
     struct swarm_peer *peer = joins ? swarm_peer_take(swarm, to) : swarm_peer_find(swarm, to);
     if (peer != NULL && peer->batch.n > 0 && !(joins && fits(peer, swarm->payload.size)))
         flush(swarm, peer);

@@ -67,7 +67,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     swarm_holder_ready_all(swarm, fetch);
     holder = swarm_holder_find(fetch, &from->store); /* its place may have gone to another */
     if (holder != NULL) {
-        holder->turns = swarm->options.turns && (map.features & SWARM_FEATURE_TURNS) != 0;
+        holder->turns = (map.features & SWARM_FEATURE_TURNS) != 0;
         holder->imports = (map.features & SWARM_FEATURE_IMPORTS) != 0;
         holder->may_read =
             swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
@@ -286,11 +286,11 @@ int swarm_message(struct gossip_swarm *swarm, const struct gossip_message *messa
     case SWARM_WAIT:
         return on_wait(swarm, message->from, &reader);
     case SWARM_BATCH:
-        return swarm->options.turns ? on_batch(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
+        return on_batch(swarm, message->from, &reader, update);
     case SWARM_WISH:
-        return swarm->options.turns ? on_wish(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
+        return on_wish(swarm, message->from, &reader, update);
     case SWARM_TURN:
-        return swarm->options.turns ? on_turn(swarm, message->from, &reader, update) : REPLICA_E_MALFORMED;
+        return on_turn(swarm, message->from, &reader, update);
     }
     return REPLICA_E_MALFORMED;
 }

@@ -14,8 +14,7 @@
 
 bool swarm_pool_accepts(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    return swarm->is_job_shared && holder->turns && swarm_holder_is_neighbour(holder) &&
-           swarm_batch_is_taken(swarm, &holder->peer->store);
+    return swarm->is_job_shared && holder->turns && swarm_holder_is_neighbour(holder);
 }
 
 void swarm_pool_add(struct gossip_swarm *swarm, struct swarm_holder *holder)

@@ -54,7 +54,7 @@ static uint64_t announce_features(struct gossip_swarm *swarm, const struct swarm
     bool fetches = fetch != NULL && swarm_fetch_takes_part(swarm, fetch);
     if (receiver != NULL)
         receiver->told = fetches;
-    return (swarm->options.turns ? SWARM_FEATURE_TURNS : 0) | (fetches ? SWARM_FEATURE_FETCHES : 0) |
+    return SWARM_FEATURE_TURNS | (fetches ? SWARM_FEATURE_FETCHES : 0) |
            (swarm_import_is_active(fetch) ? SWARM_FEATURE_IMPORTS : 0);
 }
 

@@ -62,7 +62,7 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     holder->connected = true;
     holder->may_read =
         swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
-    holder->turns = swarm->options.turns && (features & SWARM_FEATURE_TURNS) != 0;
+    holder->turns = (features & SWARM_FEATURE_TURNS) != 0;
     holder->fetches = fetches;
     holder->imports = (features & SWARM_FEATURE_IMPORTS) != 0;
     swarm_holder_learn(swarm, holder, SWARM_PARTIAL, bitmap, n, ids);

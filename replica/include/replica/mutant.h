@@ -74,7 +74,7 @@
     X(PROPOSAL_IGNORE_PRESSURE, "a commit that needs space ends the leases of dead writers")                 \
     X(PROPOSAL_END_WITHOUT_VERDICT, "a merged commit ends only by a verdict")                                \
     X(TAG_WITHOUT_CONDITION, "the creation of a tag is a conditional commit")                                \
-    X(TAG_BESIDE_SEQUENCER, "the sequencer decides the creation of a tag by an older writer")                \
+    X(PREPARE_UNCONDITIONAL_TAG, "voters refuse a new creation of a tag without a condition")                \
     X(TAG_EDITS_UNORDERED, "edits of shared tags exclude each other")                                        \
     X(TAG_COLLECT_SHOWN, "a record stays while a later generation shows it")                                 \
     X(SEQUENCE_ANYWHERE, "only the sequencer mints conditional commits")                                     \
@@ -187,6 +187,8 @@
     X(BEAR_SLANDER, "who is thought to be gone says otherwise")                                              \
     X(BELIEVE_ADDRESSES, "who is thought to be elsewhere is told so where it says that it is")               \
     X(BELIEVE_GENERATIONS, "no generation that others claim is beyond objection")                            \
+    X(SERVE_OUTDATED, "a node that lacks a required feature is refused")                                     \
+    X(BELIEVE_OUTDATED, "an outdated description from another node is ignored")                              \
     X(REMEMBER_FOR_EVER, "who is gone is forgotten after a time")                                            \
     X(REMEMBER_SIDECARS, "with turnover, a departed cache is forgotten after a short lease")                 \
     X(KEEP_GONE_READERS, "a reader that membership has forgotten is dropped")                                \

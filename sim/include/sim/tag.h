@@ -5,10 +5,10 @@
 #include "sim/world.h"
 
 /* Enables shared tags for a volume, and returns the outcome. On a node that knows of that, world_tag_start then varies with its
- * number `tree`: a multiple of WORLD_TAG_OLDER edits as release 0.2 does, and the writer of a multiple of WORLD_TAG_STOPS
+ * number `tree`: a multiple of WORLD_TAG_COPIES makes a copied tag, and the writer of a multiple of WORLD_TAG_STOPS
  * never returns after its first few ops. The deletion of a missing tag collects garbage. */
 int world_tag_enable_shared(struct world *world, size_t node, const char *volume);
-#define WORLD_TAG_OLDER 11
+#define WORLD_TAG_COPIES 11
 #define WORLD_TAG_STOPS 7
 
 #endif

@@ -47,7 +47,6 @@ struct fanout_options {
     uint32_t crash;      /* percent of the nodes that end at some moment within size / rate, for good */
     uint32_t kill_seed;  /* the seed ends once it has sent so many percent of the content; 0: never */
     uint32_t join_over;  /* nodes begin within so many percent of size / rate; 0: all at once */
-    uint32_t older;      /* percent of the nodes that know no turns, as the first versions */
     bool sequential;     /* nodes read in order, as fast as their link, what has arrived */
     uint32_t leave;      /* percent of the nodes that read only the first chunk */
     bool warm;       /* The nodes of readers also want all files from the beginning, as with `remora warm`. */
@@ -57,7 +56,6 @@ struct fanout_options {
     bool headers;    /* Readers begin with the first chunk of each file. */
     uint64_t read_rate; /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
     bool bucket; /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
-    uint32_t unbatched;       /* Percent of the nodes that take no batches, as in release 0.2. */
     uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
     bool fast_seed;           /* The seed's link is as fast as all others together. */
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */

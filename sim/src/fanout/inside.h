@@ -215,7 +215,7 @@ struct reader {
 
 struct fan_node {
     struct gossip_swarm *swarm;
-    bool joined, dead, is_unbatched;
+    bool joined, dead;
     uint32_t zone;
     uint64_t wake_ns; /* Of the earliest TIMER that is queued. */
     struct machine *machine;
@@ -291,7 +291,7 @@ uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct s
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment);
 
 /* loop.c */
-void loop_init(struct fan *fan, uint32_t node, bool turns);
+void loop_init(struct fan *fan, uint32_t node);
 void loop_want_all(struct fan *fan, uint32_t node);
 void loop_tell_dead(struct fan *fan, uint32_t dead);
 void loop_handle(struct fan *fan, const struct happening *happening); /* An event of the swarm. */

@@ -61,13 +61,7 @@ static size_t siblings(void *context, const struct replica_id *volume,
     return n;
 }
 
-static bool takes_batches(void *context, const struct replica_id *store)
-{
-    const struct fan *fan = context;
-    return !fan->nodes[number_of(store)].is_unbatched;
-}
-
-void loop_init(struct fan *fan, uint32_t node, bool turns)
+void loop_init(struct fan *fan, uint32_t node)
 {
     struct fan_node *self = &fan->nodes[node];
     struct gossip_swarm_directory directory = {.context = fan,
@@ -75,16 +69,13 @@ void loop_init(struct fan *fan, uint32_t node, bool turns)
                                                .may_read = may_read,
                                                .belongs = belongs,
                                                .zone = zone,
-                                               .siblings = siblings,
-                                               .takes_batches = self->is_unbatched ? NULL : takes_batches};
-    struct gossip_swarm_options options = fan->options->swarm;
-    options.turns = turns;
+                                               .siblings = siblings};
     for (int i = 0; i < 4; i++)
         self->id.bytes[i] = (uint8_t)(node >> (24 - 8 * i));
     self->principal =
         (struct gossip_principal){.store = self->id, .role = GOSSIP_ROLE_CACHE, .every_volume = true};
     self->wake_ns = UINT64_MAX;
-    if (gossip_swarm_new(&options, &self->store.contents, NULL, &directory, &self->id,
+    if (gossip_swarm_new(&fan->options->swarm, &self->store.contents, NULL, &directory, &self->id,
                          gossip_random_next(&fan->random), &self->swarm) != 0)
         abort();
 }
@@ -98,7 +89,6 @@ static void charge_parts(struct fan *fan, uint32_t node, const struct happening 
     uint32_t n = 0;
     if (message->type != SWARM_BATCH)
         return;
-    assert(!fan->nodes[node].is_unbatched);
     while (REPLICA_READ(&reader, swarm_wire_part, &part) == 0)
         n++;
     cpu_parts(fan, node, n - 1);

@@ -139,20 +139,15 @@ static void make_node(struct fan *fan, uint32_t node)
     const struct fanout_options *options = fan->options;
     struct fan_node *self = &fan->nodes[node];
     struct fanout_node *figures = &fan->result->nodes[node];
-    bool turns = options->swarm.turns;
     gossip_random_id(&fan->random, &self->id);
     self->zone = figures->zone =
         options->apart && node > 0 ? 1 + node % (options->zones - 1) : node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
     store_files_init(&self->store, fan->contents, options->files, node == 0 && !options->bucket);
     /* An option that is off draws no random number, so that it does not change other simulations. */
-    if (options->older > 0)
-        turns = gossip_random_below(&fan->random, 100) >= options->older;
     if (options->leave > 0)
         figures->left = node > 0 && gossip_random_below(&fan->random, 100) < options->leave;
-    self->is_unbatched =
-        !turns || (options->unbatched > 0 && gossip_random_below(&fan->random, 100) < options->unbatched);
-    loop_init(fan, node, turns);
+    loop_init(fan, node);
 }
 
 /* Decides when the node joins, and whether it crashes. */

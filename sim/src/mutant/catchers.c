@@ -26,7 +26,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PROPOSAL_END_WITHOUT_VERDICT] =
         "test_world_group_faults/a_decided_commit_outlives_its_lease",
     [REPLICA_MUTANT_TAG_WITHOUT_CONDITION] = "test_world_condition/a_dead_rival_blocks_no_tag",
-    [REPLICA_MUTANT_TAG_BESIDE_SEQUENCER] = "test_world_condition/an_older_writer_loses_its_tag_for_good",
+    [REPLICA_MUTANT_PREPARE_UNCONDITIONAL_TAG] =
+        "test_world_outdated/a_new_creation_of_a_tag_needs_a_condition",
     [REPLICA_MUTANT_TAG_EDITS_UNORDERED] = "test_world_tag/a_shared_tag_cannot_build_on_removed_records",
     [REPLICA_MUTANT_TAG_COLLECT_SHOWN] = "test_world_tag/a_dead_writer_blocks_no_shared_tag",
     [REPLICA_MUTANT_SEQUENCE_ANYWHERE] = "test_world_condition/only_the_sequencer_decides",
@@ -164,6 +165,9 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_BEAR_SLANDER] = "test_member/rumour_is_refuted",
     [REPLICA_MUTANT_BEAR_A_TWIN] = "test_world_change/twins_part",
     [REPLICA_MUTANT_BELIEVE_ADDRESSES] = "test_member_hostile/an_invented_address_is_refuted",
+    [REPLICA_MUTANT_SERVE_OUTDATED] =
+        "test_world_outdated/an_outdated_cache_gets_nothing_until_it_is_upgraded",
+    [REPLICA_MUTANT_BELIEVE_OUTDATED] = "test_member_hostile/hearsay_makes_no_node_outdated",
     [REPLICA_MUTANT_BELIEVE_GENERATIONS] = "test_member_hostile/absurd_generations_are_dropped",
     [REPLICA_MUTANT_REMEMBER_FOR_EVER] = "test_member/the_gone_are_forgotten",
     [REPLICA_MUTANT_REMEMBER_SIDECARS] = "test_member/many_departed_caches_are_not_probed_and_are_forgotten",

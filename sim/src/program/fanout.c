@@ -58,10 +58,10 @@ static uint32_t read_latency_us(const char *name, const char *text)
 int verb_fanout(int argc, char **argv)
 {
     uint64_t nodes = 31, size = 1024, rate = 100, zones = 1, between = 10, slow = 0, crash = 0, kill_seed = 0,
-             join_over = 0, older = 0, leave = 0, socket_kib = 128, seed = 1;
+             join_over = 0, leave = 0, socket_kib = 128, seed = 1;
     uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, difference = 0, cores,
              window_kib;
-    uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0, unbatched = 0;
+    uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0;
     const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
     struct fanout_options options;
     struct fanout_result result;
@@ -117,11 +117,6 @@ int verb_fanout(int argc, char **argv)
          .help = "spread the starts over this share of one transfer's time; 0: all at once",
          .number = &join_over,
          .max = 10000},
-        {.name = "--older",
-         .value = "PERCENT",
-         .help = "share of nodes that run an early protocol version, without turns",
-         .number = &older,
-         .max = 100},
         {.name = "--leave",
          .value = "PERCENT",
          .help = "probability that a node reads only the beginning, at most 90",
@@ -158,11 +153,6 @@ int verb_fanout(int argc, char **argv)
          .max = 1000000},
         {.name = "--bucket", .help = "the seed is a bucket", .flag = &options.bucket},
         {.name = "--fast-seed", .help = "the seed can fill all links at once", .flag = &options.fast_seed},
-        {.name = "--unbatched",
-         .value = "PERCENT",
-         .help = "share of nodes that take no batches, as in release 0.2",
-         .number = &unbatched,
-         .max = 100},
         {.name = "--files",
          .value = "N",
          .help = "number of files that the size is split into",
@@ -241,14 +231,12 @@ int verb_fanout(int argc, char **argv)
     options.crash = (uint32_t)crash;
     options.kill_seed = (uint32_t)kill_seed;
     options.join_over = (uint32_t)join_over;
-    options.older = (uint32_t)older;
     options.leave = (uint32_t)leave;
     options.socket = socket_kib << 10;
     options.seed = seed;
     options.files = (uint32_t)files;
     options.tensor = (uint32_t)tensor;
     options.read_rate = read_rate * 1000000;
-    options.unbatched = (uint32_t)unbatched;
     options.zone_rate = zone_rate * 125000;
     options.cores = (uint32_t)cores;
     options.difference = (uint32_t)difference;

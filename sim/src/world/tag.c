@@ -29,7 +29,7 @@ static int begin_edit(struct world *world, size_t node, uint64_t number,
     const size_t watched = oracle_index(world, &view->volume);
     char digest[2 * REPLICA_ID_SIZE + 1];
     if (entry == NULL || replica == NULL || (entry->features & GOSSIP_FEATURE_SHARED_TAGS) == 0 ||
-        number % WORLD_TAG_OLDER == 0)
+        number % WORLD_TAG_COPIES == 0)
         return replica_tag_edit_new(&options, ret_edit);
     /* A node opens a new view for each edit, so its snapshot is always whole. */
     if (replica_volume_state(replica)->map_lost ||

@@ -6,6 +6,7 @@
 
 #include "backends/store/identity.h"
 #include "backends/store/store.h"
+#include "transfer/swarm_wire.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -132,8 +133,7 @@ static void pack_claim(const struct gossip_member_record *record, struct replica
     replica_pack_cstr(&about, "");
     replica_pack_cstr(&about, "");
     replica_pack_uint(&about, 0);
-    /* A voter without them would be replaced. This member reads no batches. */
-    replica_pack_uint(&about, GOSSIP_FEATURES & ~GOSSIP_FEATURE_BATCHES);
+    replica_pack_uint(&about, GOSSIP_FEATURES);
     replica_pack_array(out, 6);
     replica_pack_id(out, &record->store);
     replica_pack_bin(out, about.data, about.size);
@@ -216,8 +216,15 @@ static void on_message(void *context, enum node_channel channel, const struct go
     replica_pack_reader_init(&reader, bytes + FRAME_HEADER, n - FRAME_HEADER);
     if (bytes[0] == GOSSIP_MODULE_MEMBER && bytes[1] == MEMBER_PING)
         answer_ping(hostile, peer, bytes + FRAME_HEADER, n - FRAME_HEADER);
-    if (hostile->answer != NULL)
+    if (hostile->answer == NULL)
+        return;
+    if (bytes[0] != GOSSIP_MODULE_SWARM || bytes[1] != SWARM_BATCH) {
         hostile->answer(hostile, peer, bytes[0], bytes[1], &reader);
+        return;
+    }
+    for (struct swarm_part part; REPLICA_READ(&reader, swarm_wire_part, &part) == 0;)
+        hostile->answer(hostile, peer, bytes[0], (uint8_t)part.type,
+                        &(struct replica_pack_reader){.data = part.payload, .size = part.size});
 }
 
 static int on_piece(void *context, const struct gossip_principal *from,

@@ -175,15 +175,6 @@ static bool may_prefetch(void *context, const struct replica_id *volume,
     return !replica_content_id_equal(content, &c->net->purged);
 }
 
-static bool takes_batches(void *context, const struct replica_id *store)
-{
-    const struct context *c = context;
-    for (size_t i = 0; i < c->net->n; i++)
-        if (replica_id_equal(store, &c->net->nodes[i].principal.store))
-            return !c->net->nodes[i].is_unbatched && !c->net->nodes[c->node].is_unbatched;
-    return false;
-}
-
 /* Making */
 
 void swarm_net_restart(struct swarm_net *net, size_t node, const struct gossip_swarm_options *options)
@@ -198,11 +189,9 @@ void swarm_net_restart(struct swarm_net *net, size_t node, const struct gossip_s
                                                .make_space = make_space,
                                                .siblings = siblings,
                                                .may_prefetch = may_prefetch,
-                                               .takes_batches = takes_batches,
                                                .zone = zone};
     contexts[node] = (struct context){net, node};
     gossip_swarm_options_default(&defaults);
-    net->nodes[node].is_unbatched |= options != NULL && !options->turns;
     gossip_swarm_destroy(&net->nodes[node].swarm);
     if (gossip_swarm_new(options != NULL ? options : &defaults, net->nodes[node].contents,
                          net->nodes[node].member, &directory, &self, node + 1, &net->nodes[node].swarm) != 0)

@@ -30,7 +30,6 @@ struct swarm_net_node {
     bool stranger;     /* may not read the volume */
     bool denies;       /* nothing belongs to the volume, as far as it knows */
     bool forgot;       /* nothing on it needs any content */
-    bool is_unbatched; /* neither sends nor takes batches, as release 0.2 */
     bool has_evicted;  /* in the running step, whose end therefore wakes the fetches, as the peer does */
     int (*make_space)(struct swarm_net *net, size_t node, uint64_t bytes,
                       bool is_prefetch); /* NULL: NOSPACE */

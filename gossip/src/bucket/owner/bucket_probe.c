@@ -346,12 +346,10 @@ static int on_verdict(struct gossip_bucket *bucket, void *context, const struct 
     return 0;
 }
 
-/* The upgrade rule deals with older nodes. */
 static bool is_target(const struct gossip_bucket *bucket, const struct replica_id *volume,
                       const struct gossip_member_record *record)
 {
-    if ((record->features & GOSSIP_FEATURE_BUCKETS) == 0 ||
-        !gossip_member_is_alive(bucket->member, &record->store))
+    if (!gossip_member_is_alive(bucket->member, &record->store))
         return false;
     return replica_id_is_zero(volume) ? (record->roles & GOSSIP_MEMBER_VOTE) != 0
                                       : gossip_control_has_seat(bucket->control, volume, &record->store);

@@ -40,8 +40,7 @@ static struct bucket_witness *open_witness(struct bucket_volume *volume)
 
 static bool can_ask(const struct gossip_bucket *bucket, const struct replica_id *voter)
 {
-    return !replica_id_equal(voter, &bucket->self) && gossip_member_is_alive(bucket->member, voter) &&
-           control_feature_is_supported(bucket->control, voter, GOSSIP_FEATURE_LIFETIMES);
+    return !replica_id_equal(voter, &bucket->self) && gossip_member_is_alive(bucket->member, voter);
 }
 
 static void code_trial_id(struct replica_codec *c, struct replica_id *id)

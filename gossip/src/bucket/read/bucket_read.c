@@ -127,8 +127,7 @@ static int report_damage(const struct bucket_download *download, int code)
         .volume = entry->id, .to = bucket_choose_archiver(bucket, entry), .method = BUCKET_METHOD_SUSPECT};
     const struct bucket_suspect suspect = {*object_of(download), download->extents[0].content,
                                            code == REPLICA_E_MISMATCH};
-    if (slot == NULL ||
-        !control_feature_is_supported(bucket->control, &question.to, GOSSIP_FEATURE_LIFETIMES))
+    if (slot == NULL || !gossip_member_is_alive(bucket->member, &question.to))
         return 0;
     *slot = (struct report){*object_of(download), bucket->time.now_ms + bucket->options.archive_ms};
     return BUCKET_ASK(bucket, question, bucket_wire_suspect, &suspect, NULL, NULL);

@@ -435,9 +435,6 @@ static int take_lookup(struct gossip_bucket *bucket, void *context, const struct
         return fail(bucket, recovery, answer->code, "%s", answer->reason);
     if (!can_vote(bucket))
         return fail(bucket, recovery, REPLICA_E_DENIED, NOT_A_VOTER);
-    if (has_older_member(control, GOSSIP_FEATURE_BUCKETS))
-        return fail(bucket, recovery, REPLICA_E_REFUSED,
-                    "a voter of this cluster runs a release without buckets; upgrade all voters first");
     if (owner != NULL && strcmp(owner->bucket.address, request->address) != 0)
         return fail(bucket, recovery, REPLICA_E_REFUSED, "%s overlaps with %s, the prefix of volume %s",
                     request->address, owner->bucket.address, owner->name);

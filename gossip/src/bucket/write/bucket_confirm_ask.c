@@ -54,8 +54,8 @@ static int run_asking(struct gossip_bucket *bucket, void *job, const struct buck
         while (fill_batch(asking, &batch)) {
             BUCKET_TRY(job,
                        BUCKET_ASK(bucket, question, bucket_wire_confirm, &batch, bucket_job_resume, job));
-            /* An older voter does not know the method, and a writer without permission is refused at PREPARE. */
-            if (answer->code == REPLICA_E_VERSION || answer->code == REPLICA_E_DENIED)
+            /* A writer without permission is refused at PREPARE. */
+            if (answer->code == REPLICA_E_DENIED)
                 break;
             if (answer->code == REPLICA_E_IO)
                 return bucket_job_finish(bucket, job, answer);

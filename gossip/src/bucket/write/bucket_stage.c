@@ -545,16 +545,14 @@ static int needs_upload(struct gossip_bucket *bucket, const struct stage *stage,
     return rv;
 }
 
-/* Voters that were full lately have probably evicted the base, and older ones take no differences. */
+/* Voters that were full lately have probably evicted the base. */
 static bool goes_as_difference(const struct gossip_bucket *bucket, const struct stage *stage,
                                const struct item *item, const struct written *written)
 {
     return written != NULL && written->has_base && stage->catch_ups < CATCH_UPS_MAX &&
            !item->is_claimed_by_others && !item->is_rewritten && !stage->status.has_insisted &&
            bucket->time.now_ms >= stage->volume->stages->full_until_ms &&
-           !bucket_early_has(bucket, stage->volume, &item->content) &&
-           !quorum_has_older_voter(bucket->quorum, bucket_entry(bucket, stage->volume),
-                                   GOSSIP_FEATURE_LIFETIMES);
+           !bucket_early_has(bucket, stage->volume, &item->content);
 }
 
 static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)

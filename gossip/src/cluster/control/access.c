@@ -15,16 +15,13 @@ int gossip_access_check(const struct gossip_control *control, const struct gossi
 {
     const struct gossip_volume *volume =
         control == NULL ? NULL : gossip_control_volume(control, access->volume);
-    struct gossip_access checked = *access;
     bool is_unrecorded = false;
     if (volume != NULL && (volume->safeguards & GOSSIP_SAFEGUARD_AUDIT) != 0) {
         const bool is_exempt = is_replication(volume, access);
-        if (!is_exempt && control_feature_is_lacking(control, access->peer, GOSSIP_FEATURE_SAFEGUARDS))
-            checked.is_denied = true;
         if (control->auditor != NULL && !(is_exempt && replica_id_equal(access->peer, &control->self)))
-            is_unrecorded = control->auditor(control->auditor_context, volume, &checked) != 0 && !is_exempt;
+            is_unrecorded = control->auditor(control->auditor_context, volume, access) != 0 && !is_exempt;
     }
-    if (checked.is_denied)
+    if (access->is_denied)
         return REPLICA_E_DENIED;
     return is_unrecorded ? REPLICA_E_IO : 0;
 }

@@ -71,8 +71,7 @@ static void begin_pull(struct gossip_control *control, const struct replica_id *
     copy->whole = whole;
     copy->cursor = whole ? 0 : control->registry.complete;
     if (!whole &&
-        !control_feature_is_supported(
-            control, source, GOSSIP_FEATURE_VERSIONS | control_feature_of_volumes(&control->registry)))
+        !control_feature_is_supported(control, source, control_feature_of_volumes(&control->registry)))
         copy->cursor = control->registry.index;
     copy->skips = copy->cursor > control->registry.complete;
     memset(&copy->next_source, 0, sizeof copy->next_source);

@@ -41,7 +41,8 @@ bool control_feature_is_supported(const struct gossip_control *control, const st
     if (features == 0)
         return true;
     if (!gossip_member_find(control->member, store, &record))
-        record.features = features_by_seats(&control->registry, store);
+        record.features =
+            gossip_member_required_features(control->member) | features_by_seats(&control->registry, store);
     return (features & ~record.features) == 0;
 }
 

@@ -74,7 +74,7 @@ static bool describe_wait(const struct gossip_control *control, char ret_text[CO
                  "volume voters --set`%s",
                  first->name,
                  gossip_scope_requires_encryption(first) ? "; its voters need encrypted storage"
-                 : first->features != 0                  ? "; older versions of Remora cannot vote for it"
+
                                                          : "");
     else if (volumes > 0)
         snprintf(ret_text, CONTROL_WAITING_MAX, "%zu %s to hand over, now %s", volumes,

@@ -97,9 +97,7 @@ void control_takeover_log(struct gossip_control *control, struct gossip_update *
 static void tell_era(const struct gossip_control *control, const struct replica_id *to,
                      struct gossip_update *update)
 {
-    if (control_peer_index(control, to) >= 0 ||
-        !control_feature_is_supported(control, to, GOSSIP_FEATURE_BUCKETS) ||
-        REPLICA_MUTANT(TAKE_OVER_IN_SILENCE))
+    if (control_peer_index(control, to) >= 0 || REPLICA_MUTANT(TAKE_OVER_IN_SILENCE))
         return;
     CONTROL_SEND(control, to, CONTROL_ERA, control_record_code_members, &control->registry.members, true,
                  update);

@@ -32,30 +32,22 @@ static uint32_t at_most(uint32_t value, uint32_t max)
     return value < max ? value : max;
 }
 
-/* The state of a store travels in the two lowest bits of its free capacity. Older nodes would drop a field of its own when
- * they relay the record, but they pass these bits on, and take them for a few bytes of capacity. */
+/* The state of a store travels in the two lowest bits of its free capacity. */
 #define STORE_STATE_MASK ((uint64_t)3)
 
-static bool has_store_state(const struct description *about)
+static uint64_t join_capacity(uint64_t bytes, enum gossip_store_state state)
 {
-    return (about->features & GOSSIP_FEATURE_LIFETIMES) != 0;
-}
-
-static uint64_t join_capacity(const struct description *about, uint64_t bytes, enum gossip_store_state state)
-{
-    return has_store_state(about) ? (bytes & ~STORE_STATE_MASK) | state : bytes;
+    return (bytes & ~STORE_STATE_MASK) | state;
 }
 
 static uint64_t capacity_of(const struct member_entry *entry)
 {
-    return has_store_state(entry->about) ? entry->capacity_free & ~STORE_STATE_MASK : entry->capacity_free;
+    return entry->capacity_free & ~STORE_STATE_MASK;
 }
 
 static enum gossip_store_state store_state_of(const struct member_entry *entry)
 {
     const uint64_t state = entry->capacity_free & STORE_STATE_MASK;
-    if (!has_store_state(entry->about))
-        return entry->capacity_free == 0 ? GOSSIP_STORE_FULL : GOSSIP_STORE_OK;
     return state < GOSSIP_STORE_FAILED ? (enum gossip_store_state)state : GOSSIP_STORE_FAILED;
 }
 
@@ -73,8 +65,7 @@ static int add_self(struct gossip_member *member, const struct gossip_member_rec
     if (rv != 0)
         return rv;
     member->entries[member->self].incarnation = record->incarnation;
-    member->entries[member->self].capacity_free =
-        join_capacity(about, record->capacity_free, record->store_state);
+    member->entries[member->self].capacity_free = join_capacity(record->capacity_free, record->store_state);
     member->entries[member->self].vouched = true;
     member_table_sum_in(member, &member->entries[member->self]);
     return group_add(member, &member->entries[member->self]);
@@ -120,6 +111,7 @@ void gossip_member_destroy(struct gossip_member **ref)
     free(member->suspicions);
     free(member->joins);
     free(member->group);
+    free(member->outdated);
     free(member);
     *ref = NULL;
 }
@@ -135,8 +127,8 @@ static void set_capacity(struct gossip_member *member, const struct gossip_membe
     const uint64_t before = capacity_of(self), difference = event->capacity_free > before
                                                                 ? event->capacity_free - before
                                                                 : before - event->capacity_free;
-    const uint64_t joined = join_capacity(self->about, event->capacity_free, event->store_state);
-    const bool is_same_state = !has_store_state(self->about) || event->store_state == store_state_of(self);
+    const uint64_t joined = join_capacity(event->capacity_free, event->store_state);
+    const bool is_same_state = event->store_state == store_state_of(self);
     if (store_state_of(self) == GOSSIP_STORE_FAILED || joined == self->capacity_free ||
         (is_same_state && difference <= before / 8))
         return;
@@ -206,8 +198,10 @@ static int receive(struct gossip_member *member, const struct gossip_member_even
     const struct member_entry *sender;
     bool was_gone;
     int rv = member_wire_read(member, message, &read);
+    if (rv == 0)
+        rv = member_outdated_check(member, &read.self, event->time.now_ms, update);
     if (rv != 0)
-        return rv;
+        return rv == REPLICA_E_VERSION ? 0 : rv;
     if (replica_id_equal(&read.self.store, &member->entries[member->self].about->store)) {
         member_join_receive_own(member, &read, message->type);
         return member_twin_meet(member, &read, message->type, event->time.now_ms, update);
@@ -251,6 +245,7 @@ static void tick(struct gossip_member *member, uint64_t now_ms, struct gossip_up
     member_news_tell(member, now_ms, update);
     member_join_tick(member, now_ms, update);
     member_exchange_tick(member, now_ms, update);
+    member_outdated_expire(member, now_ms);
 }
 
 static void wake(const struct gossip_member *member, struct gossip_update *update)
@@ -399,4 +394,9 @@ bool gossip_member_next_unhealthy(const struct gossip_member *member, size_t *cu
             gossip_member_is_alive(member, &ret_record->store))
             return true;
     return false;
+}
+
+uint32_t gossip_member_required_features(const struct gossip_member *member)
+{
+    return member->options.required_features;
 }

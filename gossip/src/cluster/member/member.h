@@ -222,6 +222,8 @@ struct gossip_member {
     size_t heard_next;
     struct group_member *group; /* in no order, including this node */
     size_t group_n, group_capacity;
+    struct gossip_outdated *outdated; /* in no order */
+    size_t outdated_n, outdated_capacity;
 };
 
 static inline bool member_is_up(const struct member_entry *entry)
@@ -254,6 +256,15 @@ size_t member_table_pick(struct gossip_member *member, const struct replica_id *
  * are in no sum: each node forgets them at another time */
 void member_table_sum_out(struct gossip_member *member, const struct member_entry *entry);
 void member_table_sum_in(struct gossip_member *member, const struct member_entry *entry);
+
+/* member_outdated.c */
+bool member_outdated_is(const struct gossip_member *member, const struct description *about);
+/* Refuses the sender of a message if its own description is outdated. Errors: VERSION (it is), MALFORMED, NOMEM. */
+int member_outdated_check(struct gossip_member *member, const struct member_claim *own, uint64_t now_ms,
+                          struct gossip_update *update);
+/* The store has been upgraded. */
+void member_outdated_forget(struct gossip_member *member, const struct replica_id *store);
+void member_outdated_expire(struct gossip_member *member, uint64_t now_ms);
 
 /* group.c: an entry is removed before it changes, and added afterwards. Both do nothing unless it is a live member of this
  * node's cache group. Errors: NOMEM. */

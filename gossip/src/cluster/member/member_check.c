@@ -14,6 +14,7 @@ void member_check_invariants(const struct gossip_member *member)
         if (entry->about == NULL)
             continue;
         assert(entry->about->slot == slot);
+        assert(slot == member->self || !member_outdated_is(member, entry->about));
         known += slot != member->self;
         grouped += group[0] != '\0' &&
                    (slot == member->self || (member_is_up(entry) && strcmp(entry->about->group, group) == 0));

@@ -74,7 +74,9 @@ static enum member_topic change(struct gossip_member *member, uint32_t slot, con
     entry->capacity_free = news->capacity_free;
     entry->state = (uint8_t)news->state;
     entry->vouched = news->vouched;
-    if (!member_is_up(entry))
+    if (member_is_up(entry))
+        member_outdated_forget(member, &entry->about->store);
+    else
         entry->gone_s = (uint32_t)(now_ms / 1000);
     if (entry->state == GOSSIP_MEMBER_SUSPECT &&
         member_suspicion_begin(member, slot, news->suspectors, news->suspectors_n, now_ms) != 0) {
@@ -340,7 +342,9 @@ int member_merge(struct gossip_member *member, struct member_claim *claim, const
     if (rv != 0)
         return rv;
     if (about->slot != member->self &&
-        (is_absurd(entry, about, source) ||
+        ((member_outdated_is(member, about) && !REPLICA_MUTANT(SERVE_OUTDATED) &&
+          !REPLICA_MUTANT(BELIEVE_OUTDATED)) ||
+         is_absurd(entry, about, source) ||
          (!source->own && entry != NULL && !is_as_before(entry->about, about) &&
           was_heard(member, entry, now_ms)))) {
         directory_release(member->directory, about);

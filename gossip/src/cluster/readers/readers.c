@@ -64,18 +64,6 @@ const struct gossip_configuration *readers_seated(const struct gossip_readers *r
                : NULL;
 }
 
-gossip_seat_set readers_older_seats(const struct gossip_control *control,
-                                    const struct gossip_configuration *configuration)
-{
-    struct gossip_seats seats;
-    gossip_seat_set older = 0;
-    gossip_configuration_seats(configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (control_feature_is_lacking(control, &seats.stores[i], GOSSIP_FEATURE_LIFETIMES))
-            older |= (gossip_seat_set)1 << i;
-    return older;
-}
-
 /* Recording */
 
 static void send_records(const struct gossip_readers *readers, uint8_t type, const struct replica_id *volume,
@@ -83,13 +71,11 @@ static void send_records(const struct gossip_readers *readers, uint8_t type, con
 {
     const struct gossip_configuration *configuration = readers_seated(readers, volume);
     const struct record_message message = {*volume, configuration->epoch, configuration->phase, entries};
-    const gossip_seat_set older = readers_older_seats(readers->rpc->control, configuration);
     struct gossip_seats seats;
     gossip_configuration_seats(configuration, &seats);
     for (size_t i = 0; i < seats.n; i++)
-        if ((older >> i & 1) == 0 || replica_id_equal(&seats.stores[i], &readers->self))
-            GOSSIP_RPC_SEND(readers->running->update, &seats.stores[i], GOSSIP_MODULE_SURVEY, type,
-                            code_record, &message, true);
+        GOSSIP_RPC_SEND(readers->running->update, &seats.stores[i], GOSSIP_MODULE_SURVEY, type, code_record,
+                        &message, true);
 }
 
 /* Sends those of the records that are pending to all seats. */
@@ -169,8 +155,6 @@ void readers_follow(struct gossip_readers *readers, const struct replica_id *id)
     gossip_configuration_seats(configuration, &seats);
     for (size_t i = 0; i < seats.n; i++)
         add_store(readers, id, &seats.stores[i], i < configuration->voters_n);
-    if (readers_older_seats(readers->rpc->control, configuration) != 0)
-        readers_note(readers, id, READERS_GAP);
 }
 
 /* Holding requests */
@@ -244,7 +228,7 @@ struct readers_held *readers_take_released(struct gossip_readers *readers)
 /* Receiving */
 
 /* Statements count only under one phase, as all votes do. So a record that becomes safe after the handover of the joint phase has
- * begun is on a majority of the next voters too. An older seat counts as having every record, because the gap covers for it. */
+ * begun is on a majority of the next voters too.  */
 static void count_statement(struct gossip_readers *readers, const struct record_message *message,
                             const struct replica_id *from, struct readers_record *record)
 {
@@ -260,9 +244,7 @@ static void count_statement(struct gossip_readers *readers, const struct record_
     volume->phase = configuration->phase;
     gossip_configuration_seats(configuration, &seats);
     record->seats |= (gossip_seat_set)1 << gossip_seats_index(&seats, from);
-    if (gossip_configuration_decides(
-            configuration, record->seats | readers_older_seats(readers->rpc->control, configuration)) ||
-        REPLICA_MUTANT(RECORD_WITHOUT_QUORUM))
+    if (gossip_configuration_decides(configuration, record->seats) || REPLICA_MUTANT(RECORD_WITHOUT_QUORUM))
         readers_table_add(readers, &message->volume, &(struct readers_entry){{.store = record->store}, true});
 }
 
@@ -309,7 +291,7 @@ static int receive_records(void *context, const struct gossip_message *message, 
             readers_table_node(readers, &entry.reader.store) != NULL)
             take_entry(readers, &told, from, &entry);
     }
-    readers_follow(readers, &told.volume); /* An older seat that was counted needs the gap. */
+    readers_follow(readers, &told.volume);
     review_held(readers);
     if (pending_n == 0)
         readers->repeat_ms = readers->running->time.now_ms + REPEAT_MS;

@@ -123,9 +123,6 @@ struct readers_held *readers_take_released(struct gossip_readers *readers);
 /* The volume's configuration, or NULL if this store has no seat in it. */
 const struct gossip_configuration *readers_seated(const struct gossip_readers *readers,
                                                   const struct replica_id *volume);
-/* The seats that are known to run a release without these records. */
-gossip_seat_set readers_older_seats(const struct gossip_control *control,
-                                    const struct gossip_configuration *configuration);
 void readers_code_entry(struct replica_codec *c, struct readers_entry *entry);
 /* Whether all items are entries. */
 bool readers_are_entries(struct record_items items);

@@ -71,21 +71,6 @@ static uint64_t count_offline(const struct gossip_readers *readers, struct reade
     return counted == 0 ? 1 : counted + more < INT64_MAX ? counted + more : INT64_MAX;
 }
 
-/* The gap counts as online for as long as an older voter serves readers without recording them. */
-static bool has_older_voter(struct gossip_readers *readers)
-{
-    bool has_older = false;
-    for (size_t i = 0; i < readers->volumes_n; i++) {
-        const struct replica_id volume = readers->volumes[i].id;
-        const struct gossip_configuration *configuration = readers_seated(readers, &volume);
-        if (configuration == NULL || readers_older_seats(readers->rpc->control, configuration) == 0)
-            continue;
-        readers_note(readers, &volume, READERS_GAP);
-        has_older = true;
-    }
-    return has_older;
-}
-
 /* Any member can invent a description of another. So only the node's own message makes it ephemeral. */
 bool readers_forget_is_ephemeral(struct gossip_readers *readers, const struct gossip_reader *reader)
 {
@@ -101,7 +86,7 @@ bool readers_forget_is_ephemeral(struct gossip_readers *readers, const struct go
     return false;
 }
 
-static void review_node(struct gossip_readers *readers, struct readers_node *node, bool is_gap_open)
+static void review_node(struct gossip_readers *readers, struct readers_node *node)
 {
     struct gossip_reader reader = node->reader;
     struct gossip_member_record member;
@@ -109,8 +94,7 @@ static void review_node(struct gossip_readers *readers, struct readers_node *nod
     if (is_known && member.name[0] != '\0')
         snprintf(reader.name, sizeof reader.name, "%s", member.name);
     reader.is_ephemeral = readers_forget_is_ephemeral(readers, &reader);
-    if (replica_id_is_zero(&reader.store) ? is_gap_open
-                                          : gossip_member_is_alive(readers->rpc->member, &reader.store)) {
+    if (gossip_member_is_alive(readers->rpc->member, &reader.store)) {
         reader.offline_ms = 0;
         reader.is_forgotten = false;
     } else {
@@ -127,9 +111,8 @@ static void review_node(struct gossip_readers *readers, struct readers_node *nod
 
 void readers_forget_review(struct gossip_readers *readers)
 {
-    const bool is_gap_open = has_older_voter(readers);
     for (size_t i = 0; i < readers->nodes_n; i++)
-        review_node(readers, &readers->nodes[i], is_gap_open);
+        review_node(readers, &readers->nodes[i]);
 }
 
 /* Answering */
@@ -192,7 +175,7 @@ static bool encode_forget_question(const struct gossip_rpc_call *call, const str
 
 static const struct gossip_rpc_kind FORGET = {.module = GOSSIP_MODULE_SURVEY,
                                               .type = GOSSIP_READERS_FORGET,
-                                              .features = GOSSIP_FEATURE_LIFETIMES,
+                                              .skips_offline = true,
                                               .repeat_ms = REPEAT_MS,
                                               .encode = encode_forget_question};
 
@@ -233,7 +216,7 @@ bool gossip_readers_forget_has_missed(const struct gossip_readers_forget *forget
                                       const struct gossip_rpc_target *voter)
 {
     size_t at;
-    return voter->state != GOSSIP_RPC_ANSWERED && voter->state != GOSSIP_RPC_OLDER &&
+    return voter->state != GOSSIP_RPC_ANSWERED &&
            !(replica_array_find(forget->matches, forget->matches_n, sizeof *forget->matches, &voter->store,
                                 replica_array_by_id, &at) &&
              forget->matches[at].is_forgotten);

@@ -94,7 +94,7 @@ static bool encode_list_question(const struct gossip_rpc_call *call, const struc
     const struct list_question question = {call->id, call->volume, list->epoch, list->phase,
                                            list->from[lists_index(call, to)]};
     REPLICA_ENCODE(out, code_list_question, &question);
-    return !control_feature_is_lacking(call->rpc->control, to, GOSSIP_FEATURE_LIFETIMES);
+    return true;
 }
 
 static const struct gossip_rpc_kind LIST = {.module = GOSSIP_MODULE_SURVEY,
@@ -187,16 +187,6 @@ static struct readers_list *start_handover(struct gossip_readers *readers, const
     return list;
 }
 
-static bool has_majority(struct gossip_readers *readers, const struct gossip_volume *volume,
-                         const struct readers_list *list)
-{
-    const struct gossip_configuration *configuration = &volume->configuration;
-    const gossip_seat_set older = readers_older_seats(readers->rpc->control, configuration);
-    if (older != 0)
-        readers_note(readers, &volume->id, READERS_GAP);
-    return lists_are_majority(configuration, lists_complete(&list->call, configuration) | older);
-}
-
 static bool is_next_voter(const struct gossip_configuration *configuration, const struct replica_id *store)
 {
     for (size_t i = 0; i < configuration->next_n; i++)
@@ -218,7 +208,7 @@ bool readers_list_is_handed_over(struct gossip_readers *readers, const struct go
     if (volume->handover == NULL)
         volume->handover = start_handover(readers, entry);
     readers->running->update->failed |= volume->handover == NULL;
-    return volume->handover != NULL && has_majority(readers, entry, volume->handover);
+    return volume->handover != NULL && lists_are_majority(&volume->handover->call, &entry->configuration);
 }
 
 void readers_list_end_handover(struct readers_volume *volume)

@@ -30,22 +30,12 @@ void lists_ask_next(struct gossip_rpc_call *call, const struct replica_id *store
     replica_buffer_close(&question);
 }
 
-gossip_seat_set lists_complete(const struct gossip_rpc_call *call,
-                               const struct gossip_configuration *configuration)
-{
-    gossip_seat_set complete = 0;
-    for (size_t i = 0; i < configuration->voters_n; i++) {
-        const struct gossip_rpc_target *voter = gossip_rpc_find(call, &configuration->voters[i]);
-        if (voter == NULL || voter->state == GOSSIP_RPC_ANSWERED)
-            complete |= (gossip_seat_set)1 << i;
-    }
-    return complete;
-}
-
-bool lists_are_majority(const struct gossip_configuration *configuration, gossip_seat_set seats)
+bool lists_are_majority(const struct gossip_rpc_call *call, const struct gossip_configuration *configuration)
 {
     size_t n = 0;
-    for (size_t i = 0; i < configuration->voters_n; i++)
-        n += seats >> i & 1;
+    for (size_t i = 0; i < configuration->voters_n; i++) {
+        const struct gossip_rpc_target *voter = gossip_rpc_find(call, &configuration->voters[i]);
+        n += voter == NULL || voter->state == GOSSIP_RPC_ANSWERED;
+    }
     return n > configuration->voters_n / 2;
 }

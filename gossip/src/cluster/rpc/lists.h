@@ -14,10 +14,7 @@ int lists_add_voters(struct gossip_rpc_call *call, const struct gossip_configura
 size_t lists_index(const struct gossip_rpc_call *call, const struct replica_id *store);
 /* Within a step: the owner has taken a page and moved the target's position. Asks for the next page at once. */
 void lists_ask_next(struct gossip_rpc_call *call, const struct replica_id *store);
-/* The voters whose lists are complete, including this node. */
-gossip_seat_set lists_complete(const struct gossip_rpc_call *call,
-                               const struct gossip_configuration *configuration);
-/* Whether more than half of the voters are in the set. */
-bool lists_are_majority(const struct gossip_configuration *configuration, gossip_seat_set seats);
+/* Whether the lists of more than half of the voters are complete, including that of this node. */
+bool lists_are_majority(const struct gossip_rpc_call *call, const struct gossip_configuration *configuration);
 
 #endif

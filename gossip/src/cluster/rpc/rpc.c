@@ -131,14 +131,10 @@ static enum gossip_rpc_state ask_target(const struct gossip_rpc *rpc, struct gos
 {
     const struct gossip_rpc_kind *kind = call->kind;
     const bool is_first = call->due_ms == 0;
-    struct gossip_member_record record;
     if (is_first)
         target->heard_ms = rpc->now_ms;
-    if (kind->features != 0 && !gossip_member_is_alive(rpc->member, &target->store))
+    if (kind->skips_offline && !gossip_member_is_alive(rpc->member, &target->store))
         return GOSSIP_RPC_OFFLINE;
-    if (kind->features != 0 && gossip_member_find(rpc->member, &target->store, &record) &&
-        (kind->features & ~record.features) != 0)
-        return GOSSIP_RPC_OLDER;
     if ((target->is_optional && !is_first) ||
         (call->silence_ms != 0 && rpc->now_ms >= target->heard_ms + call->silence_ms))
         return GOSSIP_RPC_SILENT;

@@ -58,8 +58,7 @@ static void send_claims(struct lock_holder *holder, bool is_closing)
                                         .has_waited = session->has_waited,
                                         .n = is_closing ? 0 : list_claims(holder, claims),
                                         .claims = claims};
-    if (!replica_id_is_zero(&session->arbiter) &&
-        !control_feature_is_lacking(holder->locks->rpc->control, &session->arbiter, GOSSIP_FEATURE_LIFETIMES))
+    if (!replica_id_is_zero(&session->arbiter))
         GOSSIP_RPC_SEND(holder->locks->running->update, &session->arbiter, GOSSIP_MODULE_LEASE,
                         GOSSIP_LOCK_CLAIMS, lock_wire_claims, &message, false);
     session->sent_seq = holder->seq;

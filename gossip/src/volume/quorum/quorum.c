@@ -94,17 +94,6 @@ bool quorum_decides(const struct gossip_quorum *quorum, const struct gossip_conf
            gossip_configuration_decides(configuration, seats);
 }
 
-bool quorum_has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                            uint32_t feature)
-{
-    struct gossip_seats seats;
-    gossip_configuration_seats(&volume->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (control_feature_is_lacking(quorum->control, &seats.stores[i], feature))
-            return true;
-    return false;
-}
-
 bool quorum_heard_of(const struct gossip_volume *volume, uint64_t epoch, uint64_t phase,
                      const struct replica_id *from, struct gossip_update *update)
 {

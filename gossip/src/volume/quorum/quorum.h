@@ -313,9 +313,6 @@ int quorum_seat(const struct gossip_configuration *configuration,
 /* Those who are asked now, the first so many seats: the voters; in the joint phase the next members, too;
  * nobody while it is sealed. */
 size_t quorum_asked(const struct gossip_configuration *configuration, struct gossip_seats *ret_seats);
-/* Whether a seat of the volume is known to lack the feature. */
-bool quorum_has_older_voter(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                            uint32_t feature);
 /* Whether these seats are enough for anything to count. */
 bool quorum_decides(const struct gossip_quorum *quorum, const struct gossip_configuration *configuration,
                     gossip_seat_set seats);

@@ -149,22 +149,11 @@ static int is_covered(const struct gossip_quorum *quorum, const struct attached_
     return rv != 0 ? rv : judge.error;
 }
 
-/* An older writer leaves rewritten data to the voters, and an older voter would wait for lost data forever. A writer of
- * unknown version counts as older until its commit has a stamp; afterwards it may be gone for good. */
-static bool involves_older_node(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                                const struct replica_delta *delta)
-{
-    return quorum_has_older_voter(quorum, entry_of(quorum, attached), GOSSIP_FEATURE_LIFETIMES) ||
-           (delta->stamp_hlc == 0
-                ? !control_feature_is_supported(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES)
-                : control_feature_is_lacking(quorum->control, &delta->node, GOSSIP_FEATURE_LIFETIMES));
-}
-
 /* A lost content holds up neither a new voter, a tag, nor a commit that preceded the loss. Any other commit may be writing it
  * again. But a writer that has seen the loss uploads the data if it has it (bucket_stage.c), so it only renames or copies. */
-static int counts_as_lost(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                          const struct replica_delta *delta, const struct replica_content_id *content,
-                          struct gossip_update *update, bool *ret_counts)
+static int counts_as_lost(const struct attached_volume *attached, const struct replica_delta *delta,
+                          const struct replica_content_id *content, struct gossip_update *update,
+                          bool *ret_counts)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     const struct judge judge = {.volume = attached->volume, .delta = delta, .update = update};
@@ -179,9 +168,7 @@ static int counts_as_lost(const struct gossip_quorum *quorum, const struct attac
         return rv;
     *ret_counts = false;
     const struct replica_vector *seen = quorum_prepare_seen_losses(attached->voting, delta);
-    return seen == NULL || involves_older_node(quorum, attached, delta)
-               ? 0
-               : has_writer_seen(&judge, seen, &loss, ret_counts);
+    return seen == NULL ? 0 : has_writer_seen(&judge, seen, &loss, ret_counts);
 }
 
 /* Whether the map shows all locations on which the writer may rely. */
@@ -234,7 +221,7 @@ int quorum_cover_count(const struct gossip_quorum *quorum, struct attached_volum
         return REPLICA_E_BUSY;
     }
     *ret_counts = is_here || covered;
-    return *ret_counts ? 0 : counts_as_lost(quorum, attached, delta, content, update, ret_counts);
+    return *ret_counts ? 0 : counts_as_lost(attached, delta, content, update, ret_counts);
 }
 
 /* Closures that wait */
@@ -255,7 +242,7 @@ static int continue_pass(const struct gossip_quorum *quorum, struct attached_vol
         if (!replica_content_id_equal(&content, &closure->delta.ops_content))
             rv = is_covered(quorum, attached, &closure->delta, &content, update, &covered);
         if (rv == 0 && !covered && !replica_content_id_equal(&content, &closure->delta.ops_content))
-            rv = counts_as_lost(quorum, attached, &closure->delta, &content, update, &covered);
+            rv = counts_as_lost(attached, &closure->delta, &content, update, &covered);
         if (rv != 0)
             return rv;
         if (covered && replica_closure_arrived(closure, &content)) /* Another content may take its slot. */

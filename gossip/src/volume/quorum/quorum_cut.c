@@ -126,20 +126,13 @@ static bool was_tried(const struct cut_job *job, const struct replica_id *store)
     return false;
 }
 
-/* An older voter would take the request for a malformed message. */
 static bool can_be_asked(const struct gossip_quorum *quorum, struct cut_job *job,
                          const struct replica_id *voter)
 {
     struct gossip_member_record record;
-    if (!gossip_member_find(quorum->member, voter, &record)) {
+    if (!gossip_member_find(quorum->member, voter, &record))
         job->has_missed = true; /* This node has only just joined. */
-        return false;
-    }
-    if (!gossip_member_is_alive(quorum->member, voter))
-        return false;
-    if ((record.features & GOSSIP_FEATURE_VERSIONS) == 0)
-        job->outdated = *voter;
-    return (record.features & GOSSIP_FEATURE_VERSIONS) != 0;
+    return gossip_member_is_alive(quorum->member, voter);
 }
 
 /* Returns NULL once all have been tried. The order is random, to spread the nodes of a deployment over the voters. */

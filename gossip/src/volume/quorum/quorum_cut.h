@@ -30,7 +30,6 @@ struct cut_job {
     int verdict;                /* EXPIRED or NOTFOUND, as the sources have answered so far. */
     bool has_missed;            /* A source of this pass was busy or did not answer. */
     bool has_repeated;          /* This is not the first pass. */
-    struct replica_id outdated; /* A voter that is too old to be asked; zero: none. */
     uint64_t round;             /* Of the request to the source. */
     uint64_t retry_at_ms, give_up_at_ms;
     struct replica_buffer part; /* TREE: the part that is being built in. CHANGES: all parts so far. */

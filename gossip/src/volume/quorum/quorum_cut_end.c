@@ -50,11 +50,9 @@ static void describe_ambiguous(const struct replica_cut *cut, char *ret_text, si
 }
 
 /* Returns the code for the caller. To callers, EXPIRED is the outcome of a commit, and EXISTS is about a file. */
-static int describe(const struct gossip_quorum *quorum, const struct reload *reload, int code,
-                    const char *volume, char *ret_text, size_t size)
+static int describe(const struct reload *reload, int code, const char *volume, char *ret_text, size_t size)
 {
     const struct cut_job *job = reload->cut;
-    char name[GOSSIP_NAME_MAX + 1];
     if (code == REPLICA_E_EXISTS) {
         describe_ambiguous(&job->cut, ret_text, size);
         return REPLICA_E_INVALID;
@@ -64,13 +62,6 @@ static int describe(const struct gossip_quorum *quorum, const struct reload *rel
                  code == REPLICA_E_DELETED ? "the volume was deleted"
                                            : "no voter sent it in time; try again");
         return code;
-    }
-    if (code == REPLICA_E_EXPIRED && !replica_id_is_zero(&job->outdated)) {
-        gossip_member_name(quorum->member, &job->outdated, name);
-        snprintf(ret_text, size,
-                 "is older than the history on this node, and the voter %s cannot send it; upgrade that node",
-                 name);
-        return REPLICA_E_REFUSED;
     }
     if (code == REPLICA_E_EXPIRED && reload->mode == GOSSIP_RELOAD_LOCAL)
         snprintf(ret_text, size,
@@ -96,6 +87,6 @@ void quorum_cut_end_fail(struct gossip_quorum *quorum, struct reload *reload, in
     const char *name = volume != NULL ? volume->name : "";
     char reason[REASON_MAX];
     const size_t n = (size_t)snprintf(reason, sizeof reason, "%s@%s ", name, reload->options.version.text);
-    code = describe(quorum, reload, code, name, reason + n, sizeof reason - n);
+    code = describe(reload, code, name, reason + n, sizeof reason - n);
     quorum_reader_end_fail(quorum, reload, code, reason, update);
 }

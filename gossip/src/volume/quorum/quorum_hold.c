@@ -369,7 +369,6 @@ int quorum_hold_receive_ask(struct gossip_quorum *quorum, const struct gossip_qu
         send_refused(attached, from, ask.round, quorum->failed, update);
         return 0;
     }
-    trim_note_reader(quorum->replication, attached, from, event->time.now_ms);
     send_held(attached, &volume->configuration, from, ask.round,
               !ask.is_refresh || needs_sync(attached, &volume->configuration, event), update);
     if (ask.target.n > 0) /* who lacks it pulls no more than another voter says that it has */

@@ -1,18 +1,14 @@
 /* The leases of the proposals that a voter keeps: docs/internals/protocol-volumes.md, "Leases".
  *
  * A writer renews a lease with any PREPARE, MINT or GROUP_JOIN that names the proposal. It sends no PREPARE to a voter that
- * is ready, so that voter answers STALE once half of the lease has passed, and the writer prepares there again. Writers of
- * all releases behave so.
+ * is ready, so that voter answers STALE once half of the lease has passed, and the writer prepares there again. 
  *
  * A writer stamps in private, so a voter never knows whether a proposal can still be minted:
  * - A plain proposal or a part is released. If its writer returns, MINT is answered STALE and the writer prepares again.
  * - A merged commit exists only at the voters, and ends by a verdict of the control log. The voter proposes to abort. If the
- *   verdict is to commit, it drives the commit itself (quorum_group_attempt.c).
- * - While the cluster has an older voter, the unconditional creation of a tag is kept, because only that excludes its rivals
- *   (quorum_tag.c). */
+ *   verdict is to commit, it drives the commit itself (quorum_group_attempt.c). */
 #include "volume/quorum/quorum_proposals.h"
 
-#include "gossip/older.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_early.h"
@@ -25,7 +21,7 @@
 #define ASK_SHARE                                                                                            \
     10 /* 60 s: from the last message of a writer to the question whether it still wants its proposal */
 #define DEAD_SHARE 20  /* 30 s: the lease of a dead writer's proposal that belongs to a group */
-#define TAG_SHARE  30  /* 20 s: the lease of a dead writer's creation of a tag, which older rivals wait for */
+#define TAG_SHARE  30  /* 20 s: the lease of a dead writer's creation of a tag */
 #define SCAN_SHARE 120 /* 5 s: between scans, and the lease of a dead writer under pressure */
 
 #define VERDICTS_PER_SCAN_MAX 16 /* The control log remembers few outcomes, so they are proposed slowly. */
@@ -113,13 +109,6 @@ static uint64_t lease_of(const struct gossip_quorum *quorum, const struct kept *
     return quorum->options.lease_ms;
 }
 
-static bool guards_tag(const struct scan *scan, const struct kept *kept)
-{
-    struct replica_id older;
-    return kept->tag.action == REPLICA_TAG_CREATE && !kept->has_conditions &&
-           gossip_older_find(scan->quorum->control, scan->volume, &older);
-}
-
 /* A voter that lags may not know that the commit has happened. */
 static void propose_abort(struct scan *scan, const struct kept *kept)
 {
@@ -168,7 +157,7 @@ static int check_lease(struct scan *scan, struct kept *kept)
     scan->update->reads += 3;
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
-    if (rv == 0 || (kept->has_lapsed && !by_verdict && !guards_tag(scan, kept)))
+    if (rv == 0 || (kept->has_lapsed && !by_verdict))
         return quorum_proposals_release(scan->attached, &commit, scan->update);
     if (kept->has_lapsed && by_verdict)
         propose_abort(scan, kept);

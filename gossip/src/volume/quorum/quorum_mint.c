@@ -5,7 +5,6 @@
  * mean one commit. */
 #include "volume/quorum/quorum_proposals.h"
 
-#include "gossip/older.h"
 #include "replica/error.h"
 
 #include "gossip/scope.h"
@@ -251,14 +250,10 @@ static int mint(struct gossip_quorum *quorum, struct attached_volume *attached,
     const struct gossip_configuration *configuration = &volume->configuration;
     struct replica_buffer record = {0};
     struct replica_delta proposal;
-    struct replica_id older;
     int rv =
         quorum_mint_read(quorum, attached, configuration, &asked->commit, writer, &record, &proposal, update);
     if (rv == 0 && proposal.conditions_size > 0)
         rv = REPLICA_E_REFUSED;
-    else if (rv == 0 && proposal.tag.action == REPLICA_TAG_CREATE &&
-             !gossip_older_find(quorum->control, volume, &older) && !REPLICA_MUTANT(TAG_BESIDE_SEQUENCER))
-        quorum_sequencer_forward(quorum, attached, configuration, writer, asked, update);
     else if (rv == 0)
         rv = quorum_mint_proposal(quorum, attached, configuration, &record, &proposal, asked->hlc, false,
                                   update);

@@ -27,7 +27,7 @@ struct partial_ask {
     uint64_t pause_ms, resume_at_ms;
 };
 
-/* An older voter would take the question for a malformed message. Membership may be wrong about the dead, so they come last. */
+/*  Membership may be wrong about the dead, so they come last. */
 static void choose_voter(const struct gossip_rpc_call *call, bool is_silent, struct replica_id *store)
 {
     struct partial_ask *ask = call->context;
@@ -38,8 +38,7 @@ static void choose_voter(const struct gossip_rpc_call *call, bool is_silent, str
     for (size_t i = 0; i < 2 * n; i++) {
         const size_t turn = (ask->turn + is_silent + i) % n;
         const struct replica_id *voter = &volume->configuration.voters[turn];
-        if (control_feature_is_supported(quorum->control, voter, GOSSIP_FEATURE_SLICES) &&
-            (i >= n || gossip_member_is_alive(quorum->member, voter))) {
+        if (i >= n || gossip_member_is_alive(quorum->member, voter)) {
             ask->turn = turn;
             *store = *voter;
             return;

@@ -13,7 +13,7 @@ static void ask_for_bundle(struct gossip_quorum *quorum, struct partial_layer *l
     layer->has_tried_bundle = true;
     const struct replica_id voter =
         bundle_fetch_choose_voter(quorum->replication, &layer->stored.volume, &layer->voter);
-    if (lean_is_supported_by(quorum->replication, &voter) && !replica_id_equal(&voter, &quorum->table->self))
+    if (gossip_member_is_alive(quorum->member, &voter) && !replica_id_equal(&voter, &quorum->table->self))
         layer->bundle = bundle_fetch(quorum->replication, &layer->stored.volume, &subject, &voter,
                                      &(struct replica_vector){.n = 0});
 }

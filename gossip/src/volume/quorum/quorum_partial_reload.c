@@ -95,7 +95,7 @@ static int await_snapshot(const struct reloading *r, const char *tag)
     struct partial_reload *partial = r->reload->partial;
     const uint64_t now_ms = r->quorum->time.now_ms;
     if (!partial->has_answer &&
-        (volume == NULL || quorum_has_older_voter(r->quorum, volume, GOSSIP_FEATURE_SLICES) ||
+        (volume == NULL ||
          (partial->asked_ms != 0 && now_ms > partial->asked_ms + r->reload->timeout_ms / 2))) {
         quorum_partial_ask_cancel(r->quorum, r->reload);
         partial->has_answer = true;

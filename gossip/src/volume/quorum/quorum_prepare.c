@@ -326,10 +326,15 @@ static struct replica_limits limits_of(const struct gossip_volume *volume)
 }
 
 /* What can be refused at once. Whether a commit has too many files is found out later, from its op list. */
-static int refusal(const struct gossip_volume *volume, const struct replica_delta *delta)
+static int refusal(const struct gossip_volume *volume, const struct replica_delta *delta, bool has_stamp)
 {
     if (volume->deleted)
         return REPLICA_E_DELETED;
+    /* Only the sequencer excludes rivals. A stamped creation from the journal of 0.2 may have a dot already, so it must
+     * go on. Its stamp is below that of any later rival, which therefore keeps the name. */
+    if (delta->tag.action == REPLICA_TAG_CREATE && delta->conditions_size == 0 && !has_stamp &&
+        !REPLICA_MUTANT(PREPARE_UNCONDITIONAL_TAG))
+        return REPLICA_E_REFUSED;
     if (delta->ops == NULL && delta->ops_content.length > REPLICA_OPS_SIZE_MAX)
         return REPLICA_E_TOOBIG;
     return delta->conditions_size > REPLICA_CONDITIONS_SIZE_MAX
@@ -381,7 +386,6 @@ static void answer_prepare(const struct attached_volume *attached, const struct 
                   update);
 }
 
-/* A node of an earlier release does not know that the name of the tags is reserved. */
 static bool touches_forbidden(const struct prepare *prepare)
 {
     const struct replica_closure *closure = &prepare->closure;
@@ -496,14 +500,6 @@ static int keep_proposal(struct gossip_quorum *quorum, struct attached_volume *a
     return rv;
 }
 
-/* The purge of an older node would miss files in shared tags, and uncover earlier versions of others. */
-static bool knows_all_tags(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
-                           const struct replica_id *writer)
-{
-    return control_feature_is_supported(quorum->control, writer,
-                                        volume->features & GOSSIP_FEATURE_SHARED_TAGS);
-}
-
 static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *attached,
                          const struct gossip_volume *volume, const struct replica_delta *delta,
                          const struct quorum_prepare *asked, const struct replica_id *origin,
@@ -515,11 +511,9 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     struct prepare *prepare = find_prepare(voting, &delta->commit);
     int rv = 0;
     if (prepare == NULL) {
-        rv = refusal(volume, delta);
+        rv = refusal(volume, delta, asked->has_stamp);
         if (rv == 0)
             rv = quorum_cover_refusal(volume, delta, event->message.from, asked->has_stamp, time);
-        if (rv == 0)
-            rv = quorum_tag_check(attached, delta, asked->has_stamp, update);
         if (rv == 0 && quorum_admission_applies(quorum, &volume->id, event->message.from))
             rv = quorum_admission_check(quorum, event, delta, asked->record, asked->record_n, origin, update);
         if (rv == 0) {
@@ -557,8 +551,7 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     prepare->role = role;
     prepare->has_stamp = asked->has_stamp;
     prepare->seen_losses = asked->seen_losses;
-    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER &&
-                         (asked->has_stamp || knows_all_tags(quorum, volume, &event->message.from->store));
+    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
     prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);

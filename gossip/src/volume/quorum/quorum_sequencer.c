@@ -15,7 +15,6 @@
 #include "volume/quorum/quorum_sequencer.h"
 
 #include "cluster/control/control.h"
-#include "gossip/older.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/history.h"
@@ -38,7 +37,6 @@
 struct request {
     struct replica_link link;
     struct quorum_sequence asked; /* `writer` is always set. */
-    bool is_forwarded;
     uint64_t since_ms, until_ms;
     struct replica_dot blocker; /* It waits until this delta is applied; seq 0: none. */
     bool holds_back;            /* The requests behind this one wait with it. */
@@ -218,8 +216,7 @@ static void spend_ticket(const struct attempt *a)
 static int refuse(const struct attempt *a, int code)
 {
     const struct quorum_sequence *asked = &a->request->asked;
-    quorum_mint_refuse(a->attached, &asked->commit, &asked->writer, code, asked->ticket,
-                       !a->request->is_forwarded, a->update);
+    quorum_mint_refuse(a->attached, &asked->commit, &asked->writer, code, asked->ticket, true, a->update);
     return 0;
 }
 
@@ -228,12 +225,9 @@ static int refuse(const struct attempt *a, int code)
 static int mint(struct attempt *a)
 {
     const struct quorum_sequence *asked = &a->request->asked;
-    /* The writer of a forwarded request does not learn its stamp, and keeps the one that it chose. */
-    const bool keeps_stamp = a->request->is_forwarded || asked->ticket > a->state->hlc_high ||
-                             REPLICA_MUTANT(SEQUENCE_BY_WRITERS_STAMP);
+    const bool keeps_stamp = asked->ticket > a->state->hlc_high || REPLICA_MUTANT(SEQUENCE_BY_WRITERS_STAMP);
     return quorum_mint_proposal(a->quorum, a->attached, a->configuration, &a->record, &a->proposal,
-                                keeps_stamp ? asked->ticket : a->state->hlc_high + 1,
-                                !a->request->is_forwarded, a->update);
+                                keeps_stamp ? asked->ticket : a->state->hlc_high + 1, true, a->update);
 }
 
 /* Sets the request's blocker to an unapplied delta that can change the result of the check. */
@@ -305,25 +299,6 @@ static int decide_conditions(struct attempt *a)
     return check_conditions(a, &check);
 }
 
-/* An older writer creates a tag without conditions or tickets. Its pointer must not have been written since its base. That
- * can never become true again, so the refusal is final. */
-static int decide_older_tag(struct attempt *a)
-{
-    const struct replica_tag_path path = replica_tag_pointer_path(a->proposal.tag.name);
-    const struct replica_condition pointer = {.kind = REPLICA_CONDITION_VERSION,
-                                              .name.path = replica_tag_path_of(&path)};
-    struct replica_buffer list = {0};
-    int rv = replica_condition_add(&list, &pointer);
-    if (rv == 0)
-        rv = find_blocker(a, &(struct replica_condition_check){.list = list.data, .list_n = list.size});
-    replica_buffer_close(&list);
-    if (rv == 0)
-        rv = quorum_tag_check_pointer(a->attached->volume, &a->proposal.tag, true);
-    if (rv == REPLICA_E_EXISTS)
-        return refuse(a, REPLICA_E_EXPIRED);
-    return rv != 0 ? rv : a->request->blocker.seq != 0 ? REPLICA_E_BUSY : mint(a);
-}
-
 static int decide_proposal(struct attempt *a)
 {
     struct quorum_sequence *asked = &a->request->asked;
@@ -333,13 +308,11 @@ static int decide_proposal(struct attempt *a)
         return refuse(a, rv);
     if (rv != 0)
         return rv == REPLICA_E_STALE || rv == REPLICA_E_AGAIN ? REPLICA_E_BUSY : rv;
-    if (a->request->is_forwarded
-            ? a->proposal.conditions_size > 0 || a->proposal.tag.action != REPLICA_TAG_CREATE
-            : a->proposal.conditions_size == 0)
+    if (a->proposal.conditions_size == 0)
         return 0;
     if (replica_vector_join(&asked->seen, &a->proposal.deps) != 0)
         return refuse(a, REPLICA_E_STALE);
-    return a->request->is_forwarded ? decide_older_tag(a) : decide_conditions(a);
+    return decide_conditions(a);
 }
 
 /* Errors: NOTFOUND (the ticket is valid). */
@@ -348,10 +321,8 @@ static int check_ticket(const struct attempt *a)
     const struct quorum_sequence *asked = &a->request->asked;
     const int code = quorum_mint_refusal(a->attached, a->configuration, asked->ticket, a->quorum->time);
     uint64_t void_hlc = *spent_slot(a);
-    if (code == REPLICA_E_EXPIRED || (code != 0 && a->request->is_forwarded))
+    if (code == REPLICA_E_EXPIRED)
         return refuse(a, code);
-    if (a->request->is_forwarded)
-        return REPLICA_E_NOTFOUND;
     /* A purge erases data up to its own stamp, so a higher stamp could bring that data back. */
     if (asked->ticket <= replica_purge_state(a->attached->volume)->hlc) {
         spend_ticket(a);
@@ -412,8 +383,8 @@ static int decide(struct attempt *a)
     if (!has_present(a, &a->state->stored, &asked->seen))
         return await_seen(a);
     a->update->reads += 2;
-    rv = quorum_mint_resume(a->quorum, a->attached, a->configuration, &asked->commit, &asked->writer,
-                            !request->is_forwarded, a->update);
+    rv = quorum_mint_resume(a->quorum, a->attached, a->configuration, &asked->commit, &asked->writer, true,
+                            a->update);
     if (rv == REPLICA_E_NOTFOUND &&
         replica_volume_find(a->attached->volume, &asked->commit, &a->state->stored,
                             &(struct replica_dot){.seq = 0}) == 0)
@@ -482,8 +453,7 @@ int quorum_sequencer_continue(struct gossip_quorum *quorum, struct attached_volu
 
 /* Messages */
 
-static int enqueue(struct sequencer *sequencer, const struct quorum_sequence *asked, bool is_forwarded,
-                   uint64_t now_ms)
+static int enqueue(struct sequencer *sequencer, const struct quorum_sequence *asked, uint64_t now_ms)
 {
     struct request *request = NULL;
     REPLICA_LIST_EACH (struct request, other, &sequencer->requests, link)
@@ -502,7 +472,6 @@ static int enqueue(struct sequencer *sequencer, const struct quorum_sequence *as
     request->until_ms = now_ms + REQUEST_MS;
     if (sequencer->checking != request && asked->ticket >= request->asked.ticket) {
         request->asked = *asked;
-        request->is_forwarded = is_forwarded;
         request->blocker.seq = 0;
     }
     return 0;
@@ -518,12 +487,11 @@ int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_q
     int rv;
     if (REPLICA_READ(reader, quorum_wire_sequence, &asked) != 0)
         return REPLICA_E_MALFORMED;
-    const bool is_forwarded = !replica_id_is_zero(&asked.writer);
-    if (is_forwarded ? !gossip_control_from_seat(quorum->control, &volume->id, from)
-                     : !gossip_scope_allows(from, volume, true))
+    if (!gossip_scope_allows(from, volume, true))
         return REPLICA_E_DENIED;
-    if (!is_forwarded)
-        asked.writer = from->store;
+    if (!replica_id_is_zero(&asked.writer)) /* That writer also sends its MINT to this voter in the end. */
+        return 0;
+    asked.writer = from->store;
     if (REPLICA_MUTANT(SEQUENCE_WITHOUT_SEEN))
         replica_vector_clear(&asked.seen);
     quorum_heard_of(volume, asked.epoch, asked.phase, &from->store, update);
@@ -532,26 +500,22 @@ int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_q
         configuration->phase == GOSSIP_PHASE_SEALED ||
         !(gossip_configuration_is_sequencer(configuration, &quorum->table->self) ||
           REPLICA_MUTANT(SEQUENCE_ANYWHERE))) {
-        rv = quorum_mint_resume(quorum, attached, configuration, &asked.commit, &asked.writer, !is_forwarded,
-                                update);
+        rv = quorum_mint_resume(quorum, attached, configuration, &asked.commit, &asked.writer, true, update);
         if (rv == REPLICA_E_NOTFOUND && !asked.is_probe)
             quorum_mint_refuse(attached, &asked.commit, &asked.writer, REPLICA_E_STALE, 0, false, update);
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     }
     rv = open_sequencer(attached, configuration);
     if (rv == 0)
-        rv = enqueue(attached->voting->sequencer, &asked, is_forwarded, event->time.now_ms);
+        rv = enqueue(attached->voting->sequencer, &asked, event->time.now_ms);
     return rv != 0 ? rv : quorum_sequencer_continue(quorum, attached, configuration, update);
 }
 
-/* Asks the leader of the control log to make this voter the sequencer. An older leader would take the claim for the report of
- * a voter that holds nothing. */
+/* Asks the leader of the control log to make this voter the sequencer.  */
 static void claim(const struct gossip_quorum *quorum, const struct attached_volume *attached,
                   const struct gossip_configuration *configuration, struct gossip_update *update)
 {
-    struct replica_id older;
-    if (configuration->phase == GOSSIP_PHASE_JOINT || configuration->phase == GOSSIP_PHASE_SEALED ||
-        gossip_older_find(quorum->control, gossip_control_volume(quorum->control, &attached->id), &older))
+    if (configuration->phase == GOSSIP_PHASE_JOINT || configuration->phase == GOSSIP_PHASE_SEALED)
         return;
     const struct gossip_report report = {.volume = attached->id,
                                          .epoch = configuration->epoch,
@@ -574,22 +538,4 @@ int quorum_sequencer_receive_depose(struct gossip_quorum *quorum, const struct g
     if (depose.epoch == volume->configuration.epoch)
         claim(quorum, attached, &volume->configuration, update);
     return 0;
-}
-
-void quorum_sequencer_forward(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                              const struct gossip_configuration *configuration,
-                              const struct replica_id *writer, const struct quorum_mint *asked,
-                              struct gossip_update *update)
-{
-    const struct replica_id *sequencer = gossip_configuration_sequencer(configuration);
-    const struct quorum_sequence sequence = {.commit = asked->commit,
-                                             .epoch = asked->epoch,
-                                             .phase = asked->phase,
-                                             .ticket = asked->hlc,
-                                             .seen = replica_volume_state(attached->volume)->held,
-                                             .writer = *writer};
-    /* The writer may be this node, whose stamp has to be synced first. */
-    QUORUM_SEND(update, sequencer, QUORUM_SEQUENCE, &attached->id, quorum_wire_sequence, &sequence, true);
-    if (!gossip_member_is_alive(quorum->member, sequencer))
-        claim(quorum, attached, configuration, update);
 }

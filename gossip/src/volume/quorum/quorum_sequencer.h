@@ -10,11 +10,6 @@ int quorum_sequencer_receive(struct gossip_quorum *quorum, const struct gossip_q
 int quorum_sequencer_receive_depose(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                     struct replica_pack_reader *reader, struct attached_volume *attached,
                                     const struct gossip_volume *volume, struct gossip_update *update);
-/* Passes an older writer's request to mint the creation of a tag on to the sequencer. */
-void quorum_sequencer_forward(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                              const struct gossip_configuration *configuration,
-                              const struct replica_id *writer, const struct quorum_mint *asked,
-                              struct gossip_update *update);
 /* Decides the requests that no longer have to wait. Errors: CORRUPT, IO, NOMEM. */
 int quorum_sequencer_continue(struct gossip_quorum *quorum, struct attached_volume *attached,
                               const struct gossip_configuration *configuration, struct gossip_update *update);

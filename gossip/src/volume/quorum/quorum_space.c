@@ -100,10 +100,7 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
                mib(history_bytes), where);
     if (holders->leased.bytes > 0)
         advise_on_leases(&holders->leased, ret_text);
-    if (holders->obstacle == GOSSIP_SPACE_OLDER_NODE)
-        append(ret_text, "; node %s runs an older version and may be reading the history: upgrade or stop it",
-               obstacle);
-    if (holders->obstacle == GOSSIP_SPACE_SILENT_NODE)
+    if (holders->obstacle != GOSSIP_SPACE_NO_OBSTACLE)
         append(ret_text, "; node %s has not reported which versions it reads: try again, or stop it",
                obstacle);
     if (holders->shown_bytes > 0)

@@ -192,13 +192,6 @@ void quorum_lease_renew(const struct gossip_quorum *quorum, struct attached_voti
 /* Ends the leases that are due, and asks silent writers. Errors: CORRUPT, IO, NOMEM. */
 int quorum_lease_scan(struct gossip_quorum *quorum, struct attached_volume *attached,
                       const struct gossip_volume *volume, struct gossip_update *update);
-/* quorum_tag.c: whether a proposal may create its tag. Errors: EXISTS (it may not), BUSY (this voter cannot tell yet), IO,
- * CORRUPT, NOMEM. */
-int quorum_tag_check(const struct attached_volume *attached, const struct replica_delta *proposal,
-                     bool has_stamp, struct gossip_update *update);
-/* Errors: EXISTS (the map has a pointer above the creation's base, or with counts_removal a tombstone), IO, CORRUPT, NOMEM. */
-int quorum_tag_check_pointer(const struct replica_volume *volume, const struct replica_tag_change *creation,
-                             bool counts_removal);
 /* quorum_prepare.c */
 int quorum_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                            struct replica_pack_reader *reader, struct attached_volume *attached,

@@ -73,7 +73,7 @@ struct quorum_sequence {
     uint64_t epoch, phase, ticket;
     struct replica_vector seen; /* what the ready voters held */
     bool is_probe;              /* It only asks whether the commit has a dot, or has expired. */
-    struct replica_id writer;   /* Zero, unless a voter forwards the MINT of that older writer. */
+    struct replica_id writer;   /* Zero, unless a voter of 0.3 forwards a MINT of that writer. */
     bool voids_ticket; /* of a probe: unless the commit has a dot, this ticket must never be minted */
 };
 void quorum_wire_sequence(struct replica_codec *c, struct quorum_sequence *sequence);

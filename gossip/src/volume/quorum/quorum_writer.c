@@ -300,9 +300,7 @@ static int retry(struct gossip_quorum *quorum, struct commit *commit, const stru
     if (volume == NULL) /* it was deleted so long ago that nobody can undelete it any more */
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_DELETED, "the volume was deleted", update);
     if (commit->phase == COMMIT_PREPARING) {
-        char reason[REST_MAX];
-        if (!quorum_writer_prepare_is_current(commit, volume) ||
-            quorum_writer_sequence_is_refused(quorum, commit, volume, reason, sizeof reason))
+        if (!quorum_writer_prepare_is_current(commit, volume))
             return quorum_writer_prepare_start(quorum, commit, event, update);
         quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
         quorum_writer_mint_ask_whether_expired(quorum, commit, &volume->configuration, update);

@@ -293,11 +293,7 @@ int quorum_writer_mint_look_for_own(struct gossip_quorum *quorum, struct commit 
                                     struct gossip_time time, struct gossip_update *update);
 
 /* quorum_writer_sequence.c: puts the conditions into a proposal, with the one that the creation of a tag implies. Errors: NOMEM. */
-int quorum_writer_sequence_propose(const struct gossip_quorum *quorum, struct commit *commit,
-                                   struct replica_delta *proposal);
-/* Whether the commit has conditions and no stamp, and a node is too old for it. The reason names that node. */
-bool quorum_writer_sequence_is_refused(const struct gossip_quorum *quorum, const struct commit *commit,
-                                       const struct gossip_volume *volume, char *ret_reason, size_t size);
+int quorum_writer_sequence_propose(struct commit *commit, struct replica_delta *proposal);
 void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struct commit *commit,
                                  const struct replica_id *voter, bool is_probe, struct gossip_update *update);
 /* Has the sequencer replaced if only its silence holds the commit up. */

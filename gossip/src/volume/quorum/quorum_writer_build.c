@@ -188,12 +188,8 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->node = quorum->table->self;
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;
-    /* An older voter drops the items that it does not know when it mints, and then does not recognize the proposal in the delta. */
-    if (entry == NULL || entry->features & GOSSIP_FEATURE_VERSIONS ||
-        !quorum_has_older_voter(quorum, entry, GOSSIP_FEATURE_VERSIONS))
-        delta->message_size = strlen(commit->message.text);
-    if (entry != NULL && !quorum_has_older_voter(quorum, entry, GOSSIP_FEATURE_SAFEGUARDS))
-        delta->user = commit->message.user;
+    delta->message_size = strlen(commit->message.text);
+    delta->user = commit->message.user;
     if (commit->is_given)
         delta->tag = commit->tag;
     delta->op_count = commit->op_count;
@@ -215,7 +211,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
         delta->ops_content = commit->ops_content;
     }
     if (rv == 0)
-        rv = quorum_writer_sequence_propose(quorum, commit, delta);
+        rv = quorum_writer_sequence_propose(commit, delta);
     if (rv == 0)
         rv = pack_proposal(quorum, commit, delta);
     free(delta);

@@ -91,7 +91,6 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                 const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
-    char older[REASON_MAX];
     const char *reason;
     assert(!commit->again);
     assert(commit->phase >= COMMIT_BUILDING);
@@ -104,8 +103,6 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     }
     if (replica_stamp_is_zero(&commit->stamp) && quorum_writer_upload_refusal(volume, &reason) != 0)
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_READONLY, reason, update);
-    if (quorum_writer_sequence_is_refused(quorum, commit, volume, older, sizeof older))
-        return quorum_writer_end_fail(quorum, commit, REPLICA_E_REFUSED, older, update);
     if (commit->role == COMMIT_MERGED && commit->minting != volume->configuration.minting &&
         !REPLICA_MUTANT(GROUP_MINT_BY_NEW_VOTERS))
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_AGAIN, GROUP_VOTERS_CHANGED, update);
@@ -244,18 +241,6 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
                                   update);
 }
 
-static gossip_seat_set find_dead_seats(const struct gossip_quorum *quorum, const struct commit *commit,
-                                       const struct gossip_configuration *configuration)
-{
-    struct gossip_seats seats;
-    const size_t asked = quorum_asked(configuration, &seats);
-    gossip_seat_set dead = 0;
-    for (size_t i = 0; i < asked; i++)
-        if (!commit->answers[i].any && !gossip_member_is_alive(quorum->member, &seats.stores[i]))
-            dead |= (gossip_seat_set)1 << i;
-    return dead;
-}
-
 static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
                          const struct gossip_volume *volume, const struct gossip_quorum_event *event,
                          struct gossip_update *update)
@@ -274,9 +259,6 @@ static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
     if (commit->sequence.has_majority || (REPLICA_MUTANT(MINT_BY_MINORITY) && ready > 0))
         return quorum_writer_mint(quorum, commit, configuration, event, update);
     refusing = collect_codes(commit, true, &code);
-    if (code ==
-        REPLICA_E_EXISTS) /* Rivals for a tag that have split the live voters would wait for each other. */
-        refusing |= find_dead_seats(quorum, commit, configuration);
     if (replica_stamp_is_zero(&commit->stamp) && gossip_configuration_blocked(configuration, refusing))
         return fail_refused(quorum, commit, volume, code, update);
     return 0;
@@ -381,7 +363,7 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
         (!prepared.has_held || !gossip_configuration_take(&volume->configuration, &prepared.held) ||
          (commit->phase == COMMIT_PREPARING &&
           replica_vector_join(&commit->sequence.seen, &prepared.held) != 0)))
-        return 0; /* An older voter does not say what it holds, so it does not count. */
+        return 0; /* A voter counts only with what it holds. */
     if ((commit->phase == COMMIT_MINTING || commit->phase == COMMIT_AWAITING) &&
         prepared.verdict == QUORUM_VERDICT_READY)
         commit->answers[seat].ready = true; /* one more that can mint it */

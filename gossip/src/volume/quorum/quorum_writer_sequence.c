@@ -7,7 +7,6 @@
  *
  * The hlc that the writer journals is only a *ticket*: the sequencer chooses the stamp. Tickets only rise, and so do
  * epochs. A refusal counts only for the latest of both, because an earlier one says nothing about later requests. */
-#include "gossip/older.h"
 #include "volume/quorum/quorum_sequencer.h"
 #include "volume/quorum/quorum_writer.h"
 
@@ -28,14 +27,11 @@
 #define REASON_MAX       600
 #define PATH_SHOWN_MAX   400
 
-int quorum_writer_sequence_propose(const struct gossip_quorum *quorum, struct commit *commit,
-                                   struct replica_delta *proposal)
+int quorum_writer_sequence_propose(struct commit *commit, struct replica_delta *proposal)
 {
-    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
-    struct replica_id older;
     int rv = 0;
-    if (proposal->tag.action == REPLICA_TAG_CREATE && commit->conditions.size == 0 && volume != NULL &&
-        !gossip_older_find(quorum->control, volume, &older) && !REPLICA_MUTANT(TAG_WITHOUT_CONDITION)) {
+    if (proposal->tag.action == REPLICA_TAG_CREATE && commit->conditions.size == 0 &&
+        !REPLICA_MUTANT(TAG_WITHOUT_CONDITION)) {
         const struct replica_tag_path path = replica_tag_pointer_path(proposal->tag.name);
         rv = replica_condition_add(&commit->conditions,
                                    &(struct replica_condition){.kind = REPLICA_CONDITION_ABSENT,
@@ -44,23 +40,6 @@ int quorum_writer_sequence_propose(const struct gossip_quorum *quorum, struct co
     proposal->conditions = commit->conditions.data;
     proposal->conditions_size = commit->conditions.size;
     return rv;
-}
-
-bool quorum_writer_sequence_is_refused(const struct gossip_quorum *quorum, const struct commit *commit,
-                                       const struct gossip_volume *volume, char *ret_reason, size_t size)
-{
-    char name[GOSSIP_NAME_MAX + 1];
-    struct replica_id older;
-    if (commit->conditions.size == 0 || !replica_stamp_is_zero(&commit->stamp) ||
-        !gossip_older_find(quorum->control, volume, &older))
-        return false;
-    gossip_member_name(quorum->member, &older, name);
-    snprintf(ret_reason, size,
-             "node %s, %s, runs a version of Remora without conditional commits; upgrade %s first", name,
-             gossip_configuration_has_seat(&volume->configuration, &older) ? "a voter of this volume"
-                                                                           : "a member of the control log",
-             name);
-    return true;
 }
 
 void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struct commit *commit,
@@ -74,8 +53,6 @@ void quorum_writer_sequence_send(const struct gossip_quorum *quorum, const struc
                                        .voids_ticket =
                                            is_probe && quorum_writer_gone_is_stuck(quorum, commit)};
     assert(commit->conditions.size > 0);
-    if (control_feature_is_lacking(quorum->control, voter, GOSSIP_FEATURE_LIFETIMES))
-        return; /* It got its seat after the commit was stamped, and the commit waits for its upgrade. */
     if (!is_probe)
         sequence.seen = commit->sequence.seen;
     QUORUM_SEND(update, voter, QUORUM_SEQUENCE, &commit->volume, quorum_wire_sequence, &sequence,

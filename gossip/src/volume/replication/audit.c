@@ -136,8 +136,6 @@ void audit_hear_fingerprint(const struct gossip_replication *replication, struct
     const int seat = audited_seat(replication, attached, from);
     if (seat < 0)
         return;
-    if (replica_volume_state(attached->volume)->is_lean && !lean_is_supported_by(replication, from))
-        return; /* That seat does not state the share of the trees. */
     if (theirs != NULL) {
         audit->ahead[seat] = *theirs;
         compare_ahead(attached, (size_t)seat, update);

@@ -111,10 +111,7 @@ static void push_to_reader(struct gossip_replication *replication, const struct 
                            const struct replica_id *to, const struct replica_buffer *records, size_t count,
                            bool durable, struct gossip_update *update)
 {
-    if (lean_is_supported_by(replication, to))
-        send_stripped(replication, attached, to, MESSAGE_PUSH, records, count, false, durable, update);
-    else
-        send_deltas(attached, to, MESSAGE_PUSH, records, count, false, durable, update);
+    send_stripped(replication, attached, to, MESSAGE_PUSH, records, count, false, durable, update);
 }
 
 void deltas_push_records(struct gossip_replication *replication, const struct attached_volume *attached,

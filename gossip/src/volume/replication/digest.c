@@ -106,10 +106,8 @@ static int take_digest_volume(struct gossip_replication *replication,
     if (attached == NULL)
         return 0;
     attached_volume_note_reader(attached, &from->store, readable);
-    if (readable) {
-        trim_note_reader(replication, attached, &from->store, event->time.now_ms);
+    if (readable)
         readers_note(replication->readers, &theirs->volume, &from->store);
-    }
     if (!replication_take_vectors(replication, &theirs->volume, &from->store, &theirs->committed,
                                   &theirs->stored, update))
         return 0;

@@ -111,7 +111,7 @@ static bool encode_question(const struct gossip_rpc_call *call, const struct rep
 static const struct gossip_rpc_kind ASK = {.module = GOSSIP_MODULE_REPLICATION,
                                            .type = GOSSIP_FOLLOWERS_ASK,
                                            .audience = GOSSIP_RPC_MEMBERS,
-                                           .features = GOSSIP_FEATURE_LIFETIMES,
+                                           .skips_offline = true,
                                            .repeat_ms = REPEAT_MS,
                                            .encode = encode_question};
 

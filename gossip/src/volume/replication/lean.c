@@ -15,13 +15,6 @@ bool lean_is_possible(const struct gossip_replication *replication, const struct
            !replica_lean_finds_trees(replica_volume_map(attached->volume));
 }
 
-bool lean_is_supported_by(const struct gossip_replication *replication, const struct replica_id *store)
-{
-    struct gossip_member_record record;
-    return gossip_member_find(replication->member, store, &record) &&
-           (record.features & GOSSIP_FEATURE_BUNDLES) != 0;
-}
-
 bool lean_want_trees(struct attached_volume *attached, struct gossip_update *update)
 {
     const bool is_lean = replica_volume_state(attached->volume)->is_lean;

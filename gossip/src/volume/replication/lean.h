@@ -13,8 +13,6 @@
 
 /* Whether the replica takes stripped deltas and lean images. */
 bool lean_is_possible(const struct gossip_replication *replication, const struct attached_volume *attached);
-/* Whether membership knows that the node supports lean replicas. */
-bool lean_is_supported_by(const struct gossip_replication *replication, const struct replica_id *store);
 /* Keeps the replica whole. If it is lean, this starts the fill and returns true; GOSSIP_NOTE_APPLIED follows the fill. */
 bool lean_want_trees(struct attached_volume *attached, struct gossip_update *update);
 bool lean_is_filling(const struct attached_volume *attached);

@@ -82,7 +82,7 @@ bool replication_admit(const struct gossip_replication *replication, const struc
                        const struct gossip_principal *principal, int *ret_code)
 {
     const bool is_permitted = replication_may_read(replication, volume, principal);
-    *ret_code = is_permitted ? 0 : REPLICA_E_DENIED; /* An older node is not to blame for asking. */
+    *ret_code = is_permitted ? 0 : REPLICA_E_DENIED;
     if (is_permitted && !readers_admit(replication->readers, volume, &principal->store))
         return false;
     return gossip_access_check_metadata(replication->control, volume, &principal->store, is_permitted) == 0;

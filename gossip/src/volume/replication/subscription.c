@@ -95,15 +95,6 @@ void subscription_notify(const struct gossip_replication *replication, const str
 
 /* The voter */
 
-/* An older node would report SUBSCRIBE as a malformed message. */
-static bool can_push(const struct gossip_replication *replication, const struct replica_id *voter)
-{
-    struct gossip_member_record record;
-    return gossip_member_is_alive(replication->member, voter) &&
-           gossip_member_find(replication->member, voter, &record) &&
-           (record.features & GOSSIP_FEATURE_VERSIONS) != 0;
-}
-
 /* Returns the index of a voter that is not in `avoided`, or -1. */
 static int choose_voter(const struct gossip_replication *replication,
                         const struct gossip_configuration *configuration, gossip_seat_set avoided)
@@ -114,7 +105,7 @@ static int choose_voter(const struct gossip_replication *replication,
     for (size_t i = 0; i < configuration->voters_n; i++) {
         const uint64_t score = gossip_mix(self ^ replica_u64_decode(configuration->voters[i].bytes));
         if ((avoided >> i & 1) == 0 && score >= best_score &&
-            can_push(replication, &configuration->voters[i])) {
+            gossip_member_is_alive(replication->member, &configuration->voters[i])) {
             best = (int)i;
             best_score = score;
         }

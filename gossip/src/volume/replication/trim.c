@@ -122,27 +122,12 @@ static int truncate_some(struct gossip_replication *replication, struct attached
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
-void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
-                      const struct replica_id *store, uint64_t now_ms)
-{
-    struct gossip_member_record record;
-    if (!gossip_member_find(replication->member, store, &record) ||
-        (record.features & GOSSIP_FEATURE_VERSIONS) != 0)
-        return;
-    attached->trim.older_reader = *store;
-    attached->trim.older_reader_ms = now_ms;
-}
-
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update)
 {
     const struct gossip_replication_options retention = retention_of(replication, attached);
     uint64_t views_seq, past_seq;
     int rv;
-    if (!gossip_control_has_seat(replication->control, &attached->id, &replication->self))
-        attached->trim.older_reader_ms = 0;
-    else if (attached->trim.older_reader_ms == 0)
-        attached->trim.older_reader_ms = event->time.now_ms;
     if (replication_configuration(replication, attached) ==
             NULL /* It is being recovered, or will be erased. */
         || image_is_coming(attached) || replica_volume_state(attached->volume)->map_lost ||

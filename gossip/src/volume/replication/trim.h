@@ -9,10 +9,6 @@
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update);
 
-/* A node that may read the volume has asked about it. Its history is not freed early while an older version does so. */
-void trim_note_reader(const struct gossip_replication *replication, struct attached_volume *attached,
-                      const struct replica_id *store, uint64_t now_ms);
-
 /* Whether this node is the volume's only voter, which has to rebuild a lost map from its own log. */
 bool trim_is_alone(const struct gossip_replication *replication, const struct attached_volume *attached);
 /* The deltas that may leave the log; NULL: all. A voter keeps those that it does not hold yet, since the log

@@ -27,7 +27,7 @@
 /* Connections to or from one peer. One connection is limited by one core at each end, and by the TCP window.
  * 100 Gbit/s keeps about 24 cores of a receiver busy, and 10 Gbit/s over 50 ms fills 20 default windows. */
 #define NODE_BULK_PEER_STREAMS_MAX 32
-/* A peer without NODE_FEATURE_RUNS accepts no more than this. */
+/* The limit on a machine with few cores. */
 #define NODE_BULK_PEER_STREAMS_MIN 4
 /* Connections in each direction, beyond node_bulk.shared_max, that only a peer's first connection may use. So
  * additional connections never push another peer onto the data channel. */
@@ -116,7 +116,6 @@ struct node_bulk_stream {
     size_t singles_n, singles_bytes;
     uint8_t *collected; /* Only where it sends: NODE_BULK_BATCH_BYTES for what a batch has not sent yet. */
     size_t collected_n;
-    bool accepts_runs;        /* Of the peer that a sending stream is connected to. */
     uint8_t *bytes, *scratch; /* the latter only where it sends */
     int waits_for;            /* bytes that the kernel gathers before it wakes the thread */
     uint64_t written;         /* Bytes that the kernel has accepted. */

@@ -159,7 +159,6 @@ int node_bulk_connect(struct node_bulk_stream *stream)
     memcpy(opening.endpoint, stream->peer->endpoint, sizeof opening.endpoint);
     memcpy(opening.key, stream->peer->listener.key, sizeof opening.key);
     memcpy(stream->key, opening.key, sizeof stream->key);
-    stream->accepts_runs = stream->peer->listener.accepts_runs;
     opening.tries = stream->peer->failures;
     pthread_mutex_unlock(&bulk->lock);
     code = get_ticket(&opening);

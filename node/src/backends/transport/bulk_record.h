@@ -58,7 +58,7 @@ struct node_bulk_wire {
 struct node_bulk_head {
     uint8_t piece[NODE_PIECE_HEAD_SIZE];
     size_t size;    /* 1 … NODE_PIECE_SIZE_MAX */
-    bool continues; /* The next chunk of the same run follows. Only for a peer with NODE_FEATURE_RUNS. */
+    bool continues; /* The next chunk of the same run follows.  */
 };
 
 void node_bulk_record_pack_head(const struct node_bulk_head *head, uint8_t ret_head[NODE_BULK_HEAD_SIZE]);

@@ -59,8 +59,6 @@ static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer);
 
 static unsigned streams_max(const struct node_bulk *bulk, const struct node_bulk_peer *peer)
 {
-    if (!peer->listener.accepts_runs)
-        return NODE_BULK_PEER_STREAMS_MIN;
     return peer->is_distant ? NODE_BULK_PEER_STREAMS_MAX : bulk->peer_max;
 }
 
@@ -198,7 +196,7 @@ static int write_piece(struct node_bulk_stream *stream, struct node_parcel *parc
                        int *ret_failed)
 {
     const bool plain = stream->bulk->transport->channels[NODE_CHANNEL_DATA].plain;
-    struct node_bulk_head head = {.continues = parcel->run.following > 0 && stream->accepts_runs};
+    struct node_bulk_head head = {.continues = parcel->run.following > 0};
     int code;
     if (atomic_load(&parcel->is_recalled)) {
         *ret_failed = REPLICA_E_BUSY;

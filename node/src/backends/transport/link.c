@@ -182,7 +182,6 @@ static void set_token(struct node_channel_actor *channel, struct node_link *link
     link->refusal[0] = '\0';
     link->token_store = link->peer;
     link->bulk.port = link->peer_port;
-    link->bulk.accepts_runs = (link->peer_features & NODE_FEATURE_RUNS) != 0;
     memcpy(link->bulk.key, link->peer_key, sizeof link->bulk.key);
     memcpy(link->token, token, NODE_TOKEN_SIZE);
     pthread_mutex_unlock(&channel->lock);
@@ -217,7 +216,6 @@ static int check_answer(struct node_channel_actor *channel, struct node_link *li
     }
     link->peer = hello.store;
     link->peer_port = hello.bulk_port;
-    link->peer_features = hello.features;
     memcpy(link->peer_key, hello.curve_public, sizeof link->peer_key);
     link->expires_ms = hello.expires_ms;
     pthread_mutex_lock(&channel->lock);
@@ -526,7 +524,7 @@ static void tick_ready(struct node_channel_actor *channel, struct node_link *lin
 static void tick_heartbeat(struct node_channel_actor *channel, struct node_link *link, uint64_t now_ms)
 {
     const uint8_t ping = NODE_FRAME_PING;
-    if (channel->which != NODE_CHANNEL_CONTROL || (link->peer_features & NODE_FEATURE_HEARTBEAT) == 0)
+    if (channel->which != NODE_CHANNEL_CONTROL)
         return;
     if (link->awaits_pong && now_ms > link->heartbeat_ms + NODE_HEARTBEAT_TIMEOUT_MS) {
         node_transport_log(channel, 0, "%s did not reply to a heartbeat: reconnecting", link->endpoint);

@@ -6,10 +6,14 @@
 #include "backends/transport/bulk.h"
 #include "backends/transport/transport_internal.h"
 
+#include "gossip/member.h"
+
 #include "platform/process/loop.h"
 
 #include <assert.h>
 #include <sodium.h>
+
+#define REASON_OUTDATED "its release is too old; upgrade it to Remora " GOSSIP_OLDEST_RELEASE " first"
 
 #define MESSAGES_PER_TURN 64
 #define PARTS_MAX         3 /* routing id, header, bytes */
@@ -168,7 +172,7 @@ static void answer(struct node_channel_actor *channel, struct inbound *inbound, 
 }
 
 /* The check and the insertion share the lock, so a concurrent node_transport_drop_revoked cannot miss the session.
- * Errors: DENIED, NOMEM. */
+ * Errors: DENIED, NOMEM, VERSION. */
 static int open_session(struct node_transport *transport, const struct node_hello *hello,
                         const struct gossip_principal *principal, uint8_t ret_token[NODE_TOKEN_SIZE],
                         const char **ret_reason)
@@ -179,7 +183,9 @@ static int open_session(struct node_transport *transport, const struct node_hell
         code = node_sessions_put(&transport->sessions, hello->curve_public, hello, principal, ret_token);
     pthread_mutex_unlock(&transport->lock);
     if (code != 0)
-        *ret_reason = code == REPLICA_E_DENIED ? NODE_REASON_REVOKED : replica_error_text(code);
+        *ret_reason = code == REPLICA_E_DENIED    ? NODE_REASON_REVOKED
+                      : code == REPLICA_E_VERSION ? REASON_OUTDATED
+                                                  : replica_error_text(code);
     return code;
 }
 

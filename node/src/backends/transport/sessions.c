@@ -16,6 +16,7 @@ struct node_session {
     struct replica_id cluster; /* zero: not begun */
     uint64_t expires_ms;       /* 0: never */
     uint64_t used_ms;
+    uint64_t generation, refused_until_ms;
     bool outdated; /* our hello has changed since it heard one */
     struct replica_slot key_slot, token_slot;
     struct replica_link in_use;
@@ -91,7 +92,11 @@ int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CUR
         session = add(sessions, key);
     if (session == NULL)
         return REPLICA_E_NOMEM;
+    if (hello->generation == session->generation && node_now_ms() < session->refused_until_ms)
+        return REPLICA_E_VERSION;
     touch(sessions, session);
+    session->generation = hello->generation;
+    session->refused_until_ms = 0;
     session->principal = *principal;
     session->principal.is_encrypted = (hello->features & NODE_FEATURE_ENCRYPTED) != 0;
     session->peer = (struct node_transport_peer){.lineage = hello->lineage, .features = hello->features};
@@ -102,10 +107,18 @@ int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CUR
     return 0;
 }
 
+void node_sessions_refuse(struct node_sessions *sessions, const struct replica_id *store, uint64_t generation,
+                          uint64_t until_ms)
+{
+    REPLICA_LIST_EACH (struct node_session, session, &sessions->by_use, in_use)
+        if (replica_id_equal(&session->principal.store, store) && session->generation <= generation)
+            session->refused_until_ms = until_ms;
+}
+
 static int use(struct node_sessions *sessions, struct node_session *session, uint64_t wall_ms,
                struct gossip_principal *ret_principal)
 {
-    if (session == NULL)
+    if (session == NULL || session->refused_until_ms != 0)
         return REPLICA_E_NOTFOUND;
     if (session->expires_ms != 0 && wall_ms >= session->expires_ms) {
         forget(sessions, session);

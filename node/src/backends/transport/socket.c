@@ -240,7 +240,6 @@ zsock_t *node_socket_open_link(const struct node_channel_actor *channel, const c
         {ZMQ_RECONNECT_IVL, RECONNECT_MS},
         {ZMQ_RECONNECT_IVL_MAX, RECONNECT_MAX_MS},
         {ZMQ_IPV6, strchr(endpoint, '[') != NULL},
-        /* Also detects a dead link to a peer that lacks NODE_FEATURE_HEARTBEAT. */
         {ZMQ_TCP_MAXRT, data ? RETRANSMIT_MS : NODE_HEARTBEAT_TIMEOUT_MS},
     };
     zsock_t *zsock = zsock_new(ZMQ_DEALER);

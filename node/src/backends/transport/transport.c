@@ -280,6 +280,16 @@ void node_transport_drop_revoked(struct node_transport *transport)
     }
 }
 
+void node_transport_refuse_outdated(struct node_transport *transport, const struct replica_id *store,
+                                    uint64_t generation)
+{
+    if (transport == NULL)
+        return;
+    pthread_mutex_lock(&transport->lock);
+    node_sessions_refuse(&transport->sessions, store, generation, node_now_ms() + NODE_OUTDATED_MS);
+    pthread_mutex_unlock(&transport->lock);
+}
+
 void node_transport_expire(struct node_transport *transport, uint64_t now_ms, node_transport_keep_fn *keep,
                            const void *context)
 {

@@ -134,6 +134,12 @@ void node_transport_set_cluster(struct node_transport *transport, const struct r
  * and their links carry nothing more. transport may be NULL. */
 void node_transport_drop_revoked(struct node_transport *transport);
 
+/* Refuses a peer whose release is too old, so that its own log and `doctor` give the reason. This ends when the peer
+ * starts again above that generation, and after NODE_OUTDATED_MS in any case. transport may be NULL. */
+#define NODE_OUTDATED_MS 60000
+void node_transport_refuse_outdated(struct node_transport *transport, const struct replica_id *store,
+                                    uint64_t generation);
+
 /* What the latest hello of a peer has proved. */
 struct node_transport_peer {
     struct node_lineage lineage;

@@ -82,10 +82,13 @@ struct node_sessions {
     struct replica_list by_use; /* the most recently used first */
 };
 void node_sessions_close(struct node_sessions *sessions);
-/* Replaces what was known of that key, but keeps its token. Errors: NOMEM. */
+/* Replaces what was known of that key, but keeps its token. Errors: NOMEM, VERSION (node_sessions_refuse). */
 int node_sessions_put(struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE],
                       const struct node_hello *hello, const struct gossip_principal *principal,
                       uint8_t ret_token[NODE_TOKEN_SIZE]);
+/* The store's session is not found until its next accepted hello. Before until_ms, that needs another generation. */
+void node_sessions_refuse(struct node_sessions *sessions, const struct replica_id *store, uint64_t generation,
+                          uint64_t until_ms);
 /* Errors: NOTFOUND, EXPIRED (and then forgotten). */
 int node_sessions_find_key(struct node_sessions *sessions, const uint8_t key[NODE_CURVE_KEY_SIZE],
                            uint64_t wall_ms, struct gossip_principal *ret_principal);
@@ -128,7 +131,6 @@ enum node_link_state {
 struct node_bulk_listener {
     uint16_t port; /* 0: none */
     uint8_t key[NODE_CURVE_KEY_SIZE];
-    bool accepts_runs; /* NODE_FEATURE_RUNS */
 };
 
 struct node_link {
@@ -164,7 +166,6 @@ struct node_link {
     struct replica_id peer; /* READY: who answered */
     uint16_t peer_port;     /* … its bulk port, and its CURVE key */
     uint8_t peer_key[NODE_CURVE_KEY_SIZE];
-    uint64_t peer_features; /* READY: the feature bits of its hello */
     uint64_t heartbeat_ms;  /* READY: when the last PING was sent, or the link became ready */
     bool awaits_pong;       /* READY: the last PING has no reply yet */
     uint64_t expires_ms;    /* of its credential, by the wall clock; 0: never */

@@ -39,8 +39,7 @@ int node_roll_init(struct node_roll *roll, struct node *node)
         member->is_self = replica_id_equal(&record.store, &self.store);
         if (member->is_self)
             member->peer =
-                (struct node_transport_peer){.lineage = *node_keyring_lineage(node_get_keyring(node), 0),
-                                             .features = NODE_FEATURE_REVOCATION};
+                (struct node_transport_peer){.lineage = *node_keyring_lineage(node_get_keyring(node), 0)};
         if (refresh_member(roll,
                            member)) /* Opening the link reveals the node's credential to the transport. */
             gossip_revocation_compare(gossip_peer_revocation(node_get_peer(node)), &member->store);

@@ -1,5 +1,5 @@
 /* A roll lists the members of the cluster with their credentials. The credentials come from the hellos that the transport has
- * verified, so the roll includes nodes of older versions, and no node can misreport its credential. Loop thread only. */
+ * verified, so no node can misreport its credential. Loop thread only. */
 #ifndef NODE_REVOCATION_ROLL_H
 #define NODE_REVOCATION_ROLL_H
 

@@ -3,9 +3,6 @@
 #include "fs/mount/shared_follow.h"
 #include "fs/mount/shown.h"
 
-#include "gossip/control.h"
-#include "gossip/member.h"
-#include "gossip/older.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/view_shared.h"
@@ -19,36 +16,16 @@
 
 /* Beginning */
 
-bool mount_shared_find_older(const struct node_mount *mount, char ret_name[GOSSIP_NAME_MAX + 1])
-{
-    const struct gossip_peer *peer = node_get_peer(mount->node);
-    const struct gossip_control *control = gossip_peer_control(peer);
-    const struct gossip_volume *volume = gossip_control_volume(control, &mount->origin.volume);
-    struct replica_id older;
-    if (volume == NULL || !gossip_older_find(control, volume, &older))
-        return false;
-    gossip_member_name(gossip_peer_member(peer), &older, ret_name);
-    return true;
-}
-
-/* Each commit checks the voters again. A reader needs nothing new of them, unless it takes locks. */
 int mount_shared_check(struct node_mount *mount)
 {
     const struct replica_view *lent = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    char name[GOSSIP_NAME_MAX + 1];
-    if (lent != NULL && replica_view_info(lent)->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT))
-        snprintf(mount->message, sizeof mount->message,
-                 "%s: the view is held, or has the rest of a failed group or conditional commit, which a "
-                 "shared mount would "
-                 "publish; commit or discard its changes first",
-                 mount->path);
-    else if (!mount->options.read_only && mount_shared_find_older(mount, name))
-        snprintf(
-            mount->message, sizeof mount->message,
-            "%s: node %s runs a release that is too old for shared mounts of volume %s; upgrade that node",
-            mount->path, name, mount->volume_name);
-    else
+    if (lent == NULL ||
+        (replica_view_info(lent)->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT)) == 0)
         return 0;
+    snprintf(mount->message, sizeof mount->message,
+             "%s: the view is held, or has the rest of a failed group or conditional commit, which a "
+             "shared mount would publish; commit or discard its changes first",
+             mount->path);
     return REPLICA_E_REFUSED;
 }
 

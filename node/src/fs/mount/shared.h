@@ -49,8 +49,6 @@ struct mount_shared_waiter {
 };
 
 /* shared.c */
-/* Whether a voter or a member of the control log is too old for conditional commits. */
-bool mount_shared_find_older(const struct node_mount *mount, char ret_name[GOSSIP_NAME_MAX + 1]);
 /* Whether a mount that is being made can be shared. Errors: REFUSED, with mount->message. */
 int mount_shared_check(struct node_mount *mount);
 /* Ends when the picture shows every commit that had returned, on any node, before this call. The caller keeps the mount. */

@@ -187,15 +187,6 @@ static void answer_test(struct lock_request *request)
 static void acquire_lock(struct lock_request *request)
 {
     struct node_mount *mount = request->mount;
-    char older[GOSSIP_NAME_MAX + 1];
-    if (mount_shared_find_older(mount, older)) {
-        node_log(NODE_LOG_WARNING, "lock_failed",
-                 "path=\"%s\" error=VERSION text=\"node %s runs a release that is too old for locks in "
-                 "shared mounts; upgrade that node\"",
-                 mount->path, older);
-        end_request(request, ENOLCK);
-        return;
-    }
     request->call.lock = core_lock_of(&request->wanted);
     request->call.mode = request->action == MOUNT_LOCK_WAIT  ? GOSSIP_LOCK_WAIT
                          : request->action == MOUNT_LOCK_TRY ? GOSSIP_LOCK_TRY

@@ -149,7 +149,6 @@ void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
     const struct audit_writer_status status = audit_life_status(audit_of(call));
     const int error = status.error;
     const char *directory = audit_life_directory(audit_of(call));
-    struct gossip_member_record member;
     if (!audit_volumes_any(audit_of(call)))
         return;
     if (error != 0)
@@ -170,13 +169,4 @@ void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
                    "the audit log in %s has reached %llu %% of --audit-max-size; at the limit, access to "
                    "audited volumes will fail",
                    directory, (unsigned long long)(status.size / (status.max_size / 100)));
-    for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)
-        if (member.state == GOSSIP_MEMBER_ALIVE && (member.features & GOSSIP_FEATURE_SAFEGUARDS) == 0) {
-            doctor_say(
-                report, "audit", DOCTOR_WARNING,
-                "upgrade all nodes that `remora cluster members` lists without `safeguards`",
-                "node %s cannot audit: it is denied audited volumes, but can read what it has cached before",
-                member.name);
-            return;
-        }
 }

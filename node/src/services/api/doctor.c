@@ -2,6 +2,7 @@
 #include "services/doctor/doctor.h"
 #include "daemon/revocation/exclusion.h"
 #include "daemon/revocation/roll.h"
+#include "daemon/shell/node_outdated.h"
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
 #include "services/api/api_internal.h"
@@ -238,12 +239,18 @@ static void look_at_members(struct api_call *call, struct doctor *doctor)
         if (doctor->peers_n < DOCTOR_REACH_MAX)
             add_peer(call, record.endpoint, &doctor->peers[doctor->peers_n++]);
     }
+    size_t refused = 0;
+    for (const struct gossip_outdated *one;
+         refused < NODE_REFUSALS_TOLD && (one = gossip_member_outdated_at(member, refused)) != NULL;
+         refused++)
+        doctor_say(&doctor->report, "version", DOCTOR_WRONG, NODE_OUTDATED_ADVICE, NODE_OUTDATED_PROBLEM,
+                   one->name, one->version);
     if (others > 0)
         doctor_say(&doctor->report, "version", DOCTOR_WARNING,
                    "upgrade the nodes one at a time; `remora cluster members` shows their versions",
                    "%zu %s another version than this one (" REMORA_VERSION ")", others,
                    replica_plural(others, "node runs", "nodes run"));
-    else
+    else if (refused == 0)
         doctor_say(&doctor->report, "version", DOCTOR_WELL, "",
                    REMORA_VERSION ", the same as all other nodes");
 }
@@ -256,26 +263,12 @@ static bool has_scope(const struct node_lineage *lineage, enum gossip_role role)
     return is_scoped && lineage->keys[lineage->n - 1].role == role;
 }
 
-/* Covers the members whose hello this node has seen. The version that introduced revocation also introduced isolation. */
+/* Covers the members whose hello this node has seen.  */
 static void look_at_isolation(struct api_call *call, struct doctor_report *report)
 {
     struct node_roll roll;
-    bool is_needed = false;
     if (node_roll_init(&roll, api_node(call->api)) != 0)
         return;
-    for (size_t i = 0; i < roll.n; i++)
-        is_needed = is_needed || has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_CACHE);
-    for (size_t i = 0; is_needed && i < roll.n; i++) {
-        const struct node_roll_member *member = &roll.members[i];
-        struct gossip_member_record record;
-        if (member->peer.lineage.n > 0 && (member->peer.features & NODE_FEATURE_REVOCATION) == 0 &&
-            gossip_member_find(gossip_peer_member(api_peer(call)), &member->store, &record) &&
-            (record.roles & GOSSIP_MEMBER_VOTE) != 0)
-            doctor_say(report, "isolation", DOCTOR_WARNING, "upgrade that voter",
-                       "voter %s runs an older version, which lets scoped caches get the names and data of "
-                       "other volumes",
-                       record.name);
-    }
     for (size_t i = 0; i < roll.n; i++)
         if (roll.members[i].is_alive && has_scope(&roll.members[i].peer.lineage, GOSSIP_ROLE_VOTER)) {
             char name[GOSSIP_NAME_MAX + 1];

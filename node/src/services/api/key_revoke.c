@@ -10,6 +10,7 @@
 #define QUORUM_ADVICE                                                                                        \
     "; first give those voters new credentials or start the voters that are down, or use --force"
 
+/* No member is OUTDATED any more, but clients expect that key. */
 enum standing { CONFIRMED, EXCLUDED, OUTDATED, UNCONFIRMED, OFFLINE, STANDINGS };
 static const char *const STANDING_KEYS[STANDINGS] = {"confirmed", "excluded", "outdated", "unconfirmed",
                                                      "offline"};
@@ -40,10 +41,7 @@ static enum standing standing_of(const struct revoking *revoking, const struct n
         return CONFIRMED;
     if (node_revoked_covers(node_revoker_set(revoking->revoker), &member->peer.lineage))
         return EXCLUDED;
-    if (!member->is_alive)
-        return OFFLINE;
-    return member->peer.lineage.n > 0 && (member->peer.features & NODE_FEATURE_REVOCATION) == 0 ? OUTDATED
-                                                                                                : UNCONFIRMED;
+    return member->is_alive ? UNCONFIRMED : OFFLINE;
 }
 
 static size_t count_standing(const struct revoking *revoking, enum standing standing)

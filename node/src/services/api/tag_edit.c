@@ -10,8 +10,7 @@
  * Edits of shared tags exclude each other by a condition. The loser starts again after a random delay. If it keeps losing,
  * or if a path is too long for the store, it makes a copy. A collection follows an edit that has left garbage.
  *
- * A creation and tag.move are conditional commits. In a cluster with older voters, all rivals for a name may be refused
- * (gossip/src/volume/quorum/quorum_tag.c), so each tries again after a random delay unless the tag exists by then. */
+ * A creation and tag.move are conditional commits.  */
 #include "replica/tag_edit.h"
 #include "platform/process/log.h"
 #include "replica/condition.h"
@@ -31,7 +30,7 @@
 #include <string.h>
 
 #define NAMES_PER_STEP 4096 /* between checks whether the client has gone */
-#define ATTEMPTS_MAX   8    /* of a creation that has rivals; the delays add up to about 1.3 s on average */
+#define DOUBLINGS_MAX  8    /* of the delay */
 #define DELAY_MS       10u  /* the longest first delay; it doubles with each attempt */
 #define RACES_MAX      32   /* that an edit of shared tags may lose; the delays add up to about 30 s */
 #define ID_DIGITS_MIN  4    /* of an abbreviated commit id */
@@ -57,8 +56,6 @@ struct tagging {
     enum replica_tag_action action;
     bool has_failed;   /* the current edit */
     uint64_t began_ms; /* wall clock */
-    uint64_t epoch;    /* of the voters, at the beginning */
-    unsigned attempts;
     unsigned races; /* lost to other edits of shared tags; RACES_MAX: the tag becomes a copy */
     bool restarts;  /* The current edit has failed, but the call has not. */
     struct replica_tag_totals totals;
@@ -173,69 +170,15 @@ static void sleep_randomly(struct api_call *call, unsigned doublings)
 {
     struct replica_id random;
     api_random_id(&random);
-    doublings = doublings < ATTEMPTS_MAX ? doublings : ATTEMPTS_MAX;
+    doublings = doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX;
     api_task_sleep(call, 1 + (uint32_t)(replica_u64_decode(random.bytes) % (DELAY_MS << doublings)));
 }
 
-/* Applies what a majority has committed, but leaves the view at the snapshot that keeps the source's data. */
-static void catch_up(struct api_call *call)
-{
-    const struct tagging *tagging = call->state;
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
-                                                .view = tagging->base.id,
-                                                .volume = call->volume_id,
-                                                .mode = GOSSIP_RELOAD_QUORUM,
-                                                .stays = true};
-    api_request_await(call, &request);
-}
-
-static int find_current(const struct api_call *call, struct replica_id *ret_tree)
-{
-    const struct tagging *tagging = call->state;
-    const struct replica_volume *volume = api_call_replica(call);
-    if (volume == NULL)
-        return REPLICA_E_DELETED;
-    return replica_tag_find(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,
-                            tagging->name, ret_tree);
-}
-
-/* After a refusal and a catch-up: waits before the next attempt, unless the tag exists by now. */
-static void back_off(struct api_call *call)
+static void note_pointer(struct api_call *call)
 {
     struct tagging *tagging = call->state;
-    struct replica_id tree;
-    const int found = find_current(call, &tree);
-    if (call->code != 0)
-        fail_with_answer(call);
-    else if (found != REPLICA_E_NOTFOUND)
-        fail_edit(call, found == 0 ? REPLICA_E_EXISTS : found);
-    else if (tagging->attempts == ATTEMPTS_MAX)
-        fail_tagging(
-            call, REPLICA_E_BUSY,
-            "another command is creating the tag %s@%s, or its node stopped while it did; try again, or "
-            "override it with the force option",
-            call->volume_name, tagging->name);
-    else
-        sleep_randomly(call, tagging->attempts++);
-}
-
-static void confirm_pointer(struct api_call *call)
-{
-    struct tagging *tagging = call->state;
-    const struct gossip_volume *volume = api_call_volume(call);
-    struct replica_id tree;
-    API_TASK (call) {
-        tagging->commit = API_ANSWER(call, struct gossip_committed).commit;
-        tagging->totals = replica_tag_edit_totals(tagging->edit);
-        if (tagging->action != REPLICA_TAG_CREATE || tagging->options.is_shared || volume == NULL ||
-            volume->configuration.epoch == tagging->epoch)
-            return;
-        /* New voters do not know the proposals that the old ones kept, so a rival may have been committed as well. */
-        API_AWAIT(call, catch_up(call));
-        if (call->code == 0 && find_current(call, &tree) == 0 &&
-            !replica_id_equal(&tree, &tagging->options.tree))
-            fail_edit(call, REPLICA_E_EXISTS);
-    }
+    tagging->commit = API_ANSWER(call, struct gossip_committed).commit;
+    tagging->totals = replica_tag_edit_totals(tagging->edit);
 }
 
 /* If the stamp is unknown, the condition of the next list fails, and the edit starts again. */
@@ -276,17 +219,11 @@ static void commit_list(struct api_call *call)
         message->text[0] = '\0';
         if (has_pointer && tagging->source_name[0] != '\0')
             snprintf(message->text, sizeof message->text, "from @%s", tagging->source_name);
-        for (;;) {
-            if (!is_cleanup && node_wall_ms() > tagging->began_ms + REPLICA_TAG_ABANDONED_MS / 2)
-                fail_edit(call, REPLICA_E_EXPIRED);
-            if (tagging->has_failed)
-                return;
-            API_AWAIT(call, api_task_call(call, api_tree_commit));
-            if (call->code != REPLICA_E_EXISTS || is_cleanup)
-                break;
-            API_AWAIT(call, catch_up(call));
-            API_AWAIT(call, back_off(call));
-        }
+        if (!is_cleanup && node_wall_ms() > tagging->began_ms + REPLICA_TAG_ABANDONED_MS / 2)
+            fail_edit(call, REPLICA_E_EXPIRED);
+        if (tagging->has_failed)
+            return;
+        API_AWAIT(call, api_task_call(call, api_tree_commit));
         if (call->code == 0)
             note_commit(call);
         if (call->code == REPLICA_E_CONFLICT && is_cleanup) /* The rival has seen the same garbage. */
@@ -296,7 +233,7 @@ static void commit_list(struct api_call *call)
         else if (call->code == REPLICA_E_CONFLICT)
             fail_edit(call, tagging->action == REPLICA_TAG_CREATE ? REPLICA_E_EXISTS : REPLICA_E_CONFLICT);
         else if (call->code == 0 && has_pointer)
-            API_AWAIT(call, api_task_call(call, confirm_pointer));
+            note_pointer(call);
         else if (call->code == 0)
             tagging->has_parts |= tagging->action != REPLICA_TAG_PART;
         else if (is_cleanup)
@@ -475,22 +412,6 @@ static bool is_tagging_elsewhere(const struct api_call *call, const struct repli
     return false;
 }
 
-/* An older node takes a shared tag for a deleted one, so its mounts would stop following, and its watches would report an
- * empty tree. */
-static bool may_have_older_followers(const struct api_call *call)
-{
-    const struct tagging *tagging = call->state;
-    struct gossip_member_record member;
-    struct replica_id tree;
-    if (tagging->action != REPLICA_TAG_MOVE || find_current(call, &tree) != 0 ||
-        replica_tag_store_generation(&tree) != 0)
-        return false;
-    for (size_t cursor = 0; gossip_member_next(gossip_peer_member(api_peer(call)), &cursor, &member);)
-        if ((member.features & GOSSIP_FEATURE_SHARED_TAGS) == 0)
-            return true;
-    return false;
-}
-
 static void choose_format(struct api_call *call)
 {
     struct tagging *tagging = call->state;
@@ -498,8 +419,8 @@ static void choose_format(struct api_call *call)
     const struct replica_volume *replica = api_call_replica(call);
     if (volume == NULL || replica == NULL)
         return;
-    tagging->options.is_shared = (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0 &&
-                                 tagging->races < RACES_MAX && !may_have_older_followers(call);
+    tagging->options.is_shared =
+        (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0 && tagging->races < RACES_MAX;
     tagging->options.contents = node_get_contents(api_node(call->api));
     tagging->options.log_base_seq = replica_volume_state(replica)->base_seq;
 }
@@ -626,7 +547,6 @@ static int read_tagging(struct api_call *call, struct tagging *tagging)
                       : creates      ? REPLICA_TAG_CREATE
                       : has_name     ? REPLICA_TAG_DELETE
                                      : REPLICA_TAG_PART;
-    tagging->epoch = api_call_volume(call)->configuration.epoch;
     return 0;
 }
 

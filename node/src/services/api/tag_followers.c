@@ -51,9 +51,7 @@ static const char *state_of(const struct gossip_rpc_target *target)
     const struct followers_report *report = target->answer;
     if (report != NULL)
         return report->state == FOLLOWERS_SWITCHED ? NULL : STATES[report->state];
-    if (target->state == GOSSIP_RPC_OFFLINE)
-        return NULL;
-    return target->state == GOSSIP_RPC_OLDER ? "older" : "silent";
+    return target->state == GOSSIP_RPC_OFFLINE ? NULL : "silent";
 }
 
 static void pack_node(struct api_call *call, const struct gossip_rpc_target *target)

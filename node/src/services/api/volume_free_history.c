@@ -41,17 +41,10 @@ static bool is_success(struct api_call *call, const struct gossip_space_voter *v
         if (holders->obstacle == GOSSIP_SPACE_NO_OBSTACLE)
             continue;
         gossip_member_name(gossip_peer_member(api_peer(call)), &holders->obstacle_node, name);
-        if (holders->obstacle == GOSSIP_SPACE_OLDER_NODE)
-            api_call_fail(call, REPLICA_E_REFUSED,
-                          "the history cannot be freed: node %s runs an older version and may be reading it; "
-                          "upgrade or stop that node",
-                          name);
-        else
-            api_call_fail(
-                call, REPLICA_E_UNAVAILABLE,
-                "not all of the history was freed: node %s has not reported which versions it reads; "
-                "try again, or stop that node",
-                name);
+        api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                      "not all of the history was freed: node %s has not reported which versions it reads; "
+                      "try again, or stop that node",
+                      name);
         return false;
     }
     if (!has_answer)
@@ -78,29 +71,10 @@ static void reply_freed(struct api_call *call)
     api_call_reply(call);
 }
 
-/* False: the call has been answered. */
-static bool are_voters_upgraded(struct api_call *call, const struct gossip_volume *volume)
-{
-    struct gossip_member_record record;
-    struct gossip_seats seats;
-    gossip_configuration_seats(&volume->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (gossip_member_find(gossip_peer_member(api_peer(call)), &seats.stores[i], &record) &&
-            (record.features & GOSSIP_FEATURE_VERSIONS) == 0) {
-            api_call_fail(call, REPLICA_E_REFUSED,
-                          "the history cannot be freed: voter %s runs an older version; upgrade it first",
-                          record.name);
-            return false;
-        }
-    return true;
-}
-
 void api_volume_free_history(struct api_call *call)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = call->volume_id};
     API_TASK (call) {
-        if (!are_voters_upgraded(call, api_call_volume(call)))
-            return;
         /* The voters wait for the commits that this node has, so that everything deleted before the call counts. */
         API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
         if (call->code == REPLICA_E_UNAVAILABLE)

@@ -18,10 +18,11 @@ struct purge_status {
     uint64_t until_ms;
 };
 
-static const char *const STATE_NAMES[GOSSIP_SURVEY_STATES_N] = {
-    [GOSSIP_SURVEY_CONFIRMED] = "confirmed", [GOSSIP_SURVEY_UNUSED] = "unused",
-    [GOSSIP_SURVEY_ERASING] = "erasing",     [GOSSIP_SURVEY_COPIES] = "copies",
-    [GOSSIP_SURVEY_OFFLINE] = "offline",     [GOSSIP_SURVEY_OUTDATED] = "outdated"};
+static const char *const STATE_NAMES[GOSSIP_SURVEY_STATES_N] = {[GOSSIP_SURVEY_CONFIRMED] = "confirmed",
+                                                                [GOSSIP_SURVEY_UNUSED] = "unused",
+                                                                [GOSSIP_SURVEY_ERASING] = "erasing",
+                                                                [GOSSIP_SURVEY_COPIES] = "copies",
+                                                                [GOSSIP_SURVEY_OFFLINE] = "offline"};
 
 static const char *const REASONS_BY_PROGRESS[] = {
     [GOSSIP_PURGE_NO_REPLICA] = "",
@@ -61,8 +62,6 @@ static const char *explain_state(const struct gossip_survey_node *node)
     const struct gossip_survey_report *report = node->report;
     if (node->state == GOSSIP_SURVEY_OFFLINE)
         return explain_offline(node);
-    if (node->state == GOSSIP_SURVEY_OUTDATED)
-        return "it runs an older version, and erases the data after an upgrade";
     if (report == NULL)
         return "it has not answered";
     if (node->state == GOSSIP_SURVEY_COPIES)

@@ -157,8 +157,7 @@ static void reply_space(struct api_call *call, const struct space *space)
     api_pack_list(&call->result, "warnings");
     if (report.silent_n > 0)
         api_pack_cstr(&call->result, NULL,
-                      "some nodes did not answer or run an older version; the data that their views hold "
-                      "counts as history");
+                      "some nodes did not answer; the data that their views hold counts as history");
     if (space->has_more_drafts)
         api_pack_cstr(&call->result, NULL, "a view has too many uncommitted files to count them all");
     api_pack_end(&call->result);

@@ -90,7 +90,6 @@ __attribute__((format(printf, 3, 4))) static void fail_phases(struct node_bench_
     enter_phase(link, last + 1);
 }
 
-/* A node of an older version drops the unknown module. */
 static void fail_for_silence(struct node_bench_link *link)
 {
     const char *name = link->asker.report->peer;
@@ -100,8 +99,7 @@ static void fail_for_silence(struct node_bench_link *link)
         record.state == GOSSIP_MEMBER_ALIVE)
         fail_phases(
             link, BENCH_PHASE_SEND,
-            "%s is alive but does not answer the test, so it probably runs an older version of Remora; "
-            "upgrade it, or name another peer",
+            "%s is alive but does not answer the test; run `remora doctor` there, or name another peer",
             name);
     else
         fail_phases(link, BENCH_PHASE_SEND, "%s has stopped responding; see `remora cluster status`", name);

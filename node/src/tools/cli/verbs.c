@@ -93,8 +93,7 @@ static const struct cli_option VOLUME_SET[] = {
      "allow only nodes with encrypted storage to use the volume; append =off to allow all"},
     {0, "audit", CLI_OPTIONAL, NULL,
      "record every access to the volume in the audit log; append =off to stop"},
-    {0, "shared-tags", CLI_OPTIONAL, NULL,
-     "store only what changed since the previous tag; release 0.2 cannot read such tags"},
+    {0, "shared-tags", CLI_OPTIONAL, NULL, "store only what changed since the previous tag"},
     END,
 };
 static const struct cli_option VOLUME_CREATE[] = {
@@ -108,8 +107,7 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "require-encryption", CLI_OPTIONAL, NULL,
      "allow only nodes with encrypted storage to use the volume"},
     {0, "audit", CLI_OPTIONAL, NULL, "record every access to the volume in the audit log"},
-    {0, "shared-tags", CLI_OPTIONAL, NULL,
-     "store only what changed since the previous tag; release 0.2 cannot read such tags"},
+    {0, "shared-tags", CLI_OPTIONAL, NULL, "store only what changed since the previous tag"},
     {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
     {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
     {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},

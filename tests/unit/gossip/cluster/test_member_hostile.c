@@ -270,6 +270,81 @@ static void a_former_life_is_over(void **state)
     member_net_close(&net);
 }
 
+#define REQUIRED GOSSIP_FEATURE_LIFETIMES
+
+static void begin_requiring(struct member_net *net)
+{
+    member_net_init(net, 59);
+    net->options.required_features = REQUIRED;
+    for (size_t i = 0; i < 3; i++) {
+        struct gossip_member_record record = member_net_record(i, 1);
+        const char *join = member_net_address(i == 0);
+        record.features = REQUIRED;
+        member_net_boot_as(net, i, &record, &join, 1);
+        assert_int_equal(
+            member_net_step(net, i, &(struct gossip_member_event){.kind = GOSSIP_MEMBER_EVENT_START}), 0);
+    }
+    member_net_run(net, 3000);
+}
+
+/* Node 0 gets a message from the node that the record describes. Returns whether it refuses that node afterwards. */
+static bool refuses_after(struct member_net *net, const struct gossip_member_record *own)
+{
+    const struct gossip_principal from = {.store = own->store, .role = GOSSIP_ROLE_CACHE};
+    struct replica_buffer payload = {0};
+    member_net_pack(&payload, own, NULL);
+    assert_int_equal(member_net_receive(net, 0, &from, MEMBER_NEWS, &payload, payload.size), 0);
+    replica_buffer_close(&payload);
+    return gossip_member_outdated_find(net->nodes[0].member, &own->store) != NULL;
+}
+
+static void hearsay_makes_no_node_outdated(void **state)
+{
+    const struct gossip_member_record known = member_net_record(2, 2), unknown = member_net_record(5, 1);
+    struct gossip_member_record found;
+    struct member_net net;
+    (void)state;
+    begin_requiring(&net);
+    hears(&net, MEMBER_NEWS, &known);
+    hears(&net, MEMBER_NEWS, &unknown);
+    assert_true(gossip_member_find(net.nodes[0].member, &known.store, &found));
+    assert_int_equal(found.features, REQUIRED);
+    assert_int_equal(found.state, GOSSIP_MEMBER_ALIVE);
+    assert_false(gossip_member_find(net.nodes[0].member, &unknown.store, &found));
+    assert_null(gossip_member_outdated_at(net.nodes[0].member, 0));
+    member_net_close(&net);
+}
+
+static void a_node_is_outdated_until_it_is_upgraded_or_silent(void **state)
+{
+    struct gossip_member_record record = member_net_record(2, 1);
+    struct member_net net;
+    (void)state;
+    begin_requiring(&net);
+    assert_false(refuses_after(&net, &record)); /* The member's present life is not older than that. */
+    assert_int_equal(member_net_state(&net, 0, 2), GOSSIP_MEMBER_ALIVE);
+    member_net_kill(&net, 2);
+    record.generation++;
+    assert_true(refuses_after(&net, &record));
+    assert_false(gossip_member_is_alive(net.nodes[0].member, &record.store));
+    record.generation++;
+    record.features = REQUIRED;
+    hears(&net, MEMBER_NEWS, &record);
+    assert_null(gossip_member_outdated_at(net.nodes[0].member, 0));
+
+    record = member_net_record(5, 1);
+    for (unsigned i = 0; i < 100; i++) {
+        record.store.bytes[9] = (uint8_t)i;
+        assert_true(refuses_after(&net, &record));
+    }
+    assert_null(gossip_member_outdated_at(net.nodes[0].member, 64));
+    member_net_run(&net, 299000);
+    assert_non_null(gossip_member_outdated_at(net.nodes[0].member, 63));
+    member_net_run(&net, 3000);
+    assert_null(gossip_member_outdated_at(net.nodes[0].member, 0));
+    member_net_close(&net);
+}
+
 /* Who is dead in a page may be so only to the other side of a partition: it is suspected, and can object.
  * Elsewhere it is news. */
 static void the_dead_of_a_page_are_suspects(void **state)
@@ -322,10 +397,16 @@ static void caches_vouch_for_nobody(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bad_messages_change_nothing),     cmocka_unit_test(inventions_are_bounded),
-        cmocka_unit_test(an_invented_address_is_refuted),  cmocka_unit_test(absurd_generations_are_dropped),
-        cmocka_unit_test(who_was_heard_is_where_it_says),  cmocka_unit_test(a_former_life_is_over),
-        cmocka_unit_test(the_dead_of_a_page_are_suspects), cmocka_unit_test(caches_vouch_for_nobody),
+        cmocka_unit_test(bad_messages_change_nothing),
+        cmocka_unit_test(inventions_are_bounded),
+        cmocka_unit_test(an_invented_address_is_refuted),
+        cmocka_unit_test(absurd_generations_are_dropped),
+        cmocka_unit_test(who_was_heard_is_where_it_says),
+        cmocka_unit_test(a_former_life_is_over),
+        cmocka_unit_test(hearsay_makes_no_node_outdated),
+        cmocka_unit_test(a_node_is_outdated_until_it_is_upgraded_or_silent),
+        cmocka_unit_test(the_dead_of_a_page_are_suspects),
+        cmocka_unit_test(caches_vouch_for_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

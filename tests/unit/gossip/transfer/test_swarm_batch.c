@@ -72,7 +72,7 @@ static void files_arrive_despite_losses_a_liar_a_restart_and_a_death(void **stat
     struct replica_content_id ids[FILES];
     (void)state;
     net->loss_percent = 3;
-    net->nodes[1].is_unbatched = net->nodes[2].lies = true;
+    net->nodes[2].lies = true;
     for (size_t i = 0; i < FILES; i++)
         ids[i] = swarm_net_put(net, SEED, i + 1, (2 + i) * MIB + i);
     for (size_t node = 1; node < NODES; node++)

@@ -57,24 +57,15 @@ static void a_fast_link_carries_runs_and_a_slow_link_single_chunks(void **state)
     }
 }
 
-static void older_nodes_and_the_data_channel_get_single_chunks(void **state)
+static void the_data_channel_gets_single_chunks(void **state)
 {
-    enum { OLDER_SEED = SEED, OLDER_RECEIVER = RECEIVER, DATA_CHANNEL };
-    struct gossip_swarm_options older;
+    struct replica_content_id id;
+    struct swarm_net *net = begin(2, FAST, &id);
     (void)state;
-    gossip_swarm_options_default(&older);
-    older.turns = false;
-    for (size_t kind = OLDER_SEED; kind <= DATA_CHANNEL; kind++) {
-        struct replica_content_id id;
-        struct swarm_net *net = begin(2, FAST, &id);
-        if (kind == DATA_CHANNEL)
-            net->nodes[RECEIVER].buffers = true;
-        else
-            swarm_net_restart(net, kind, &older);
-        fetch(net, RECEIVER, &id);
-        assert_int_equal(net->nodes[SEED].run_max, 1);
-        swarm_net_destroy(&net);
-    }
+    net->nodes[RECEIVER].buffers = true;
+    fetch(net, RECEIVER, &id);
+    assert_int_equal(net->nodes[SEED].run_max, 1);
+    swarm_net_destroy(&net);
 }
 
 /* The receiver has measured a fast link to the seed before. */
@@ -295,7 +286,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_fast_link_carries_runs_and_a_slow_link_single_chunks),
-        cmocka_unit_test(older_nodes_and_the_data_channel_get_single_chunks),
+        cmocka_unit_test(the_data_channel_gets_single_chunks),
         cmocka_unit_test(a_slow_peer_is_asked_for_short_runs_and_a_reader_for_its_chunk_alone),
         cmocka_unit_test(wrong_chunks_inside_a_run_come_from_another_holder),
         cmocka_unit_test(only_runs_of_chunks_within_the_content_are_served),

@@ -21,6 +21,9 @@ void replica_contents_reader_rest(struct replica_contents_reader *reader);
 
 const struct replica_content_id *replica_contents_reader_id(const struct replica_contents_reader *reader);
 
+/* The number of the content's own data file, or 0 if it has none. It changes when this copy is removed and fetched again. */
+uint64_t replica_contents_reader_file(struct replica_contents_reader *reader);
+
 /* Up to n bytes from offset; *ret_n < n only at the end. Errors: ABSENT (not all of the range is here: fetch
  * it), STALE (somebody touched the file: replica_contents_verify tells what became of it, then read
  * again), IO, NOMEM. */

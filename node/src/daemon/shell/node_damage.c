@@ -60,10 +60,26 @@ static struct replica_list take_all(struct node_damages *damages)
     return all;
 }
 
+/* The mounts search all their inodes, so they get many contents at once. */
+static void tell_services(struct node *node, const struct replica_list *damages)
+{
+    struct replica_content_id contents[NODE_DAMAGED_MAX];
+    size_t n = 0;
+    REPLICA_LIST_EACH (struct node_damage, damage, damages, link) {
+        contents[n++] = damage->content;
+        if (n < NODE_DAMAGED_MAX && damage->link.next != NULL)
+            continue;
+        NODE_SERVICES_EACH (node, damaged)
+            service->hooks->damaged(self, contents, n);
+        n = 0;
+    }
+}
+
 static void handle(void *context)
 {
     struct node *node = context;
     const struct replica_list all = take_all(&node->damages);
+    tell_services(node, &all);
     REPLICA_LIST_EACH (struct node_damage, damage, &all, link) {
         say(node, damage);
         node->damages.count++;

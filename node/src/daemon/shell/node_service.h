@@ -9,6 +9,7 @@
 #include "gossip/access.h"
 
 #define NODE_SERVICES_MAX 16
+#define NODE_DAMAGED_MAX  256 /* contents in one call of `damaged` */
 
 /* The stages of a start, in order. Each is named after what the shell has just set up. */
 enum node_start_stage {
@@ -66,6 +67,9 @@ struct node_service {
     void (*before_write)(void *self, struct replica_kv_batch *log);
     void (*after_write)(void *self,
                         const struct replica_kv_batch *log); /* log is NULL if the write has failed. */
+
+    /* The store has set these contents aside. Earlier reads of them may have returned wrong bytes. */
+    void (*damaged)(void *self, const struct replica_content_id *contents, size_t n);
 
     /* Commits and reloads */
     /* Returns the user who made the view's changes, or `fallback`. */

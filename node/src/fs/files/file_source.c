@@ -22,6 +22,15 @@ void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLI
     files_version_release(version);
 }
 
+uint64_t node_file_source_data_file(struct node_file *file)
+{
+    struct file_version *version = files_version(file);
+    const uint64_t number =
+        version->source == FILE_CONTENT ? replica_contents_reader_file(version->reader) : 0;
+    files_version_release(version);
+    return number;
+}
+
 void node_file_source_disown(struct node_file *file)
 {
     struct file_version *version = files_version(file);

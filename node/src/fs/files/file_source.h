@@ -1,4 +1,5 @@
-/* file_source: what the next node needs to open a file that has no name any more. Any thread. */
+/* file_source: where an open file's bytes come from. The next node needs that to open a file that has no name any more. Any
+ * thread. */
 #ifndef NODE_FILES_FILE_SOURCE_H
 #define NODE_FILES_FILE_SOURCE_H
 
@@ -7,6 +8,8 @@
 /* Returns the blob that the file reads now. Inline data is copied to ret_bytes. */
 void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLINE_MAX],
                           struct replica_blob *ret_blob);
+/* As replica_contents_reader_file; 0 for a draft or inline data. */
+uint64_t node_file_source_data_file(struct node_file *file);
 /* Closing the file will not delete its draft, even if no view names the draft. */
 void node_file_source_disown(struct node_file *file);
 /* Whether the ids on this node show that two files have the same chunk at `offset`. */

@@ -1,5 +1,6 @@
 /* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
  * reloaded, removed or renamed. */
+#include "fs/files/file_source.h"
 #include "fs/mount/audited.h"
 #include "fs/mount/grow.h"
 #include "fs/mount/handles.h"
@@ -7,6 +8,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/passthrough.h"
+#include "fs/mount/repair.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
@@ -62,16 +64,19 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     atomic_store(&inode->written_ms, 0);
 }
 
-/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up). */
+/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up, or the
+ * copy may have been found damaged since it was registered). */
 static int open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
                       const struct replica_blob *blob, bool writer)
 {
+    const uint64_t damages = atomic_load(&mount->inodes.damages);
     int32_t copy = passthrough_open(mount, file);
     bool is_outdated;
     pthread_mutex_lock(&mount->inodes.lock);
     is_outdated =
         mount->options.shared && inode->file == NULL &&
         !mount_inodes_bind_has_bytes(inode, mount_attributes_hash_blob(&mount->origin.volume, blob));
+    is_outdated |= copy != 0 && damages != atomic_load(&mount->inodes.damages);
     if (inode->file == NULL && !is_outdated) {
         inode->file = file;
         file = NULL;
@@ -97,9 +102,11 @@ int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool wr
     int rv;
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode->file != NULL) {
-        mount_file_count_open(&mount->inodes, inode, writer);
+        rv = mount_repair_has_damaged_backing(inode) ? REPLICA_E_STALE : 0;
+        if (rv == 0)
+            mount_file_count_open(&mount->inodes, inode, writer);
         pthread_mutex_unlock(&mount->inodes.lock);
-        return 0;
+        return rv;
     }
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_version_init(&version);
@@ -141,9 +148,11 @@ static void keep_size(struct mount_inode *inode)
 
 void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer)
 {
+    const uint64_t data_file = inode->file != NULL ? node_file_source_data_file(inode->file) : 0;
     struct node_file *file = NULL;
     int32_t copy = 0;
     pthread_mutex_lock(&mount->inodes.lock);
+    mount_repair_check_copy(inode, data_file);
     if (writer)
         uncount_writer(&mount->inodes, inode);
     if (--inode->opens == 0) {
@@ -196,10 +205,12 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
 /* Of one that the kernel opens: else it drops them, once it has the answer. */
 static bool has_current_pages(struct node_mount *mount, struct mount_inode *inode)
 {
+    const uint64_t data_file = node_file_source_data_file(inode->file);
     bool is_current;
     pthread_mutex_lock(&mount->inodes.lock);
     assert(inode->opens > 0);
-    if (inode->pages == PAGES_OLD)
+    mount_repair_check_copy(inode, data_file);
+    if (inode->pages == PAGES_OLD && !mount_repair_has_damaged_backing(inode))
         inode->pages = PAGES_DROPPED;
     is_current = inode->pages == PAGES_CURRENT;
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -121,6 +121,10 @@ struct mount_inode {
     /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
      * drop its pages: nobody tells when it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
+    /* The low bits of found.bytes and of the data file's number at the last open or close (repair.h). */
+    struct {
+        uint32_t bytes, file;
+    } paged;
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
     unsigned writebacks;     /* that are under way (shared_pages.h) */
@@ -167,6 +171,7 @@ struct mount_inodes {
     size_t retained_next;
     uint64_t lock_keys;        /* given out so far */
     _Atomic int64_t edited_ns; /* when the view was last changed on this node */
+    _Atomic uint64_t damages;  /* counts the searches for damaged files (repair.h) */
     struct mount_inode root;
 };
 
@@ -271,6 +276,9 @@ void mount_inodes_cached_path(struct mount_inodes *inodes, struct replica_path p
                               struct replica_buffer *numbers);
 /* Appends those of a link object (mount_found.object). */
 void mount_inodes_cached_object(struct mount_inodes *inodes, uint64_t object, struct replica_buffer *numbers);
+/* Appends those of the files whose found.bytes is among the sorted hashes, and of all drafts, whose bases may be. */
+void mount_inodes_cached_bytes(struct mount_inodes *inodes, const uint64_t *hashes, size_t n,
+                               struct replica_buffer *numbers);
 void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer *numbers);
 
 /* Lock held. The attributes of the inode have changed in place (cache.h). */

@@ -2,6 +2,7 @@
  * to the view concerns the kernel only where it touches a known name (cache.h). */
 #include "fs/mount/inodes_internal.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -38,6 +39,21 @@ void mount_inodes_cached_object(struct mount_inodes *inodes, uint64_t object, st
          inode = inode->next_object)
         if (inode->found.object == object)
             add_number(inode, numbers);
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_cached_bytes(struct mount_inodes *inodes, const uint64_t *hashes, size_t n,
+                               struct replica_buffer *numbers)
+{
+    size_t index;
+    pthread_mutex_lock(&inodes->lock);
+    for (size_t i = 0; i < inodes->buckets; i++) {
+        inodes_tables_prefetch(inodes, i);
+        for (const struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
+            if (inode->found.draft || replica_array_find(hashes, n, sizeof *hashes, &inode->found.bytes,
+                                                         replica_array_by_u64, &index))
+                add_number(inode, numbers);
+    }
     pthread_mutex_unlock(&inodes->lock);
 }
 

@@ -2,6 +2,7 @@
 #include "daemon/shell/node_service.h"
 #include "fs/mount/life.h"
 #include "fs/mount/mount.h"
+#include "fs/mount/repair.h"
 #include "fs/mount/shared_rest.h"
 #include "fs/mount/writers.h"
 
@@ -59,6 +60,11 @@ static void on_settled(void *mounts, const struct replica_id *view, uint64_t dra
     node_mounts_settled(mounts, view, draft, blob);
 }
 
+static void on_damaged(void *mounts, const struct replica_content_id *contents, size_t n)
+{
+    mount_repair_note_damage(mounts, contents, n);
+}
+
 static void on_drain(void *mounts, bool keeps, void (*done)(void *context), void *context)
 {
     if (keeps)
@@ -107,6 +113,7 @@ const struct node_service NODE_MOUNTS_SERVICE = {
     .take_reload = on_take_reload,
     .list_open_drafts = on_list_open_drafts,
     .settled = on_settled,
+    .damaged = on_damaged,
     .drain = on_drain,
     .keeps_view = on_keeps_view,
     .defers_commit = on_defers_commit,

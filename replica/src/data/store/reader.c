@@ -84,6 +84,17 @@ const struct replica_content_id *replica_contents_reader_id(const struct replica
     return &reader->item->id;
 }
 
+uint64_t replica_contents_reader_file(struct replica_contents_reader *reader)
+{
+    uint64_t number;
+    if (reader->item->id.length <= REPLICA_CONTENTS_PACKED_MAX)
+        return 0;
+    pthread_mutex_lock(&reader->store->lock);
+    number = reader->item->head.own;
+    pthread_mutex_unlock(&reader->store->lock);
+    return number;
+}
+
 /* Errors: AGAIN (there is no handle), STALE (it has become invalid), and those of the disk. */
 static int read_directly(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset)
 {

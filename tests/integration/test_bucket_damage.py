@@ -110,6 +110,21 @@ class Damage(unittest.TestCase):
         self.lose_and_rewrite("put", ("volume", "verify", "put"), lambda data: self.node.cli("put", "-f", "put", "-", "/a", input=data))
 
     @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_an_import_repairs_a_lost_file(self):
+        def imports():
+            self.node.cli("import", "imported", "s3://bucket/source/", env=buckets.environment(self.server.url))
+
+        self.server.s3.put_object(Bucket="bucket", Key="source/a", Body=(data := os.urandom(len(DATA))))
+        self.cluster.create("imported")
+        imports()
+        self.node.cli("volume", "bucket", "imported", "--wait")
+        remora.wait_for("the eviction", lambda: self.node.cli("evict", "imported") and b"incomplete" in self.node.cli("stat", "imported", "a").stdout)
+        self.damage("imported/data/")
+        self.node.cli("volume", "verify", "imported", check=1)
+        imports()
+        self.assertTrue(self.node.cli("cat", "imported", "a").stdout == data)
+        self.node.cli("volume", "verify", "imported")
+
     def test_a_mount_repairs_a_lost_file(self):
         def write(data):
             with mounted(self.node, "mount") as path:

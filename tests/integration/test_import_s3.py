@@ -9,6 +9,7 @@ import urllib.parse
 
 import buckets
 import http_servers
+import hub_server
 import remora
 from imports import RANGE, ImportTest
 
@@ -93,13 +94,13 @@ class Garage(Minio):
 
 
 class Mocked(ImportTest):
-    def serve(self, objects, get=lambda data: (200, {}, data)):
+    def serve(self, objects, get=lambda data, _: (200, {}, data)):
         keys = list(objects)
 
         def respond(request):
             url = urllib.parse.urlsplit(request.target)
             if not url.query:
-                return get(objects[urllib.parse.unquote(url.path.removeprefix("/bucket/p/"))])
+                return get(objects[urllib.parse.unquote(url.path.removeprefix("/bucket/p/"))], request)
             first = int(dict(urllib.parse.parse_qsl(url.query)).get("continuation-token", 0))
             more = first + 1000 < len(keys)
             body = "".join(f"<Contents><Key>p/{urllib.parse.quote(key)}</Key><Size>{len(objects[key])}</Size><LastModified>2026-01-01T00:00:00Z</LastModified>"
@@ -122,11 +123,32 @@ class Mocked(ImportTest):
         self.assert_tree({**good, "marker": None}, "d/")
 
     def test_an_object_that_changes_and_an_etag_that_is_no_checksum(self):
-        self.serve({"a": b"1"}, lambda _: (412, {}, b"<Error><Code>PreconditionFailed</Code></Error>"))
+        self.serve({"a": b"1"}, lambda *_: (412, {}, b"<Error><Code>PreconditionFailed</Code></Error>"))
         self.fails(6, "a changed at the source", "s3://bucket/p/")
         self.assertEqual(self.mock.requests[-1].headers["If-Match"], f'"{hashlib.md5(b"1").hexdigest()}"')
-        self.serve({"a": b"1"}, lambda _: (200, {"x-amz-server-side-encryption": "aws:kms"}, b"2"))
+        self.serve({"a": b"1"}, lambda *_: (200, {"x-amz-server-side-encryption": "aws:kms"}, b"2"))
         self.assertEqual(self.imports("s3://bucket/p/")["unverified"], 1)
+
+    def test_versions_are_not_joined_if_the_server_ignores_if_match(self):
+        def get(data, request):
+            first, end = hub_server.requested_range(request.headers["Range"], len(data))
+            headers = {"Content-Range": f"bytes {first}-{end - 1}/{len(data)}", "x-amz-server-side-encryption": "aws:kms"}
+            return 206, {**headers, name: values[first > 0]}, data[first:end]
+
+        data = bytes(RANGE + 1)
+        etag = hashlib.md5(data).hexdigest()
+        for name, *values in [("ETag", f'"{etag}"', '"new"'), ("ETag", '"new"', '"new"'),
+                              ("Last-Modified", "Thu, 01 Jan 2026 00:00:00 GMT", "Fri, 02 Jan 2026 00:00:00 GMT")]:
+            self.serve({"a": data}, get)
+            self.fails(6, "a changed at the source", "s3://bucket/p/")
+        name, values = "ETag", [etag, f'W/"{etag}"']
+        self.assertEqual(self.imports("s3://bucket/p/")["downloaded"], len(data))
+
+    def test_an_encoded_object_is_reported(self):
+        for encoding, warns in ("aws-chunked", False), ("gzip", True):
+            self.serve({encoding: b"1"}, lambda data, _: (200, {"Content-Encoding": encoding}, data))
+            errors = self.node.cli("import", self.volume, "s3://bucket/p/", f"/{encoding}", "-q", env=self.env).stderr
+            self.assertEqual(b"Content-Encoding" in errors, warns)
 
     def test_many_objects_in_bounded_memory(self):
         objects = {f"{i // 1000}/{i}": b"%8d" % i * 256 for i in range(remora.scale(1100, 100_000))}

@@ -5,6 +5,7 @@ import itertools
 import os
 import unittest
 
+import damage
 import http_servers
 import hub_server
 import remora
@@ -44,6 +45,32 @@ class Url(ImportTest):
         for _ in range(2):
             self.assertEqual(self.imports(url, "/f")["downloaded"], len(DATA))
             self.assertNotIn("Range", self.server.requests[-1].headers)
+
+    def test_a_weak_etag_and_an_ignored_checksum_join_no_versions(self):
+        versions, time = itertools.count(), {"Last-Modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
+        self.fails(6, "changed at the source", self.serve(lambda request: with_ranges(request, {"ETag": f'W/"{next(versions)}"', **time})), "/f")
+        url = self.serve(lambda request: with_ranges(request, {"Repr-Digest": f"sha-256=:{base64.b64encode(SHA256.digest()).decode()}:"}))
+        self.imports(url, "/f", "--no-checksum")
+        self.assertNotIn("Range", self.server.requests[-1].headers)
+
+    def test_encoded_bytes_are_refused_or_reported(self):
+        for validator in {}, {"ETag": '"1"'}:
+            url = self.serve(lambda request: with_ranges(request, {"Content-Encoding": "gzip", **validator}))
+            self.fails(1, "f.csv with Content-Encoding gzip", url, "/f.csv")
+        for words in ["/a", "--no-checksum"], ["/b", "--sha256", SHA256.hexdigest()], ["/c.tar.gz"]:
+            self.assertIn(b"are not decoded", self.node.cli("import", self.volume, url, *words, "--json", env=self.env).stderr)
+        self.assert_tree(dict.fromkeys(["a", "b", "c.tar.gz"], DATA))
+
+    def test_a_damaged_file_is_neither_up_to_date_nor_copied(self):
+        data = os.urandom(100_000)
+        url, checksum = self.serve(lambda _: (200, {}, data)), ("--sha256", hashlib.sha256(data).hexdigest())
+        self.imports(url, "/f", *checksum)
+        for path in "/f", "/renamed":
+            damage.rot(self.node, data)
+            self.node.cli("volume", "verify", self.volume, check=1)
+            self.assertEqual(self.imports(url, path, *checksum)["downloaded"], len(data))
+            self.assertIsNone(self.imports(url, path, *checksum)["commit"])
+        self.assert_tree({"f": data, "renamed": data})
 
     def test_checksums(self):
         url = self.serve(lambda request: with_ranges(request, {"Repr-Digest": f"sha-256=:{base64.b64encode(SHA256.digest()).decode()}:"}))

@@ -137,3 +137,12 @@ uint64_t http_response_pause_s(const struct http_response *response)
         return seconds;
     return reset != NULL ? strtoull(reset + strlen(";t="), NULL, 10) : 0;
 }
+
+/* Some S3 servers keep the "aws-chunked" of an upload, although they have decoded the object. */
+const char *http_response_encoding(const struct http_response *response)
+{
+    const char *name = http_response_header(response, "Content-Encoding");
+    const bool is_plain = name == NULL || name[0] == '\0' || strcasecmp(name, "identity") == 0 ||
+                          strcasecmp(name, "aws-chunked") == 0;
+    return is_plain ? NULL : name;
+}

@@ -32,6 +32,8 @@ bool http_response_is_success(const struct http_response *response);
 bool http_response_has_known_end(const struct http_response *response);
 /* The seconds that the server asks the client to wait before a retry, or 0. */
 uint64_t http_response_pause_s(const struct http_response *response);
+/* The Content-Encoding that has to be undone to get the file (borrowed), or NULL. */
+const char *http_response_encoding(const struct http_response *response);
 /* The value of the first header of that name, in any case (borrowed); NULL if there is none. */
 const char *http_response_header(const struct http_response *response, const char *name);
 /* These return false if the header is missing or malformed. */

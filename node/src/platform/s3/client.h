@@ -60,6 +60,7 @@ struct s3_result {
     uint64_t modified_ms;
     char etag[S3_ETAG_MAX + 1];
     bool has_opaque_etag; /* With SSE-KMS, and in directory buckets, the ETag is not made of MD5 sums. */
+    char encoding[16];    /* the start of http_response_encoding, or empty */
     char content[S3_CONTENT_MAX + 1]; /* empty if the object has none */
     char upload_id[S3_UPLOAD_ID_MAX + 1];
     bool has_sha256; /* The server has confirmed the SHA-256 of a presigned PUT. */

@@ -4,6 +4,7 @@
 #include "replica/error.h"
 
 #include <sodium.h>
+#include <stdio.h>
 
 static void copy_etag(struct s3_result *result, const char *etag)
 {
@@ -24,7 +25,9 @@ static void read_object_headers(struct s3_request *request)
     const struct http_response *response = &request->internal.http.response;
     struct s3_result *result = &request->result;
     const char *content = http_response_header(response, S3_CONTENT_HEADER);
+    const char *encoding = http_response_encoding(response);
     struct http_range range;
+    snprintf(result->encoding, sizeof result->encoding, "%s", encoding != NULL ? encoding : "");
     if (content != NULL && strlen(content) <= S3_CONTENT_MAX)
         strcpy(result->content, content);
     copy_etag(result, http_response_header(response, "ETag"));

@@ -3,6 +3,7 @@
 #include "services/api/fs.h"
 
 #include "fs/files/file_copy.h"
+#include "replica/catalog.h"
 #include "replica/contents_files.h"
 #include "replica/merkle.h"
 
@@ -36,6 +37,22 @@ static int look_up(struct api_call *call, struct api_path *ret_path, struct repl
     return code;
 }
 
+/* Whether the file's data is missing on this node, because it was damaged here or the bucket has lost it. */
+static bool is_damaged(struct api_call *call, const struct replica_entry *entry)
+{
+    const struct replica_volume *replica =
+        gossip_peer_volume(api_peer(call), &replica_view_info(api_call_view(call))->options.volume);
+    const struct replica_content_id *content = &entry->blob.content;
+    bool is_in_catalog = false;
+    if (entry->kind != REPLICA_KIND_FILE || entry->blob.kind != REPLICA_BLOB_CONTENT ||
+        replica_contents_state(api_contents(call), content) >= REPLICA_CONTENTS_FILLED)
+        return false;
+    if (replica != NULL)
+        (void)replica_catalog_is_lost(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                      content, &is_in_catalog);
+    return is_in_catalog || replica_contents_is_damaged(api_contents(call), content);
+}
+
 void api_fs_read_stat(struct api_call *call)
 {
     struct replica_version version;
@@ -46,6 +63,7 @@ void api_fs_read_stat(struct api_call *call)
         if (version.entry.kind == REPLICA_KIND_FILE && version.entry.blob.kind == REPLICA_BLOB_CONTENT)
             (void)replica_contents_glance(api_contents(call), &version.entry.blob.content);
         api_entry_pack(&call->result, api_contents(call), "path", path.path, &version);
+        api_pack_bool(&call->result, "damaged", is_damaged(call, &version.entry));
         api_call_reply(call);
     }
     replica_version_close(&version);

@@ -6,6 +6,8 @@
 #include "services/api/volume_bucket.h"
 
 #include "replica/bookkeeping.h"
+#include "replica/catalog.h"
+#include "replica/contents_store.h"
 #include "replica/horizon.h"
 #include "replica/tag.h"
 
@@ -365,6 +367,17 @@ static uint64_t count_directories(const struct replica_volume *replica, uint64_t
     return inodes > others ? inodes - others : 0;
 }
 
+/* The store does not record the volumes of its damaged contents. */
+static bool knows_damage(struct api_call *call, const struct replica_volume *replica)
+{
+    struct replica_content_id content;
+    uint64_t lost = 0;
+    if (replica != NULL)
+        (void)replica_catalog_count_lost(replica_volume_map(replica),
+                                         replica_volume_state(replica)->applied_seq, &lost);
+    return lost > 0 || replica_contents_damaged_next(api_contents(call), NULL, &content) == 0;
+}
+
 /* status: the answer of the archiver, of status_n bytes; empty if there is none. */
 static void reply_info(struct api_call *call, int code, const uint8_t *status, size_t status_n)
 {
@@ -398,6 +411,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     api_pack_bin(&call->result, "state_hash", state->totals.state_hash, REPLICA_HASH_SIZE);
     api_pack_bool(&call->result, "lean", state->is_lean);
     api_pack_bool(&call->result, "kept", is_kept(call, volume));
+    api_pack_bool(&call->result, "damage", knows_damage(call, replica));
     if (api_pack_has(&call->result, "bucket_status",
                      api_volume_bucket_read_status(status, status_n, &bucket))) {
         api_pack_map(&call->result, "bucket_status");

@@ -14,6 +14,7 @@ struct comparison {
     struct import_listing *listing;
     struct import_plan *plan;
     bool is_resumed;
+    bool may_have_damage;                /* Otherwise no file needs to be checked for it. */
     struct import_item **by_id;          /* all items */
     char kept[REPLICA_PATH_MAX + 1];     /* the last surplus entry that stays, so its parents stay too */
     char obstacle[REPLICA_PATH_MAX + 1]; /* the last entry whose item is of the other kind */
@@ -29,6 +30,24 @@ static bool has_size_of(const struct remora_entry *entry, const struct import_it
     return entry->size == item->size || item->size == IMPORT_SIZE_UNKNOWN;
 }
 
+/* A node of release 0.3 lacks the key. A failure counts as damage, which costs only a download. */
+static bool ask_for_damage(struct cli *cli, const char *method, const struct field *params, const char *key)
+{
+    struct cli_value *answer = NULL;
+    const bool has_damage = cli_call_try(cli, method, params, &answer) != 0 || cli_value_bool(answer, key);
+    cli_value_destroy(&answer);
+    return has_damage;
+}
+
+static bool is_damaged(const struct comparison *comparison, const char *path,
+                       const struct remora_entry *entry)
+{
+    struct cli *cli = comparison->cli;
+    return comparison->may_have_damage && !entry->complete &&
+           ask_for_damage(cli, "fs.stat", FIELDS(field_id("view", cli->view.id), field_text("path", path)),
+                          "damaged");
+}
+
 /* A file that the source has renamed, or that an earlier snapshot of a Hub cache holds, is copied instead of downloaded. */
 static int offer_as_original(struct comparison *comparison, const char *path,
                              const struct remora_entry *entry, bool is_blob)
@@ -42,7 +61,8 @@ static int offer_as_original(struct comparison *comparison, const char *path,
         return 0;
     at = first + replica_array_lower_bound(first, comparison->listing->n, sizeof(struct import_item *), &key,
                                            compare_item_ids);
-    if (at == end || (*at)->kind == IMPORT_DIRECTORY || (*at)->copy_of != NULL || !has_size_of(entry, *at))
+    if (at == end || (*at)->kind == IMPORT_DIRECTORY || (*at)->copy_of != NULL || !has_size_of(entry, *at) ||
+        is_damaged(comparison, path, entry))
         return 0;
     for (; at < end && compare_item_ids(at, &key) == 0; at++) {
         (*at)->is_copy_unchecked = is_blob;
@@ -158,7 +178,8 @@ static int compare_entry(void *context, enum cli_walk_when when, const char *pat
     const bool is_directory = entry->kind == REMORA_DIRECTORY;
     struct import_item *item = import_listing_find(comparison->listing, relative);
     if (item != NULL && is_directory == (item->kind == IMPORT_DIRECTORY)) {
-        item->state = is_unchanged(entry, item) ? IMPORT_UNCHANGED : IMPORT_REPLACED;
+        item->state = is_unchanged(entry, item) && !is_damaged(comparison, path, entry) ? IMPORT_UNCHANGED
+                                                                                        : IMPORT_REPLACED;
         return 0;
     }
     if (when == CLI_WALK_LEAVE)
@@ -252,6 +273,9 @@ int import_plan_make(struct cli *cli, struct import_listing *listing, bool is_re
         comparison.by_id[i] = item;
     }
     qsort(comparison.by_id, listing->n, sizeof(struct import_item *), compare_item_ids);
+    comparison.may_have_damage = ask_for_damage(
+        cli, "volume.info", FIELDS(field_text("name", listing->words->volume), field_bool("reload", false)),
+        "damage");
     code = compare_root(&comparison);
     if (code == 0)
         code = compare_blobs(&comparison);

@@ -103,15 +103,33 @@ void import_source_release_download(struct import_request *request)
     download_close(&request->download);
 }
 
-int import_source_check(struct import_source *source, const struct import_request *request,
+/* Mirrors of one version can differ in their times, so the time counts only without an ETag. */
+static void describe_response(struct import_request *request)
+{
+    const struct http_response *response = &request->download.http.response;
+    const char *etag = http_response_header(response, "ETag");
+    const char *validator = etag != NULL ? etag : http_response_header(response, "Last-Modified");
+    const char *encoding = http_response_is_success(response) ? http_response_encoding(response) : NULL;
+    snprintf(request->validator, sizeof request->validator, "%s", validator != NULL ? validator : "");
+    snprintf(request->encoding, sizeof request->encoding, "%s", encoding != NULL ? encoding : "");
+}
+
+int import_source_check(struct import_source *source, struct import_request *request,
                         enum download_outcome outcome, const char *about)
 {
     static const int CODES[] = {[DOWNLOAD_UNAVAILABLE] = CLI_UNAVAILABLE,
                                 [DOWNLOAD_DENIED] = CLI_DENIED,
                                 [DOWNLOAD_FAILED] = CLI_FAILED};
     const struct http_request *http = &request->download.http;
+    if (outcome != DOWNLOAD_STOPPED)
+        describe_response(request);
     if (outcome == DOWNLOAD_OK || outcome == DOWNLOAD_STOPPED)
         return import_report_interrupt(source->cli);
+    if (request->item != NULL && request->encoding[0] != '\0' && outcome != DOWNLOAD_UNAVAILABLE)
+        return import_report_fail(source->cli, CLI_FAILED,
+                                  "%s: the server sends it with Content-Encoding %s, and not with its listed "
+                                  "size; use another mirror",
+                                  about, request->encoding);
     if (outcome == DOWNLOAD_CHANGED)
         return import_source_fail_changed(source, request->item);
     return import_report_fail(source->cli, CODES[outcome], "%s: %s%s", about, http->message,

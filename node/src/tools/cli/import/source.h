@@ -12,6 +12,7 @@
 
 #define IMPORT_RANGE_SIZE   ((uint64_t)4 << 20)
 #define IMPORT_HTTP_THREADS 2 /* for TLS; together they are faster than one core can hash */
+#define IMPORT_VALIDATOR_TEXT 512
 
 struct import_source;
 
@@ -22,6 +23,10 @@ struct import_request {
     const struct import_item *item; /* NULL: the request is not for file data */
     uint64_t offset;
     struct http_data sink;
+
+    /* Set by `finish`, and empty if the response has none. */
+    char validator[IMPORT_VALIDATOR_TEXT]; /* All ranges of one version of a file have the same. */
+    char encoding[16];
 
     /* private to the source */
     union {
@@ -79,8 +84,8 @@ const char *import_source_variable(const char *name);
 /* Starts the request as a download of request->download.url. */
 void import_source_download(struct import_source *source, struct import_request *request);
 void import_source_release_download(struct import_request *request);
-/* Fails unless the outcome of request->download is OK. `about` begins the message. */
-int import_source_check(struct import_source *source, const struct import_request *request,
+/* Fails unless the outcome of request->download is OK, and sets `validator` and `encoding`. `about` begins the message. */
+int import_source_check(struct import_source *source, struct import_request *request,
                         enum download_outcome outcome, const char *about);
 /* Reports that a file no longer has the listed version. */
 int import_source_fail_changed(struct import_source *source, const struct import_item *item);

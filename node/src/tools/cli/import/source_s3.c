@@ -1,8 +1,12 @@
-/* s3://BUCKET/KEY: one object, or all objects below KEY/. Every request demands the ETag of the listing. */
+/* s3://BUCKET/KEY: one object, or all objects below KEY/. Every request demands the ETag of the listing, and since some servers
+ * ignore If-Match, every response is checked for it. */
 #include "tools/cli/import/source.h"
 
 #include "platform/download/checksum.h"
 #include "platform/http/format.h"
+
+#include <inttypes.h>
+#include <strings.h>
 
 struct bucket_source {
     struct import_source source;
@@ -113,6 +117,20 @@ static int start_s3_request(struct import_source *source, struct import_request 
     return submit_s3((struct bucket_source *)source, request);
 }
 
+/* Servers differ in whether they quote an ETag in a listing, and proxies make it weak. */
+static size_t unquote_etag(const char **etag)
+{
+    *etag += strncmp(*etag, "W/", 2) == 0 ? 2 : 0;
+    *etag += **etag == '"';
+    return strcspn(*etag, "\"");
+}
+
+static bool are_different_etags(const char *a, const char *b)
+{
+    const size_t a_n = unquote_etag(&a), b_n = unquote_etag(&b);
+    return a_n > 0 && b_n > 0 && (a_n != b_n || strncasecmp(a, b, a_n) != 0);
+}
+
 static int finish_s3_request(struct import_source *source, struct import_request *request)
 {
     const struct s3_request *s3 = &request->s3;
@@ -122,8 +140,14 @@ static int finish_s3_request(struct import_source *source, struct import_request
     if (s3->error.cause != S3_OK && s3->error.cause != S3_E_CHANGED)
         return fail_s3(source, &s3->error);
     if (s3->error.cause == S3_E_CHANGED || s3->result.size != request->sink.size ||
+        are_different_etags(s3->result.etag, request->item->version) ||
         (s3->result.object_size != request->item->size && s3->result.object_size != UINT64_MAX))
         return import_source_fail_changed(source, request->item);
+    if (s3->result.etag[0] == '\0')
+        snprintf(request->validator, sizeof request->validator, "%" PRIu64, s3->result.modified_ms);
+    else if (request->item->version[0] == '\0')
+        strcpy(request->validator, s3->result.etag);
+    strcpy(request->encoding, s3->result.encoding);
     return 0;
 }
 

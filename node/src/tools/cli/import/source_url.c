@@ -7,13 +7,11 @@
 
 #include <sodium.h>
 
-#define VALIDATOR_TEXT 512
-
 struct url_source {
     struct import_source source;
     struct replica_buffer address; /* without the fragment */
     struct http_url parsed;
-    char validator[VALIDATOR_TEXT];
+    char validator[IMPORT_VALIDATOR_TEXT];
 };
 
 static int init_url(struct import_source *source)
@@ -39,12 +37,13 @@ static void close_url(struct import_source *source)
 }
 
 /* The header's name is included, so that the text is never mistaken for a checksum. */
-static void read_validator(const struct http_response *response, char ret_text[VALIDATOR_TEXT])
+static void read_validator(const struct http_response *response, char ret_text[IMPORT_VALIDATOR_TEXT])
 {
     const char *etag = http_response_header(response, "ETag");
     const char *name = etag != NULL && strncmp(etag, "W/", 2) != 0 ? "ETag" : "Last-Modified";
     const char *value = http_response_header(response, name);
-    if (value == NULL || snprintf(ret_text, VALIDATOR_TEXT, "%s: %s", name, value) >= VALIDATOR_TEXT)
+    if (value == NULL ||
+        snprintf(ret_text, IMPORT_VALIDATOR_TEXT, "%s: %s", name, value) >= IMPORT_VALIDATOR_TEXT)
         ret_text[0] = '\0';
 }
 
@@ -93,7 +92,8 @@ static int offer_probed_file(struct url_source *url, const struct http_response 
         (void)http_response_number(response, "Content-Length", &offer.size);
     else if (response->status == 206 && http_response_range(response, &range))
         offer.size = range.total;
-    if (response->status == 206 && offer.size != IMPORT_SIZE_UNKNOWN && offer.version[0] != '\0')
+    if (response->status == 206 && offer.size != IMPORT_SIZE_UNKNOWN &&
+        (url->validator[0] != '\0' || (sha256[0] != '\0' && listing->words->verifies)))
         offer.kind = IMPORT_RANGES;
     return import_listing_offer_single(listing, offer);
 }
@@ -134,7 +134,7 @@ static int finish_url_request(struct import_source *source, struct import_reques
     struct url_source *url = (struct url_source *)source;
     const struct http_response *response = &request->download.http.response;
     const struct import_item *item = request->item;
-    char validator[VALIDATOR_TEXT];
+    char validator[IMPORT_VALIDATOR_TEXT];
     const int code = import_source_check(source, request, download_wait(&request->download), source->name);
     if (code != 0)
         return code;

@@ -33,6 +33,8 @@ struct window {
     uint64_t next_offset;
 
     struct download_checksum checksum; /* of the file that is being consumed */
+    char validator[IMPORT_VALIDATOR_TEXT]; /* of that file's first range in this run */
+    bool has_warned;                       /* of an encoded file */
     int stream_error;                  /* of remora.h */
 };
 
@@ -86,6 +88,50 @@ static int begin_file(struct window *window, const struct import_item *item)
     return item == window->resumed && window->checksum.state != NULL ? hash_resumed_part(window) : 0;
 }
 
+/* The checksum of the Hub or of a URL covers a change of version, and their mirrors need not agree on ETags. An S3 ETag may
+ * turn out to be no checksum. */
+static int check_version(struct window *window, const struct import_request *request)
+{
+    const bool is_covered = window->checksum.state != NULL && window->source->words->scheme != IMPORT_S3;
+    if (request->offset == first_offset(window, request->item))
+        strcpy(window->validator, request->validator);
+    return is_covered || strcmp(window->validator, request->validator) == 0
+               ? 0
+               : import_source_fail_changed(window->source, request->item);
+}
+
+static bool is_named_as_encoded(const char *path, const char *encoding)
+{
+    const char *extension = strrchr(path, '.');
+    return extension != NULL && strcasestr(encoding, "gzip") != NULL &&
+           (strcmp(extension, ".gz") == 0 || strcmp(extension, ".tgz") == 0);
+}
+
+/* Data is never decoded. The encoded bytes are what a bucket stores, and what a checksum or a name like x.tar.gz stands for. A
+ * web server that sends them otherwise has ignored the request for the file itself. */
+static int check_encoding(struct window *window, const struct import_request *last,
+                          enum import_verdict verdict)
+{
+    const struct import_words *words = window->source->words;
+    struct cli *cli = window->source->cli;
+    char text[REPLICA_PATH_MAX + sizeof last->encoding + sizeof " with Content-Encoding "];
+    if (last->encoding[0] == '\0')
+        return 0;
+    snprintf(text, sizeof text, "%s with Content-Encoding %s", last->item->path, last->encoding);
+    cli_format_tame(text);
+    if (verdict == IMPORT_UNVERIFIED && words->verifies && words->scheme != IMPORT_S3 &&
+        !is_named_as_encoded(last->item->path, last->encoding))
+        return import_report_fail(
+            cli, CLI_FAILED,
+            "the server sends %s, which is not decoded; --no-checksum stores the encoded bytes", text);
+    if (!window->has_warned) {
+        cli_progress_hide(&cli->progress);
+        cli_warn("the server sends %s; such files are not decoded", text);
+    }
+    window->has_warned = true;
+    return 0;
+}
+
 static int verify_file(struct window *window, const struct import_request *last)
 {
     struct import_source *source = window->source;
@@ -93,9 +139,11 @@ static int verify_file(struct window *window, const struct import_request *last)
     enum import_verdict verdict = window->checksum.state == NULL                 ? IMPORT_UNVERIFIED
                                   : download_checksum_matches(&window->checksum) ? IMPORT_VERIFIED
                                                                                  : IMPORT_MISMATCH;
-    const int code = verdict == IMPORT_MISMATCH && source->type->review != NULL
-                         ? source->type->review(source, last, &verdict)
-                         : 0;
+    int code = verdict == IMPORT_MISMATCH && source->type->review != NULL
+                   ? source->type->review(source, last, &verdict)
+                   : 0;
+    if (code == 0)
+        code = check_encoding(window, last, verdict);
     window->result->unverified += verdict == IMPORT_UNVERIFIED;
     if (code != 0 || verdict != IMPORT_MISMATCH)
         return code;
@@ -206,6 +254,8 @@ static int consume_range(struct window *window, struct range *range)
     int code = request->offset == first_offset(window, item) ? begin_file(window, item) : 0;
     if (code == 0 && request->sink.size > 0)
         code = window->source->type->finish(window->source, request);
+    if (code == 0)
+        code = check_version(window, request);
     if (code == 0 && is_small)
         (void)hash_range(range);
     else if (code == 0)

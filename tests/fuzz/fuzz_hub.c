@@ -21,10 +21,10 @@ static void check_route(const char *target)
     assert(strchr(route.repo.folder, '/') == NULL);
 }
 
-static void check_listing(const uint8_t *data, size_t n, char *form)
+static void check_listing(const uint8_t *data, size_t n, char *body)
 {
     struct mirror_tree tree = {0}, again = {0};
-    struct replica_buffer listing = {0}, selection = {0};
+    struct replica_buffer listing = {0}, selection = {0}, form = {0};
     struct mirror_failure failure;
     if (mirror_tree_parse(&tree, data, n, &failure)) {
         mirror_tree_write_listing(&tree, "", true, &listing);
@@ -35,7 +35,9 @@ static void check_listing(const uint8_t *data, size_t n, char *form)
     } else {
         assert(strpbrk(failure.text, "\r\n\"") == NULL);
     }
-    mirror_tree_write_selection(&tree, form, &selection);
+    if (mirror_tree_read_selection(body, &form))
+        mirror_tree_write_selection(&tree, (char *)form.data, &selection);
+    replica_buffer_close(&form);
     replica_buffer_close(&listing);
     replica_buffer_close(&selection);
     mirror_tree_close(&tree);

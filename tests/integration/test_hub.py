@@ -10,6 +10,7 @@ import subprocess
 import threading
 import unittest
 
+import damage
 import imports
 import remora
 from hub_endpoint import Endpoint, endpoints, resolve
@@ -92,6 +93,55 @@ class Protocol(HubTest):
         endpoint.get(resolve("o/m", "changed"))
         remora.wait_for("the ref moves", lambda: cat("refs/main") == new)
         self.assertEqual(cat(f"snapshots/{new}/same"), "1")
+
+    def test_paths_info_understands_or_refuses_its_body(self):
+        endpoint, = self.start()
+        self.hub.publish("o/m", {"a b&c+d": b"1", "other": b"2"})
+        target = "/api/models/o/m/paths-info/main"
+        for body in '{"paths": ["no", "a b&c+d"], "expand": false}', ' {"paths": "a b&c+d"}', "paths%5B%5D=a+b%26c%2Bd":
+            self.assertEqual([entry["path"] for entry in json.loads(endpoint.get(target, method="POST", body=body))], ["a b&c+d"])
+        for body in '{"paths": []}', "expand=False":
+            self.assertEqual(endpoint.get(target, method="POST", body=body), b"[]")
+        for body in "", "{", '{"paths": [1]}', '{"path": "other"}', '["other"]', "path=other", "paths=%zz", '--x\r\nname="paths"\r\n\r\nother':
+            self.assertEqual(endpoint.status(target, method="POST", body=body), 400, body)
+
+    def test_a_branch_keeps_its_served_commit_during_an_outage(self):
+        first, second = self.start(*QUICK, caches=1)
+
+        def push(text):
+            """Only a client with a pinned commit asks afterwards."""
+            commit = self.hub.publish("o/m", {"config": text, "model.bin": DATA})
+            remora.wait_for("the refresh", lambda: first.get(resolve("o/m", revision=self.commit)) and
+                            second.node.cli("cat", "hub", ".hub/repos/models--o--m/heads/main").stdout.decode() == commit)
+            return commit
+
+        served = self.hub.publish("o/m", {"config": b"1", "model.bin": DATA})
+        first.get(MODEL)
+        first.get(resolve("o/m", "config"))
+        push(b"2")
+        newest = push(b"3")
+        self.hub.down = True
+        for endpoint in first, second:
+            self.assertTrue(endpoint.get(MODEL) == DATA)
+            self.assertEqual(endpoint.get(resolve("o/m", "config")), b"1")
+            for revision in "main", served:
+                self.assertEqual(json.loads(endpoint.get(f"/api/models/o/m/revision/{revision}"))["sha"], served)
+        self.hub.down = False
+        remora.wait_for("main moves", lambda: json.loads(first.get("/api/models/o/m"))["sha"] == newest)
+        self.hub.down = True  # A client may have files of the new commit now, so the branch must not go back.
+        self.assertTrue(first.get(MODEL) == DATA)
+        self.assertEqual(first.status(resolve("o/m", "config")), 502)
+
+    def test_a_file_that_the_cluster_has_lost_is_downloaded_again(self):
+        endpoint, = self.start()
+        data = os.urandom(100_000)
+        self.hub.publish("o/m", {"model.bin": data})
+        endpoint.get(MODEL)
+        remora.wait_for("the blob", lambda: endpoint.has(f"models--o--m/snapshots/{self.hub.repositories['o/m'].branches['main']}/model.bin"))
+        damage.rot(endpoint.node, data)
+        endpoint.node.cli("volume", "verify", "hub", check=1)
+        self.assertRaises(http.client.IncompleteRead, endpoint.get, MODEL)
+        self.assertTrue(endpoint.get(MODEL) == data)
 
     def test_ranges_and_bad_requests(self):
         endpoint, = self.start()

@@ -224,6 +224,17 @@ static bool reject_data(struct mirror_body *body)
     return mirror_fetch_mismatch(session.mirror, &body->file, &body->failure);
 }
 
+/* No node has the blob's data any more, so the next request has to download it again. */
+static void forget_lost_blob(struct mirror_body *body)
+{
+    struct mirror_session session = {.mirror = body->session.mirror, .writes = true};
+    if (mirror_session_reload(&session, REMORA_RELOAD_QUORUM) == 0 &&
+        mirror_fetch_has_blob(&session, &body->file) &&
+        remora_remove(session.remora, &session.view, mirror_layout_blob(&body->file).text, false) == 0)
+        mirror_session_commit(&session);
+    mirror_session_close(&session);
+}
+
 static bool produce_bytes(struct mirror_body *body, void *data, size_t *n)
 {
     const uint64_t ready = await_next(body);
@@ -241,6 +252,8 @@ static bool produce_bytes(struct mirror_body *body, void *data, size_t *n)
                                       body->file.path, replica_error_text(rv));
         rv = read_next(body, data, n);
     }
+    if (rv == REPLICA_E_ABSENT)
+        forget_lost_blob(body);
     if (!mirror_session_check(&body->session, rv, &body->failure))
         return false;
     body->at += *n;

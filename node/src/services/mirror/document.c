@@ -171,6 +171,34 @@ static void note_branch(const struct lookup *lookup, struct mirror_session *sess
         mirror_refs_note(session, lookup->query->repo, lookup->query->revision, commit);
 }
 
+static bool has_listing(struct mirror_session *session, const struct hub_repo *repo, const char *commit)
+{
+    const struct mirror_query tree = {.kind = MIRROR_DOCUMENT_TREE, .repo = repo, .revision = commit};
+    return mirror_session_has(session, document_path(&tree).text) ||
+           mirror_session_has(session, mirror_layout_parts(repo, commit).text);
+}
+
+/* A branch is about to move. If its old commit has been served, its information stays available under the commit's name. A
+ * failure is ignored, because the new document may be what closes the repository to the public. */
+static void keep_served_commit(const struct lookup *lookup, struct mirror_session *session)
+{
+    const struct mirror_document *old = lookup->stored;
+    const struct hub_repo *repo = lookup->query->repo;
+    const char *commit = old != NULL ? old->revision.commit : "";
+    const struct mirror_query pinned = {.kind = MIRROR_DOCUMENT_REVISION, .repo = repo, .revision = commit};
+    int rv;
+    if (commit[0] == '\0' || strcmp(commit, lookup->document->revision.commit) == 0 ||
+        !has_listing(session, repo, commit))
+        return;
+    session->restricts = old->is_restricted;
+    rv = mirror_session_put(session, document_path(&pinned).text, old->body.data, old->body.size,
+                            old->fetched_ms);
+    session->restricts = false;
+    if (rv == 0)
+        mirror_session_put(session, mirror_layout_served(repo, lookup->query->revision).text, commit,
+                           HUB_SHA1_HEX, old->fetched_ms);
+}
+
 static bool commit_document(const struct lookup *lookup, struct mirror_session *session,
                             struct mirror_failure *ret_failure)
 {
@@ -187,6 +215,7 @@ static bool commit_document(const struct lookup *lookup, struct mirror_session *
                                 lookup->document->fetched_ms);
     session->restricts = false;
     if (rv == 0) {
+        keep_served_commit(lookup, session);
         note_branch(lookup, session);
         rv = mirror_session_commit(session);
     }
@@ -427,4 +456,17 @@ struct mirror_document *mirror_document_get(struct mirror *mirror, const struct 
         mirror_cache_release(&lookup.document);
     }
     return lookup.document;
+}
+
+bool mirror_document_find_served(struct mirror *mirror, const struct hub_repo *repo, const char *revision,
+                                 const char *head, char ret_commit[HUB_SHA1_HEX + 1])
+{
+    struct mirror_session session = {.mirror = mirror, .timeout_ms = MIRROR_SESSION_SHORT_MS};
+    const bool is_found = mirror_session_reload(&session, REMORA_RELOAD_LOCAL) == 0 &&
+                          !has_listing(&session, repo, head) &&
+                          mirror_session_read(&session, mirror_layout_served(repo, revision).text, 0,
+                                              ret_commit, HUB_SHA1_HEX) == 0;
+    mirror_session_close(&session);
+    ret_commit[HUB_SHA1_HEX] = '\0';
+    return is_found && hub_repo_is_hex(ret_commit, HUB_SHA1_HEX);
 }

@@ -43,4 +43,9 @@ struct mirror_document *mirror_document_get(struct mirror *mirror, const struct 
 /* Returns a reference to a TREE or PART that is in memory or in the volume, or NULL. It does not ask the Hub. */
 struct mirror_document *mirror_document_find(struct mirror *mirror, const struct mirror_query *query);
 
+/* Finds the commit that replaces a branch's `head` during an outage: its last one that the cluster has a listing of. False:
+ * there is none, or clients may have files of `head` already, which must not be mixed with older ones. */
+bool mirror_document_find_served(struct mirror *mirror, const struct hub_repo *repo, const char *revision,
+                                 const char *head, char ret_commit[HUB_SHA1_HEX + 1]);
+
 #endif

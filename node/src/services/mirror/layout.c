@@ -38,6 +38,11 @@ struct mirror_path mirror_layout_parts(const struct hub_repo *repo, const char *
     return mirror_layout_path(MIRROR_REPOS "/%s/parts-%s", repo->folder, commit);
 }
 
+struct mirror_path mirror_layout_served(const struct hub_repo *repo, const char *revision)
+{
+    return mirror_layout_path(MIRROR_REPOS "/%s/served/%s", repo->folder, revision);
+}
+
 struct mirror_path mirror_layout_partial(const struct mirror_file *file)
 {
     return mirror_layout_path(MIRROR_REPOS "/%s/" PARTIAL "%s", file->repo.folder, file->checksum);

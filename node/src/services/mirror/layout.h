@@ -7,6 +7,7 @@
  *   .hub/repos/FOLDER/NAME                   a response of the Hub (document.h)
  *   .hub/repos/FOLDER/parts-COMMIT/HASH      a part of a large listing (listing.h)
  *   .hub/repos/FOLDER/heads/REVISION         the commit that a ref is to move to (refs.h)
+ *   .hub/repos/FOLDER/served/REVISION        the branch's last earlier commit that had a listing (document.h)
  *   .hub/repos/FOLDER/partial-CHECKSUM/      the unverified pieces of a download (pieces.h)
  *   .hub/used/FOLDER                         empty; its mtime is the last use (usage.h)
  *   .hub/suspect/wrong/CHECKSUM              empty; wrong bytes of this file were offered to clients (body.h)
@@ -46,6 +47,7 @@ struct mirror_path mirror_layout_blob(const struct mirror_file *file);
 struct mirror_path mirror_layout_link(const struct mirror_file *file);
 struct mirror_path mirror_layout_link_target(const struct mirror_file *file);
 struct mirror_path mirror_layout_parts(const struct hub_repo *repo, const char *commit);
+struct mirror_path mirror_layout_served(const struct hub_repo *repo, const char *revision);
 struct mirror_path mirror_layout_partial(const struct mirror_file *file);
 /* The checksum in the name of such a directory (borrowed), or NULL for any other name. */
 const char *mirror_layout_partial_checksum(const char *name);

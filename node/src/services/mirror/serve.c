@@ -30,13 +30,49 @@ static struct mirror_document *get_document(struct call *call, enum mirror_docum
     return mirror_document_get(call->mirror, &query, &call->exchange->failure);
 }
 
+/* Requests the listing of a commit, which the client is about to need, and returns whether that fails for an outage. */
+static bool lacks_listing(struct call *call, const char *commit)
+{
+    const struct mirror_query tree = {.kind = MIRROR_DOCUMENT_TREE,
+                                      .repo = &call->route.repo,
+                                      .revision = commit,
+                                      .authorization = call->exchange->authorization,
+                                      .public_commit = call->access.public_commit,
+                                      .must_be_small = true};
+    struct mirror_failure failure = {0};
+    struct mirror_document *listing = mirror_document_get(call->mirror, &tree, &failure);
+    mirror_cache_release(&listing);
+    return mirror_failure_is_outage(&failure);
+}
+
+/* Takes the information about a branch. The cluster may have learned of a push without serving the new commit, and then
+ * cannot serve it during an outage. The branch keeps its previous commit meanwhile. */
+static struct mirror_document *choose_available(struct call *call, struct mirror_document *head)
+{
+    const struct mirror_route *route = &call->route;
+    const char *commit = head->revision.commit;
+    struct mirror_document *listing = mirror_listing_find(call->mirror, &route->repo, commit);
+    const bool is_listed = listing != NULL; /* This is the common case, and needs only memory. */
+    char served[HUB_SHA1_HEX + 1];
+    mirror_cache_release(&listing);
+    if (is_listed ||
+        !mirror_document_find_served(call->mirror, &route->repo, route->revision, commit, served) ||
+        !lacks_listing(call, commit))
+        return head;
+    mirror_cache_release(&head);
+    call->mirror->counters.stale_answers++;
+    return get_document(call, MIRROR_DOCUMENT_REVISION, served);
+}
+
 static struct mirror_document *get_revision(struct call *call)
 {
-    struct mirror_document *known = call->access.main;
+    struct mirror_document *known = call->access.main, *info;
     const char *revision = call->route.revision;
     if (known != NULL && (strcmp(revision, "main") == 0 || strcmp(revision, known->revision.commit) == 0))
-        return mirror_cache_retain(known);
-    return get_document(call, MIRROR_DOCUMENT_REVISION, revision);
+        info = mirror_cache_retain(known);
+    else
+        info = get_document(call, MIRROR_DOCUMENT_REVISION, revision);
+    return info == NULL || hub_repo_is_hex(revision, HUB_SHA1_HEX) ? info : choose_available(call, info);
 }
 
 /* Takes the document, which is NULL after a failure. */
@@ -159,6 +195,17 @@ static bool serve_route(struct call *call)
     }
 }
 
+/* Replaces the body by the form that the Hub is asked with. */
+static bool read_selection(struct mirror_exchange *exchange)
+{
+    struct replica_buffer form = {0};
+    const bool ok = exchange->form.size > 0 && mirror_tree_read_selection((char *)exchange->form.data, &form);
+    replica_buffer_close(&exchange->form);
+    exchange->form = form;
+    return ok || mirror_failure_set(&exchange->failure, 400,
+                                    "the body must have `paths`, as a URL-encoded form or as JSON");
+}
+
 static bool parse_request(struct mirror_exchange *exchange, struct mirror_route *ret_route)
 {
     const bool is_known = mirror_route_parse(exchange->target, ret_route);
@@ -173,7 +220,7 @@ static bool parse_request(struct mirror_exchange *exchange, struct mirror_route 
                                   "Remora's Hub endpoint serves only the files and listings of repositories");
     if (exchange->form.failed || strlen(exchange->authorization) > MIRROR_AUTHORIZATION_MAX)
         return mirror_failure_set(&exchange->failure, 413, "the request's body or token is too long");
-    return true;
+    return !is_form || read_selection(exchange);
 }
 
 bool mirror_serve(struct mirror *mirror, struct mirror_exchange *exchange)

@@ -116,6 +116,45 @@ void mirror_tree_write_listing(const struct mirror_tree *tree, const char *direc
     http_format(out, "]");
 }
 
+static bool add_path_field(const char *path, struct replica_buffer *form)
+{
+    if (path == NULL)
+        return false;
+    http_format(form, "%spaths=", form->size > 0 ? "&" : "");
+    http_url_encode(form, path);
+    return true;
+}
+
+static bool read_json_selection(const char *body, struct replica_buffer *form)
+{
+    json_t *request = json_loads(body, 0, NULL), *paths = json_object_get(request, "paths");
+    bool ok = json_is_array(paths) || add_path_field(json_string_value(paths), form);
+    for (size_t i = 0; ok && i < json_array_size(paths); i++)
+        ok = add_path_field(json_string_value(json_array_get(paths, i)), form);
+    json_decref(request);
+    return ok;
+}
+
+/* The Python client sends only `expand` for an empty list. */
+static bool read_form_selection(char *body, struct replica_buffer *form)
+{
+    bool has_unknown_field = false;
+    for (char *value; (value = strsep(&body, "&")) != NULL;) {
+        char *key = strsep(&value, "=");
+        if (http_url_decode(key) != 0 || (strcmp(key, "paths") != 0 && strcmp(key, "paths[]") != 0))
+            has_unknown_field |= strcmp(key, "expand") != 0;
+        else if (value == NULL || http_url_decode(value) != 0 || !add_path_field(value, form))
+            return false;
+    }
+    return form->size > 0 || !has_unknown_field;
+}
+
+bool mirror_tree_read_selection(char *body, struct replica_buffer *form)
+{
+    return body[strspn(body, " \t\r\n")] == '{' ? read_json_selection(body, form)
+                                                : read_form_selection(body, form);
+}
+
 void mirror_tree_write_selection(const struct mirror_tree *tree, char *form, struct replica_buffer *out)
 {
     http_format(out, "[");

@@ -160,6 +160,19 @@ class OneNode(unittest.TestCase):
             api.call("view.copy", view=api.view("to"), source=api.view("from"), paths=[["f", "new/a/x"], ["f", "new/b/y"]])
         self.assertEqual(node.cli("cat", "to", "new/a/x", "new/b/y").stdout, b"ff")
 
+    def test_merged_directories_do_not_overwrite_each_other(self):
+        node = self.node
+        files = {"a/d/e/f": b"1", "b/d/e/f": b"2", "same/d/e/f": b"1", "same/d/g": b"3", "out/d/e/f": b"2"}
+        create(node, "merge", files)
+        create(node, "other", files)
+        before = commits(node, "merge"), commits(node, "other")
+        for sources in ("a/d", "b/d"), ("b/d/", "a/d"), ("a/.", "b/d"), ("a/.", "b/."):
+            for target in "merge:out", "other:out":
+                self.refused(2, "same path out/d/e/f", "cp", "-r", *(f"merge:{source}" for source in sources), target)
+        self.assertEqual((commits(node, "merge"), commits(node, "other")), before)
+        node.cli("cp", "-r", "merge", "a/d", "same/d", "out")
+        self.assertEqual(node.cli("cat", "merge", "out/d/e/f", "out/d/g").stdout, b"13")
+
     def test_bad_input_changes_nothing(self):
         node = self.node
         create(node, "a", {"d/f": b"1", "e/f": b"2", "x": b"3"})

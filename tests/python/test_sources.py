@@ -1,4 +1,6 @@
 """Copies, moves and removals act on the sources that the caller names, or say why they do not."""
+import os
+
 import pytest
 
 import remora
@@ -75,3 +77,50 @@ def test_unsorted_lists_are_paired_in_their_order(fs, volume, tmp_path):
     assert files_below(fs, f"{top}/copied") == files_below(fs, f"{top}/put") == {"a": b"a", "b": b"b"}
     fs.copy([*paths(f"{top}/put"), f"{top}/put"], [*paths(f"{top}/tree"), f"{top}/tree"], recursive=True)
     assert files_below(fs, f"{top}/tree") == {"a": b"a", "b": b"b"}
+
+
+@pytest.mark.parametrize("size", [1, 1000])  # inline, and with a content id
+def test_merged_directories_do_not_overwrite_each_other(fs, volume, size):
+    top = volume.name
+    fs.pipe({f"{top}/a/d/e/f": b"a" * size, f"{top}/b/d/e/f": b"b" * size, f"{top}/out/d/e/f": b"b" * size})
+    for copy in (lambda: volume.copy_files(["a/d", "/b/d/"], "out", recursive=True),
+                 lambda: volume.copy_from(volume, ["a/.", "b/d"], "out", recursive=True),
+                 lambda: fs.copy([f"{top}/b/d/e/f", f"{top}/a/d/e/f"], [f"{top}/out/x"] * 2)):
+        with pytest.raises(remora.Invalid, match="same path"):
+            copy()
+    assert files_below(fs, f"{top}/out") == {"d/e/f": b"b" * size}
+    fs.copy([f"{top}/b/d/e/f", f"{top}/out/d/e/f"], [f"{top}/x"] * 2)  # Equal data is no conflict.
+
+
+@pytest.mark.parametrize("source, written, warns", [
+    ("d/*", "d/old", True), ("d/*", "d/new", True), ("?", "d/new", True), ("**/old", "d/old", True), ("link", "d/old", True),
+    ("dir/old", "d/old", True), ("dir/*", "d/new", True), ("li*", "d/old", True), ("d/o*", "d/new", False), ("link", "d/new", False)])
+def test_a_file_of_the_transaction_that_a_pattern_or_link_selects_is_reported(fs, volume, node, tmp_path, caplog, source, written, warns):
+    top = volume.name
+    fs.pipe(f"{top}/d/old", b"old")
+    os.symlink("d/old", tmp_path / "link")
+    os.symlink("d", tmp_path / "dir")
+    node.cli("put", top, f"{tmp_path}/.", "/")
+    with fs.transaction:
+        fs.pipe(f"{top}/{written}", b"new")
+        fs.copy(f"{top}/{source}", f"{top}/out/")
+    assert ("ignores what the open transaction" in caplog.text) == warns
+
+
+@pytest.mark.parametrize("layer, many", [("simplecache", False), ("simplecache", True), ("filecache", True)])
+def test_a_cache_does_not_turn_an_append_into_a_replacement(fs, volume, tmp_path, layer, many):
+    fsspec = pytest.importorskip("fsspec")
+    path, expected = f"{volume.name}/log", b""
+    for i in range(3):
+        url, options = f"{layer}::remora://{path}", {layer: {"cache_storage": str(tmp_path / str(i))}}
+        line = b"first\n" * 3000 if i == 0 else b"next\n"
+        try:
+            with (fsspec.open_files([url], "ab", **options) if many else fsspec.open(url, "ab", **options)) as opened:
+                (opened[0] if many else opened).write(line)
+            expected += line
+        except remora.Invalid:  # Only a current fsspec can have a stale copy.
+            assert not fsspec.__version__.startswith("2022")
+        assert fs.cat(path) == expected
+    with pytest.raises(FileExistsError), fsspec.open(f"{layer}::remora://{path}", "xb") as file:
+        file.write(b"exclusive")
+    assert fs.cat(path) == expected

@@ -12,6 +12,7 @@ from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
 from .errors import Conflict, Invalid
+from .merges import Source, Targets
 from .staging import spool
 from .streams import open_reader
 from .view import View
@@ -47,6 +48,8 @@ class Edits:
         self.socket = socket
         self._views: dict[str, View] = {}
         self.exclusive: set[Place] = set()  # The files that no other writer may have created by the time of the commit.
+        self.sources: set[Place] = set()  # What has been copied, moved or removed, without symbolic links.
+        self._targets = Targets()
 
     def view(self, volume: str) -> View:
         if not volume:
@@ -104,23 +107,24 @@ class Edits:
             if kind is None:
                 self.commit()
 
-    def _locate(self, place: Place, follow: bool = False) -> tuple[Place, dict[str, Any] | None]:
+    def locate(self, place: Place, follow: bool = False) -> tuple[Place, dict[str, Any] | None]:
         path, entry = self.view(place.volume).locate(place.path, follow)
         return Place(place.volume, path), entry
 
     def _find(self, place: Place, follow: bool = False) -> tuple[Place, dict[str, Any]]:
-        found, entry = self._locate(place, follow)
+        found, entry = self.locate(place, follow)
         if entry is None:
             raise error_at(errno.ENOENT, place)
+        self.sources.add(found)
         return found, entry
 
     def _change(self, place: Place, method: str, **params: Any) -> None:
         self.view(place.volume).call(method, writes=True, **params)
 
     def make_directory(self, place: Place, exist_ok: bool = True, parents: bool = True) -> None:
-        if not exist_ok and self._locate(place)[1] is not None:
+        if not exist_ok and self.locate(place)[1] is not None:
             raise error_at(errno.EEXIST, place)
-        place, entry = self._locate(place, follow=True)
+        place, entry = self.locate(place, follow=True)
         if entry is None or entry["kind"] != "directory":
             self._change(place, "fs.mkdir", path=place.path, parents=parents)
 
@@ -138,7 +142,8 @@ class Edits:
         if entry["kind"] == "directory":
             self.make_directory(target)
             return "directory"
-        target, _ = self._locate(target)
+        target, _ = self.locate(target)
+        self._targets.add(str(target), Source(self.view(source.volume), source.path, entry))
         self.make_directory(Place(target.volume, posixpath.dirname(target.path)))
         if source.volume == target.volume:  # No data is transferred.
             self._change(target, "fs.copy", **{"from": source.path, "to": target.path})
@@ -183,7 +188,7 @@ class Edits:
             if named not in listed and not staying.isdisjoint(named.parents()[-1:]):
                 staying.add(named)
             elif done.isdisjoint(named.parents()):
-                (source, entry), (target, existing) = self._find(named), self._locate(target)
+                (source, entry), (target, existing) = self._find(named), self.locate(target)
                 moves_whole = whole and not existing and named not in receiving
                 renames = source.volume == target.volume and (entry["kind"] != "directory" or moves_whole)
                 if renames or entry["kind"] != "directory":

@@ -12,11 +12,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import itertools
 import logging
 import os
+import posixpath
 import re
 from collections.abc import Iterable, Iterator
 from datetime import datetime, timezone
+from fnmatch import fnmatchcase
 from glob import has_magic
 from typing import Any, Callable
 
@@ -26,6 +29,7 @@ from fsspec.core import get_compression  # type: ignore
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
 from fsspec.utils import stringify_path  # type: ignore
 
+from . import caches
 from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
@@ -142,6 +146,30 @@ def _align(sources: Any, targets: Any, normalize: Callable[[str], str]) -> tuple
         order = sorted(range(len(sources)), key=lambda i: normalize(sources[i]))
         return [sources[i] for i in order], [targets[i] for i in order]
     return sources, targets
+
+
+def _resolve(edits: Edits, place: Place, follow: bool) -> Place:
+    """Follows the symbolic links in a path, up to its first pattern."""
+    names = place.path.split("/")
+    fixed = list(itertools.takewhile(lambda name: not has_magic(name), names))
+    try:
+        found, _ = edits.locate(Place(place.volume, "/".join(fixed)), follow or fixed != names)
+    except OSError:  # The edit reports it.
+        return place
+    return Place(place.volume, posixpath.join(found.path, *names[len(fixed) :]))
+
+
+def _selects(pattern: Place, file: Place) -> bool:
+    """Whether a pattern matches the file or a directory above it."""
+
+    def matches(patterns: list[str], names: list[str]) -> bool:
+        if not patterns or not names:
+            return not patterns
+        if "**" in patterns[0] and (matches(patterns, names[1:]) or (patterns[0] == "**" and matches(patterns[1:], names))):
+            return True
+        return fnmatchcase(names[0], patterns[0]) and matches(patterns[1:], names[1:])
+
+    return matches(str(pattern).split("/"), str(file).split("/"))
 
 
 class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has no types
@@ -290,6 +318,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def put(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
         super().put(*_align(lpath, rpath, os.path.abspath), *arguments, **options)
 
+    def put_file(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
+        if not caches.upload(self, os.fspath(lpath), rpath):
+            super().put_file(lpath, rpath, *arguments, **options)
+
     def _is_literal(self, path: str) -> bool:
         return has_magic(path) and "*" not in path and self.exists(path)
 
@@ -391,8 +423,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         volume, inside = self._place(path)
         if not inside:
             raise PermissionError(errno.EPERM, "use `remora volume delete` to remove a volume", volume)
-        self._warn_of_transaction([Place(volume, inside)], "rm")
-        with Edits(self._socket) as edits:
+        with self._editing([Place(volume, inside)], "rm") as edits:
             edits.remove([Place(volume, inside)], directory=directory)
 
     def rmdir(self, path: str) -> None:
@@ -403,13 +434,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         named = {self._place(one) for one in _as_list(path)}
-        self._warn_of_transaction(named, "rm")
-        paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
-        places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.
-        if maxdepth is not None:  # The expansion has followed links to directories.
-            links = {place for place in places if self._type(str(place), follow=False) == "link"}
-            places = [place for place in places if links.isdisjoint(place.parents())]
-        with Edits(self._socket) as edits:
+        with self._editing(named, "rm") as edits:
+            paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
+            places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.
+            if maxdepth is not None:  # The expansion has followed links to directories.
+                links = {place for place in places if self._type(str(place), follow=False) == "link"}
+                places = [place for place in places if links.isdisjoint(place.parents())]
             edits.remove(places, recursive=recursive and maxdepth is None)
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
@@ -418,15 +448,24 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         AbstractFileSystem.copy(pairing, pairing.source, path2, recursive=recursive, maxdepth=maxdepth)
         return pairing.pairs
 
-    def _warn_of_transaction(self, places: Iterable[Place], action: str) -> None:
-        for place in places if self._intrans else ():
-            if files := self.transaction.publication.files_at(place):
-                _log.warning("%s ignores what the open transaction has written to %s", action, files[0].place)
-                return
+    @contextlib.contextmanager
+    def _editing(self, named: Iterable[Place], action: str, follow: bool = False) -> Iterator[Edits]:
+        """Edits of the latest commit. Warns if their sources would have included a file of the open transaction."""
+        files = self.transaction.publication.places() if self._intrans else []
+        with Edits(self._socket) as edits:
+            patterns = [_resolve(edits, place, follow) for place in named] if files else []
+            try:
+                yield edits
+            finally:
+                sources = {*edits.sources, *patterns}
+                patterns = [pattern for pattern in patterns if has_magic(pattern.path)]
+                for file in files:
+                    if not sources.isdisjoint([file, *file.parents()]) or any(_selects(one, file) for one in patterns):
+                        _log.warning("%s ignores what the open transaction has written to %s", action, file)
+                        break
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
-        self._warn_of_transaction([self._place(path1)], "cp_file")
-        with Edits(self._socket) as edits:
+        with self._editing([self._place(path1)], "cp_file", follow=True) as edits:
             edits.copy(self._place(path1), self._place(path2), follow=True)
 
     def copy(
@@ -441,9 +480,8 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         """Follows the symbolic links that the caller names. Links inside a copied tree stay links."""
         path1, path2 = _as_text(path1), _as_text(path2)
         named = {self._place(path) for path in _as_list(path1)}
-        self._warn_of_transaction(named, "copy")
         links: set[Place] = set()
-        with Edits(self._socket) as edits:
+        with self._editing(named, "copy", follow=True) as edits:
             for source, target in self._pair(path1, path2, recursive, maxdepth):
                 follow = source in named or not recursive
                 try:
@@ -474,7 +512,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if self.transaction.publication.files_at(source):
                 raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
         listed = {self._place(path) for path in _as_list(path1)}
-        with Edits(self._socket) as edits:
+        with self._editing(listed, "mv") as edits:
             edits.move(pairs, listed, whole=isinstance(path1, str) and recursive and maxdepth is None)
 
     def _move_in_transaction(self, path1: Any, path2: Any, maxdepth: int | None) -> bool:

@@ -188,6 +188,10 @@ class SharedPublication(Publication):
         super().discard()
         self.written, self._withdrawn = [], []
 
+    def places(self) -> list[Place]:
+        """Returns the paths of the transaction's files."""
+        return [file.place for file in (*self.written, *self._open_destinations())]
+
     def files_at(self, place: Place) -> list[PublishedFile]:
         """Returns the transaction's files at or below a path."""
         files = [*self.written, *self._open_destinations()]

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from . import buckets, commits, entries
+from . import buckets, commits, entries, merges
 from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
@@ -130,4 +130,5 @@ def copy_from(
             if _means_contents(path) and not is_directory:
                 raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), path)
             paths.append((path, f"{to}/{PurePosixPath(path).name}" if goes_inside and not _means_contents(path) else to))
+        merges.check_pairs(origin, paths, recursive)
         return _copy(target, origin, paths, merge=not delete, message=message)

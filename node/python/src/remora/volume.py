@@ -15,7 +15,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import buckets, changes, commits, entries, groups, imports, mounts, recovery, settings, streams, trees, writers
+from . import buckets, changes, commits, entries, groups, imports, merges, mounts, recovery, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
 from .purges import purge, purge_status
@@ -408,13 +408,10 @@ class Volume:
         try:
             target = str(dst_path).rstrip("/") or "/"
             is_directory = len(src_paths) > 1 or str(dst_path).endswith("/") or self._is_directory(view, target)
-            sources: dict[str, PurePosixPath] = {}
-            for path in src_paths:
-                source = PurePosixPath("/", str(path))
-                name = source.name
-                if sources.setdefault(name, source) != source and not self._is_directory(view, str(path)):
-                    raise Invalid(f"{sources[name]} and {source} would be copied to the same path; copy them separately")
-                names: dict[str, Any] = {"from": str(path), "to": f"{target}/{name}" if is_directory else target}
+            pairs = [(str(path), f"{target}/{PurePosixPath(str(path)).name}" if is_directory else target) for path in src_paths]
+            merges.check_pairs(view, pairs, recursive)
+            for source, to in pairs:
+                names: dict[str, Any] = {"from": source, "to": to}
                 view.call("fs.copy", writes=True, recursive=recursive, **names)
             view.commit()
         finally:

@@ -3,6 +3,7 @@
 #include "replica/set.h"
 #include "tools/cli/files/copy.h"
 #include "tools/cli/files/edit.h"
+#include "tools/cli/files/merge.h"
 #include "tools/cli/paths/entry.h"
 
 #include <string.h>
@@ -90,15 +91,67 @@ static int add_pair(struct replica_set *pairs, const char *from, const char *to)
     return 0;
 }
 
+/* Whether a path was written as DIR/., which means the contents of DIR. */
+static bool means_contents(const char *word)
+{
+    size_t n = strlen(word);
+    while (n > 0 && word[n - 1] == '/')
+        n--;
+    return n > 0 && word[n - 1] == '.' && (n == 1 || word[n - 2] == '/');
+}
+
+/* Sets *ret_overlaps if two sources have one name, or if the entries of one go straight into the target. */
+static int find_overlap(const struct cli *cli, bool *ret_overlaps)
+{
+    struct replica_set names = {.n = 0};
+    const size_t n = cli->args.words_n - 2;
+    int code = 0;
+    for (size_t i = 1; code == 0 && i <= n; i++) {
+        struct replica_content_id hash;
+        struct cli_path source;
+        if ((code = cli_path(cli->args.words[i], &source)) != 0)
+            break;
+        if (means_contents(cli->args.words[i]) || source.text[0] == '\0')
+            continue;
+        replica_merkle_content(cli_path_last(source.text), strlen(cli_path_last(source.text)), &hash);
+        code = REPLICA_SET_ADD(&names, struct replica_content_id, &hash) == NULL ? cli_no_memory() : 0;
+    }
+    *ret_overlaps = n > 1 && names.n < n;
+    replica_set_close(&names);
+    return code;
+}
+
+/* cli->view is the source. */
+static int check_merges(struct cli *cli, const struct target *target)
+{
+    struct replica_set targets = {.n = 0};
+    bool overlaps;
+    int code = find_overlap(cli, &overlaps);
+    for (size_t i = 1; code == 0 && overlaps && i + 1 < cli->args.words_n; i++) {
+        char to[REPLICA_PATH_MAX + 1];
+        struct cli_path source;
+        code = cli_path(cli->args.words[i], &source);
+        if (code == 0)
+            code = resolve(target, &source, to);
+        if (code == 0)
+            code = cli_merge_add(cli, &targets, source.text,
+                                 means_contents(cli->args.words[i]) ? target->path.text : to);
+    }
+    replica_set_close(&targets);
+    return code;
+}
+
 typedef int (*transfer_fn)(struct cli *cli, const char *from, const char *to, bool directory);
 
-static int transfer_all(struct cli *cli, transfer_fn transfer)
+static int transfer_all(struct cli *cli, transfer_fn transfer, bool merges)
 {
     struct replica_set pairs = {.n = 0};
     struct target target;
     int code = cli_edit_begin(cli);
     if (code == 0)
         code = find_target(cli, &target);
+    if (code == 0 && merges)
+        code = check_merges(cli, &target);
     for (size_t i = 1; code == 0 && i + 1 < cli->args.words_n; i++) {
         char to[REPLICA_PATH_MAX + 1];
         struct cli_path source;
@@ -126,7 +179,7 @@ static int move(struct cli *cli, const char *from, const char *to, bool director
 
 int cli_verb_mv(struct cli *cli)
 {
-    int code = transfer_all(cli, move);
+    int code = transfer_all(cli, move, false);
     return code == 0 ? cli_commit(cli, "moved", NULL) : code;
 }
 
@@ -142,15 +195,6 @@ static int copy(struct cli *cli, const char *from, const char *to, bool director
         return refuse_directory(from);
     error = remora_copy(cli->remora, &cli->view, from, to, directory);
     return error == 0 ? 0 : cli_call_fail(cli, error, from);
-}
-
-/* Whether a path was written as DIR/., which means the contents of DIR. */
-static bool means_contents(const char *word)
-{
-    size_t n = strlen(word);
-    while (n > 0 && word[n - 1] == '/')
-        n--;
-    return n > 0 && word[n - 1] == '.' && (n == 1 || word[n - 2] == '/');
 }
 
 /* cli->view is the source. */
@@ -197,6 +241,8 @@ static int copy_trees(struct cli *cli)
         code = find_target(cli, &target);
     target_view = cli->view;
     cli->view = copies.source;
+    if (code == 0)
+        code = check_merges(cli, &target);
     for (size_t i = 1; code == 0 && i + 1 < cli->args.words_n; i++)
         code = add_source(cli, cli->args.words[i], &target, &copies);
     cli->view = target_view;
@@ -216,6 +262,6 @@ int cli_verb_cp(struct cli *cli)
         needs_trees = needs_trees || means_contents(cli->args.words[i]);
     if (needs_trees)
         return copy_trees(cli);
-    code = transfer_all(cli, copy);
+    code = transfer_all(cli, copy, cli_flag(cli, "recursive"));
     return code == 0 ? cli_commit(cli, "copied", NULL) : code;
 }

@@ -251,7 +251,7 @@ void quorum_group_attempt_prepared(struct gossip_quorum *quorum, struct commit *
     struct group *group = find_by_commit(quorum, commit);
     assert(group != NULL);
     assert(hlc > 0);
-    commit->phase = COMMIT_AWAITING;
+    quorum_writer_enter(commit, COMMIT_AWAITING);
     group->hlc = hlc;
     enter(quorum, group, GROUP_PHASE_DECIDING);
     check_soon(group, update);

@@ -223,7 +223,7 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
     assert(member != NULL);
     assert(member->standing == GROUP_WORKING);
     assert(member->failure.code == 0);
-    part->phase = COMMIT_AWAITING;
+    quorum_writer_enter(part, COMMIT_AWAITING);
     take_standing(quorum, member, GROUP_READY);
     if (part->proposal.size > 0) {
         replica_buffer_init(&journal);
@@ -296,7 +296,7 @@ static int succeed(struct gossip_quorum *quorum, struct group_view *member,
     commit->stamp = (struct replica_stamp){.hlc = outcome->hlc, .commit = attempt};
     commit->op_count = outcome->op_count;
     commit->byte_count = outcome->byte_count;
-    commit->phase = COMMIT_MINTING;
+    quorum_writer_enter(commit, COMMIT_MINTING);
     return quorum_writer_end_succeed(quorum, commit, &outcome->dot, &unknown, quorum->time, update);
 }
 
@@ -322,7 +322,7 @@ int quorum_group_member_resume(struct gossip_quorum *quorum, struct replica_view
     member->attempt.id = info->commit_id;
     gossip_random_id(&quorum->random,
                      &member->part->id); /* No voter has it, so the gatherer cannot merge it. */
-    member->part->phase = COMMIT_AWAITING;
+    quorum_writer_enter(member->part, COMMIT_AWAITING);
     member->round = next_round(quorum); /* The gatherer sees a new round, and aborts if it still can. */
     member->heard_ms = quorum->time.now_ms;
     take_standing(quorum, member, GROUP_READY);

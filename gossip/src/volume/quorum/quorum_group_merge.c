@@ -308,5 +308,5 @@ void quorum_group_merge_take(struct group_merge *merge, struct commit *commit)
     commit->deps = merge->deps;
     commit->message = merge->message;
     commit->listed = true;
-    commit->phase = COMMIT_BUILDING;
+    quorum_writer_enter(commit, COMMIT_BUILDING);
 }

@@ -10,7 +10,7 @@
  *   MINTING     one voter, the coordinator, is asked to give it a dot, again and again
  *   APPLYING    it is committed, and its answer waits until this node shows it
  *
- * A conditional commit can also end in LOSING (quorum_writer_sequence.c).
+ * NEXT_PHASES has all transitions. A conditional commit can also end in LOSING (quorum_writer_sequence.c).
  * The parts and the merged commit of a group (quorum_group.h) pause after PREPARING, in AWAITING.
  *
  * Before the stamp nobody was asked to mint. So a failure, or a caller who withdraws the commit, thaws the
@@ -36,6 +36,26 @@
 #define RETRY_MS_MAX    4000 /* how far the pause between retries grows */
 #define WITHDRAWN       "the caller cancelled the commit; nothing was committed"
 #define REST_MAX        700 /* of a reason */
+
+/* A commit in any phase can also end (`again`), and the next one then begins in SETTLING. */
+static const unsigned NEXT_PHASES[COMMIT_LOSING + 1] = {
+    /* A resumed commit is prepared at once. A part that is resumed or empty awaits its group at once. */
+    [COMMIT_SETTLING] = 1u << COMMIT_BUILDING | 1u << COMMIT_PREPARING | 1u << COMMIT_AWAITING,
+    [COMMIT_BUILDING] = 1u << COMMIT_UPLOADING | 1u << COMMIT_PREPARING | 1u << COMMIT_AWAITING,
+    [COMMIT_UPLOADING] = 1u << COMMIT_PREPARING,
+    [COMMIT_PREPARING] = 1u << COMMIT_PREPARING | 1u << COMMIT_AWAITING | 1u << COMMIT_MINTING,
+    /* A merged commit goes on with its verdict, and a part takes over the outcome of its group. */
+    [COMMIT_AWAITING] = 1u << COMMIT_PREPARING | 1u << COMMIT_MINTING,
+    [COMMIT_MINTING] = 1u << COMMIT_PREPARING | 1u << COMMIT_APPLYING | 1u << COMMIT_LOSING,
+};
+
+void quorum_writer_enter(struct commit *commit, enum commit_phase next)
+{
+    assert(!commit->again);
+    assert((NEXT_PHASES[commit->phase] >> next & 1) != 0);
+    assert(next < COMMIT_MINTING || !replica_stamp_is_zero(&commit->stamp));
+    commit->phase = next;
+}
 
 struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const struct replica_id *view)
 {
@@ -225,6 +245,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     struct replica_id id;
     int rv;
     assert(commit->callers_n > 0);
+    assert(commit->again || commit->phase == COMMIT_SETTLING); /* It has ended, or is new. */
     if (view == NULL) {
         quorum_writer_answer_code(commit, REPLICA_E_NOTFOUND, "the view was closed before this commit began",
                                   false, update);
@@ -614,7 +635,7 @@ int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
     commit->byte_count = delta.byte_count;
     if (delta.ops == NULL)
         commit->ops_content = delta.ops_content;
-    commit->phase = COMMIT_PREPARING;
+    quorum_writer_enter(commit, COMMIT_PREPARING);
     quorum_writer_set_retry(quorum, commit, quorum->time, update);
     return sign(&quorum->table->self, &delta, &commit->proposal);
 }

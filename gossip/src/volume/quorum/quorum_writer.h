@@ -154,6 +154,8 @@ struct commit *quorum_writer_find(const struct gossip_quorum *quorum, const stru
 struct commit *quorum_writer_add(struct gossip_quorum *quorum, const struct replica_id *view,
                                  const struct replica_id *volume, enum commit_role role);
 void quorum_writer_free(struct commit *commit);
+/* Moves a commit that has not ended to a phase that may follow its present one. */
+void quorum_writer_enter(struct commit *commit, enum commit_phase next);
 /* Drives a commit that has its proposal and was stamped earlier, or elsewhere. Errors: CORRUPT, NOMEM. */
 int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
                          const struct replica_stamp *stamp, struct gossip_update *update);

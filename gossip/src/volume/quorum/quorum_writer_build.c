@@ -39,7 +39,7 @@ int quorum_writer_build_settle_next(struct commit *commit, struct replica_view *
     }
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
-    commit->phase = COMMIT_BUILDING;
+    quorum_writer_enter(commit, COMMIT_BUILDING);
     update->again = true;
     return 0;
 }
@@ -331,7 +331,7 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
         return rv == REPLICA_E_AGAIN ? 0 : rv;
     if (!quorum_writer_upload_is_due(quorum, commit))
         return start_preparing(quorum, commit, view, event, update);
-    commit->phase = COMMIT_UPLOADING;
+    quorum_writer_enter(commit, COMMIT_UPLOADING);
     commit->progress_at_ms = event->time.now_ms;
     quorum_writer_set_retry(quorum, commit, event->time, update);
     return quorum_writer_build_upload(quorum, commit, view, event, update);

@@ -172,7 +172,7 @@ int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commi
         gossip_update_note(update, GOSSIP_NOTE_PULL, &commit->volume, &dot->actor.store, NULL);
     if (rose)
         gossip_update_note(update, GOSSIP_NOTE_COMMITTED, &commit->volume, NULL, NULL);
-    commit->phase = COMMIT_APPLYING;
+    quorum_writer_enter(commit, COMMIT_APPLYING);
     commit->beside_n = 0;
     if (attached != NULL && commit->callers_n > 0) {
         quorum_count_all_held(attached, &beside);

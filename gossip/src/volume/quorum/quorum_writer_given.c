@@ -70,7 +70,7 @@ int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossi
     }
     commit->id = id;
     commit->deps = replica_volume_state(attached->volume)->applied;
-    commit->phase = COMMIT_BUILDING;
+    quorum_writer_enter(commit, COMMIT_BUILDING);
     commit->callers[commit->callers_n++] = (struct commit_caller){
         .token = event->token, .came_ms = event->time.now_ms, .timeout_ms = quorum->options.deadline_ms};
     rv = copy_list(commit, event->ops);

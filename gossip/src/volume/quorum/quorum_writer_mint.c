@@ -116,7 +116,7 @@ int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
     }
     if (!quorum_writer_mint_choose(quorum, commit, configuration))
         return 0;
-    commit->phase = COMMIT_MINTING;
+    quorum_writer_enter(commit, COMMIT_MINTING);
     quorum_writer_mint_send(quorum, commit, update);
     quorum_writer_set_retry(quorum, commit, event->time, update);
     return 0;
@@ -129,7 +129,7 @@ int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *comm
     assert(commit->role == COMMIT_MERGED);
     assert(commit->phase == COMMIT_AWAITING);
     commit->stamp = (struct replica_stamp){.hlc = hlc, .commit = commit->id};
-    commit->phase = COMMIT_PREPARING;
+    quorum_writer_enter(commit, COMMIT_PREPARING);
     return volume != NULL && quorum_writer_prepare_is_current(commit, volume)
                ? quorum_writer_mint(quorum, commit, &volume->configuration, event, update)
                : quorum_writer_prepare_start(quorum, commit, event, update);

@@ -119,7 +119,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
                                          .was_ready = answer->was_ready,
                                          .arrived = answer->arrived,
                                          .progress = answer->progress};
-    commit->phase = COMMIT_PREPARING;
+    quorum_writer_enter(commit, COMMIT_PREPARING);
     commit->epoch = volume->configuration.epoch;
     commit->config_phase = volume->configuration.phase;
     commit->lacking_n = 0;
@@ -372,7 +372,7 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
     if (prepared.verdict == QUORUM_VERDICT_KNOWN && !replica_stamp_is_zero(&commit->stamp)) {
         /* Minted in an earlier try: that coordinator or this voter drives it on. */
         commit->coordinator = *from;
-        commit->phase = COMMIT_MINTING;
+        quorum_writer_enter(commit, COMMIT_MINTING);
         quorum_writer_mint_send(quorum, commit, update);
         quorum_writer_set_retry(quorum, commit, event->time, update);
         return 0;

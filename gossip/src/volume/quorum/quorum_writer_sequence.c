@@ -164,7 +164,7 @@ static int begin_losing(struct gossip_quorum *quorum, struct commit *commit,
     if (!gossip_configuration_take(configuration, applied))
         return REPLICA_E_MALFORMED;
     commit->conflict = answer->conflict;
-    commit->phase = COMMIT_LOSING;
+    quorum_writer_enter(commit, COMMIT_LOSING);
     commit->progress_at_ms = quorum->time.now_ms;
     update->again = true;
     if (attached == NULL)

@@ -109,6 +109,17 @@ static struct bucket_volume *find_known(const struct gossip_bucket *bucket, cons
     return NULL;
 }
 
+void bucket_check_invariants(const struct gossip_bucket *bucket)
+{
+    bucket_call_check_invariants(bucket);
+    for (size_t i = 0; i < bucket->volumes_n; i++) {
+        assert(find_known(bucket, &bucket->volumes[i]->id) == bucket->volumes[i]);
+        for (size_t p = 0; p < PARTS_N; p++)
+            if (PARTS[p]->check_invariants != NULL)
+                PARTS[p]->check_invariants(bucket, bucket->volumes[i]);
+    }
+}
+
 struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct replica_id *id)
 {
     struct bucket_volume *volume;

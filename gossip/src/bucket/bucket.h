@@ -107,7 +107,9 @@ struct bucket_part {
     int (*note)(struct gossip_bucket *bucket, struct bucket_volume *volume, const struct gossip_note *note);
     /* The volume is gone, or the peer is being destroyed; then bucket->update is NULL. */
     void (*close)(struct gossip_bucket *bucket, struct bucket_volume *volume);
-    /* The same two, for work that belongs to no attached volume. */
+    /* Between steps, in tests and simulations. */
+    void (*check_invariants)(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
+    /* Like tick and close, for work that belongs to no attached volume. */
     int (*tick_node)(struct gossip_bucket *bucket);
     void (*close_node)(struct gossip_bucket *bucket);
 };
@@ -121,6 +123,7 @@ void bucket_begin_step(struct gossip_bucket *bucket, struct gossip_time time, st
 int bucket_tick(struct gossip_bucket *bucket);
 int bucket_note(struct gossip_bucket *bucket, const struct gossip_note *note);
 int bucket_request(struct gossip_bucket *bucket, const struct gossip_peer_request *request);
+void bucket_check_invariants(const struct gossip_bucket *bucket);
 
 /* NULL: the volume has no bucket, or is not attached. */
 struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct replica_id *id);
@@ -163,12 +166,15 @@ int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *vo
 void bucket_call_forget(struct gossip_bucket *bucket, const void *context);
 /* Whether the call with that token has a callback, and has not been cancelled. */
 bool bucket_call_is_awaited(const struct gossip_bucket *bucket, uint64_t token);
+/* The same for any call to the shell or to this peer with that context. */
+bool bucket_call_has_callback(const struct gossip_bucket *bucket, const void *context);
 
 /* For the peer: the shell has reported a result; the step ends, and has answers for this module; they are due. */
 int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result);
 void bucket_call_take_answers(struct gossip_bucket *bucket);
 int bucket_call_deliver(struct gossip_bucket *bucket);
 void bucket_call_close(struct gossip_bucket *bucket);
+void bucket_call_check_invariants(const struct gossip_bucket *bucket);
 
 /* bucket_remote.c */
 

@@ -117,6 +117,16 @@ bool bucket_call_is_awaited(const struct gossip_bucket *bucket, uint64_t token)
     return call != NULL && call->done != NULL;
 }
 
+bool bucket_call_has_callback(const struct gossip_bucket *bucket, const void *context)
+{
+    if (bucket->calls != NULL)
+        REPLICA_TABLE_MATCHES (const struct bucket_call, call, &bucket->calls->by_context, by_context,
+                               hash_context(context))
+            if (call->context == context && call->done != NULL)
+                return true;
+    return false;
+}
+
 int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result)
 {
     const struct bucket_answer answer = {
@@ -247,4 +257,15 @@ void bucket_call_close(struct gossip_bucket *bucket)
     replica_table_close(&bucket->calls->by_token);
     replica_table_close(&bucket->calls->by_context);
     free(bucket->calls);
+}
+
+void bucket_call_check_invariants(const struct gossip_bucket *bucket)
+{
+    if (bucket->calls == NULL)
+        return;
+    assert(bucket->calls->by_token.n == bucket->calls->by_context.n);
+    REPLICA_LIST_EACH (const struct bucket_call, call, &bucket->calls->due, due) {
+        assert(!call->is_order);
+        assert(call->is_answered || call->done == NULL);
+    }
 }

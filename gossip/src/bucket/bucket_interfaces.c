@@ -90,7 +90,7 @@ const struct quorum_bucket_ops bucket_interfaces_quorum = {
     .stage_status = bucket_stage_status,
     .stage_end = bucket_stage_end,
     .stage_insist = bucket_stage_insist,
-    .stage_note_written = bucket_stage_note_written,
+    .stage_note_written = bucket_stage_written_note,
     .early_add = bucket_early_add,
     .reseed = bucket_backlog_reseed,
 };

@@ -40,6 +40,11 @@ static struct bucket_job *find_job(const struct gossip_bucket *bucket, const voi
     return NULL;
 }
 
+bool bucket_job_is_running(const struct gossip_bucket *bucket, const void *context)
+{
+    return find_job(bucket, context) != NULL;
+}
+
 static void answer_caller(struct gossip_bucket *bucket, struct bucket_job *job,
                           const struct bucket_answer *answer)
 {

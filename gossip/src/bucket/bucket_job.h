@@ -60,6 +60,7 @@ void *bucket_job_serve(struct gossip_bucket *bucket, size_t size, struct bucket_
 /* Cancels all jobs that have this context. Their callbacks are not invoked. It may be called while the peer is being
  * destroyed. */
 void bucket_job_cancel(struct gossip_bucket *bucket, const void *context);
+bool bucket_job_is_running(const struct gossip_bucket *bucket, const void *context);
 extern const struct bucket_part bucket_job_part;
 
 /* These invoke the job's callback, and free the job. The first two also serve as steps. */

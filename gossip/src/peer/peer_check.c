@@ -2,6 +2,7 @@
  * simulations: nothing that others, apps or the disk do can make them fail. */
 #include "peer/peer.h"
 
+#include "bucket/bucket.h"
 #include "cluster/control/control.h"
 #include "cluster/member/member.h"
 #include "transfer/swarm.h"
@@ -39,6 +40,8 @@ void gossip_peer_check_invariants(const struct gossip_peer *peer)
     replica_view_check_invariants(peer->views);
     retention_check_invariants(&peer->retention);
     swarm_check_invariants(peer->swarm);
+    if (peer->running.failed == 0) /* A failure stops the module in the middle of its work. */
+        bucket_check_invariants(peer->bucket);
     for (size_t i = 0; i < peer->table.n; i++) {
         assert(i == 0 || replica_id_compare(&peer->table.items[i - 1]->id, &peer->table.items[i]->id) < 0);
         /* a checkpoint is written once the sync of the map has come back that was ordered for it */

@@ -129,7 +129,8 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
     struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
     for (size_t i = 0; i < request->offered_n; i++) {
         retention_usage_write(&peer->retention, &request->volume, &request->offered[i]);
-        if (volume != NULL && request->has_base && bucket_stage_note_base(volume, &request->offered[i]) != 0)
+        if (volume != NULL && request->has_base &&
+            bucket_stage_written_note_base(volume, &request->offered[i]) != 0)
             return REPLICA_E_NOMEM;
     }
     if (volume == NULL)

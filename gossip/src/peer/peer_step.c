@@ -423,7 +423,7 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
     struct bucket_volume *volume = is_content && view != NULL && event->has_base
                                        ? bucket_find(peer->bucket, &replica_view_info(view)->options.volume)
                                        : NULL;
-    if (volume != NULL && bucket_stage_note_base(volume, &event->blob.content) != 0)
+    if (volume != NULL && bucket_stage_written_note_base(volume, &event->blob.content) != 0)
         return REPLICA_E_NOMEM;
     if (!is_content ||
         replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||

@@ -148,7 +148,24 @@ static void remove_streams(struct gossip_bucket *bucket, struct bucket_volume *v
         remove_stream(bucket, volume, stream);
 }
 
-const struct bucket_part bucket_early_part = {.tick = tend_streams, .close = remove_streams};
+static void check_streams(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    (void)bucket;
+    REPLICA_LIST_EACH (const struct early_stream, stream, &volume->streams, link) {
+        size_t running = 0;
+        for (size_t i = 0; i < stream->n; i++) {
+            const struct early_upload *upload = stream->uploads[i];
+            const bool is_running = bucket_upload_is_running(volume, upload);
+            assert(i == 0 || stream->uploads[i - 1]->span.first < upload->span.first);
+            assert(!is_running || !replica_list_is_linked(&upload->link));
+            running += is_running;
+        }
+        assert(running == stream->running);
+    }
+}
+
+const struct bucket_part bucket_early_part = {
+    .tick = tend_streams, .close = remove_streams, .check_invariants = check_streams};
 
 uint64_t bucket_early_since_ms(const struct bucket_volume *volume)
 {

@@ -12,6 +12,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define QUEUED_MAX    (1 << 18) /* locations of all registrations of a volume: about 75 MB */
@@ -449,4 +450,25 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
     volume->registrar = NULL;
 }
 
-const struct bucket_part bucket_register_part = {.tick = tick, .close = close_volume};
+static void check_registrar(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct bucket_registrar *registrar = volume->registrar;
+    size_t queued = 0, commits = 0;
+    if (registrar == NULL)
+        return;
+    REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
+        assert(at->volume == volume);
+        queued += at->locations_n;
+        if (at->stage != REGISTRATION_COMMITTING)
+            continue;
+        assert(at->batch < registrar->batch);
+        assert(registrar->commits > 0); /* Otherwise its writer would never be answered. */
+        commits += bucket_call_has_callback(bucket, at);
+    }
+    assert(queued == registrar->queued);
+    assert(commits == registrar->commits);
+    assert(commits <= COMMITS_IN_FLIGHT_MAX);
+}
+
+const struct bucket_part bucket_register_part = {
+    .tick = tick, .close = close_volume, .check_invariants = check_registrar};

@@ -3,8 +3,14 @@
  * A *stage* is given the contents of a commit, or of offers. It uploads those that are new, unless they are so few that
  * the voters take them faster. Whatever it does not upload goes to the voters, as in a volume without a bucket.
  *
- *   bucket_stage.c       which contents are uploaded, and what happens after a failure
- *   bucket_stage_plan.c  which slots of a content are uploaded, and which are in the bucket already
+ *   bucket_stage.c          the stages and their phases
+ *   bucket_stage_written.c  which contents this node has written
+ *   bucket_stage_match.c    which objects have that data already
+ *   bucket_stage_scan.c     which contents are uploaded
+ *   bucket_stage_plan.c     which slots of a content are uploaded, and which are in the bucket already
+ *   bucket_stage_upload.c   the upload, and what happens after a failure
+ *   bucket_stage_offer.c    uploads before the commit
+ *   bucket_stage_keep.c     what protects the objects until the commit
  *
  * The module quorum polls its stages, which it identifies by the commit's id. */
 #ifndef GOSSIP_SRC_BUCKET_STAGE_H
@@ -32,9 +38,9 @@ void bucket_stage_end(struct gossip_bucket *bucket, struct bucket_volume *volume
 void bucket_stage_insist(struct gossip_bucket *bucket, struct bucket_volume *volume);
 
 /* A program on this node has written the content, as opposed to renaming or copying it. Errors: NOMEM. */
-int bucket_stage_note_written(struct bucket_volume *volume, const struct replica_content_id *content);
+int bucket_stage_written_note(struct bucket_volume *volume, const struct replica_content_id *content);
 /* The same, and the content travels to the voters as small differences, so they upload it after the commit. Errors: NOMEM. */
-int bucket_stage_note_base(struct bucket_volume *volume, const struct replica_content_id *content);
+int bucket_stage_written_note_base(struct bucket_volume *volume, const struct replica_content_id *content);
 /* The same, and a commit will reference these contents soon, so that their upload may begin. previous: the content that they replace; length 0: none. Errors: NOMEM. */
 int bucket_stage_offer(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct replica_content_id *contents, size_t n,

@@ -183,6 +183,11 @@ static struct upload *find_upload(const struct bucket_volume *volume, const void
     return NULL;
 }
 
+bool bucket_upload_is_running(const struct bucket_volume *volume, const void *context)
+{
+    return find_upload(volume, context) != NULL;
+}
+
 void bucket_upload_cancel(struct gossip_bucket *bucket, struct bucket_volume *volume, const void *context)
 {
     struct upload *upload = find_upload(volume, context);
@@ -522,4 +527,22 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
         remove_upload(bucket, upload);
 }
 
-const struct bucket_part bucket_upload_part = {.tick = tick, .note = note, .close = close_volume};
+static void check_uploads(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    (void)bucket;
+    REPLICA_LIST_EACH (const struct upload, upload, &volume->uploads, link) {
+        assert(upload->volume == volume);
+        assert(upload->context == NULL || find_upload(volume, upload->context) == upload);
+        assert(upload->transfers.n <= TRANSFERS_MAX);
+        assert(upload->reused <= upload->plan.reused_n);
+        assert(upload->packer.span <= upload->plan.spans_n);
+        REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link) {
+            assert(transfer->upload == upload);
+            assert(transfer->reused + transfer->reused_n <= upload->plan.reused_n);
+            assert(transfer->checked <= transfer->extents_n);
+        }
+    }
+}
+
+const struct bucket_part bucket_upload_part = {
+    .tick = tick, .note = note, .close = close_volume, .check_invariants = check_uploads};

@@ -69,6 +69,8 @@ int bucket_upload_run(struct gossip_bucket *bucket, struct bucket_volume *volume
 /* Zeros if there is no such upload. */
 struct bucket_upload_progress bucket_upload_progress(const struct bucket_volume *volume, const void *context);
 
+bool bucket_upload_is_running(const struct bucket_volume *volume, const void *context);
+
 extern const struct bucket_part bucket_upload_part;
 
 #endif

@@ -150,7 +150,7 @@ static int is_covered(const struct gossip_quorum *quorum, const struct attached_
 }
 
 /* A lost content holds up neither a new voter, a tag, nor a commit that preceded the loss. Any other commit may be writing it
- * again. But a writer that has seen the loss uploads the data if it has it (bucket_stage.c), so it only renames or copies. */
+ * again. But a writer that has seen the loss uploads the data if it has it (bucket_stage_scan.c), so it only renames or copies. */
 static int counts_as_lost(const struct attached_volume *attached, const struct replica_delta *delta,
                           const struct replica_content_id *content, struct gossip_update *update,
                           bool *ret_counts)

@@ -358,10 +358,8 @@ int quorum_reader_receive_held(struct gossip_quorum *quorum, const struct gossip
                      answer.phase != (uint64_t)volume->configuration.phase) &&
                     !REPLICA_MUTANT(RELOAD_IN_ANY_PHASE)))
         return rv;
-    if (answer.round != 0)
-        audit_hear_fingerprint(quorum->replication, attached, from,
-                               answer.has_fingerprint ? &answer.fingerprint : NULL, event->time.now_ms,
-                               update);
+    if (answer.has_fingerprint)
+        audit_hear_fingerprint(quorum->replication, attached, from, &answer.fingerprint, update);
     quorum_cover_hear(attached, &volume->configuration, from, &answer.committed);
     quorum_audit_hear(attached, seat, answer.round, &answer.held, &answer.committed, update);
     return count_answer(quorum, volume, seat, &answer, event->time, update);

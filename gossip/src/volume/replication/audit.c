@@ -7,8 +7,6 @@
 
 #include <string.h>
 
-#define PROBE_MS 5000 /* between probes of seats that send no fingerprint */
-
 bool audit_applies(const struct attached_volume *attached)
 {
     return !attached->audit.seated || attached->audit.unchecked;
@@ -130,33 +128,13 @@ static int audited_seat(const struct gossip_replication *replication, const stru
 
 void audit_hear_fingerprint(const struct gossip_replication *replication, struct attached_volume *attached,
                             const struct replica_id *from, const struct audit_fingerprint *theirs,
-                            uint64_t now_ms, struct gossip_update *update)
+                            struct gossip_update *update)
 {
-    struct attached_audit *audit = &attached->audit;
     const int seat = audited_seat(replication, attached, from);
     if (seat < 0)
         return;
-    if (theirs != NULL) {
-        audit->ahead[seat] = *theirs;
-        compare_ahead(attached, (size_t)seat, update);
-    } else if (audit_own_fingerprint(attached).vector != 0 &&
-               (audit->phase == AUDIT_ASKING || now_ms >= audit->probe_at_ms)) {
-        audit->probed |= (gossip_seat_set)1 << seat;
-        audit->probe_at_ms = now_ms + PROBE_MS;
-        pull_send_probe(attached, from, update);
-    }
-}
-
-bool audit_take_probe(const struct gossip_replication *replication, struct attached_volume *attached,
-                      const struct replica_id *from, const struct audit_fingerprint *theirs,
-                      struct gossip_update *update)
-{
-    const int seat = audited_seat(replication, attached, from);
-    if (seat < 0 || (attached->audit.probed >> seat & 1) == 0)
-        return false;
-    attached->audit.probed &= ~((gossip_seat_set)1 << seat);
-    audit_hear_fingerprint(replication, attached, from, theirs, 0, update);
-    return true;
+    attached->audit.ahead[seat] = *theirs;
+    compare_ahead(attached, (size_t)seat, update);
 }
 
 /* A digest may be older than what is applied here, so it is only a reason to ask. */
@@ -236,7 +214,7 @@ void audit_follow_change(struct attached_volume *attached, const struct gossip_c
         audit->phase = AUDIT_IDLE;
     memset(audit->ahead, 0, sizeof audit->ahead);
     memset(&audit->dissent, 0, sizeof audit->dissent);
-    audit->behind = audit->probed = 0;
+    audit->behind = 0;
     update->again = update->again || audit->doubted || audit->unchecked || audit->foreign;
 }
 

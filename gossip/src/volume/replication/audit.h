@@ -27,7 +27,7 @@ struct gossip_replication;
 struct audit_fingerprint {
     uint64_t vector; /* a hash of the applied vector; 0: there is no fingerprint */
     uint64_t state;  /* the first bytes of the state hash */
-    uint64_t trees;  /* `state` xor the state of a lean replica; 0 without tags, and from earlier releases */
+    uint64_t trees;  /* `state` xor the state of a lean replica; 0 without tags */
 };
 
 enum audit_phase { AUDIT_IDLE, AUDIT_ASKING, AUDIT_FOLLOWING };
@@ -39,8 +39,7 @@ struct attached_audit {
     /* By seat */
     struct audit_fingerprint ahead[GOSSIP_SEATS_MAX]; /* to be compared when this node reaches that vector */
     struct dissent dissent;
-    gossip_seat_set behind; /* their last digest did not cover what is applied here */
-    gossip_seat_set probed; /* they run an earlier version, and were asked for the description of an image */
+    gossip_seat_set behind;   /* their last digest did not cover what is applied here */
     gossip_seat_set answered; /* in this audit */
     bool agreed;              /* a seat has had an equal fingerprint since this audit began */
     bool doubted;             /* an audit is due */
@@ -52,7 +51,7 @@ struct attached_audit {
     bool foreign; /* it has applied dots that do not exist under the registry's configuration */
     struct replica_vector baseline; /* what was applied when this audit began */
     struct replica_vector newest;   /* what seats have called committed since */
-    uint64_t round, until_ms, rest_until_ms, probe_at_ms;
+    uint64_t round, until_ms, rest_until_ms;
 };
 
 /* Whether this store's replica is audited: it has no seat, or is unchecked. */
@@ -72,11 +71,10 @@ bool audit_contradicts(const struct attached_volume *attached, const struct audi
 
 /* The applied vector rose. */
 void audit_note_applied(struct attached_volume *attached, struct gossip_update *update);
-/* A seat has sent its fingerprint. NULL: it runs an earlier version, and is asked for an image's description
- * instead. */
+/* A seat has sent its fingerprint. */
 void audit_hear_fingerprint(const struct gossip_replication *replication, struct attached_volume *attached,
                             const struct replica_id *from, const struct audit_fingerprint *theirs,
-                            uint64_t now_ms, struct gossip_update *update);
+                            struct gossip_update *update);
 /* A seat's digest says what it has stored. */
 void audit_hear_stored(const struct gossip_replication *replication, struct attached_volume *attached,
                        const struct replica_id *from, const struct replica_vector *stored,
@@ -90,10 +88,6 @@ bool audit_awaits_newer(const struct attached_volume *attached, const struct rep
 /* A seat's image does not merge with what is applied here. */
 void audit_hear_mismatch(const struct gossip_replication *replication, struct attached_volume *attached,
                          const struct replica_id *from, struct gossip_update *update);
-/* Whether that seat's offer of an image is only the answer to a probe. It is then taken as a fingerprint. */
-bool audit_take_probe(const struct gossip_replication *replication, struct attached_volume *attached,
-                      const struct replica_id *from, const struct audit_fingerprint *theirs,
-                      struct gossip_update *update);
 
 /* The volume was loaded, or its entry in the registry has changed. */
 void audit_follow_change(struct attached_volume *attached, const struct gossip_configuration *configuration,

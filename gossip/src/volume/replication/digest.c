@@ -125,8 +125,8 @@ static int take_digest_volume(struct gossip_replication *replication,
         !gossip_configuration_counts(
             &gossip_control_volume(replication->control, &theirs->volume)->configuration, &from->store))
         return 0;
-    audit_hear_fingerprint(replication, attached, &from->store,
-                           theirs->has_fingerprint ? &theirs->fingerprint : NULL, event->time.now_ms, update);
+    if (theirs->has_fingerprint)
+        audit_hear_fingerprint(replication, attached, &from->store, &theirs->fingerprint, update);
     audit_hear_stored(replication, attached, &from->store, &theirs->stored, update);
     if (audit_blocks_deltas(attached))
         return 0;

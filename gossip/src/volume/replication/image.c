@@ -221,15 +221,12 @@ int image_receive_offer(struct gossip_replication *replication, struct attached_
                         struct gossip_update *update)
 {
     const struct replica_id *from = &event->message.from->store;
-    struct audit_fingerprint fingerprint;
     struct image_offer offer = {0};
     if (REPLICA_READ(reader, replication_wire_image_offer, &offer) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_control_from_seat(replication->control, &attached->id, event->message.from))
         return REPLICA_E_DENIED; /* a state names no signers: only a voter's word stands for it */
-    fingerprint = audit_fingerprint_of(&offer.image.applied, &offer.image.totals);
-    if (audit_take_probe(replication, attached, from, &fingerprint, update) ||
-        !replication_take_vectors(replication, &attached->id, from, &offer.image.applied, NULL, update) ||
+    if (!replication_take_vectors(replication, &attached->id, from, &offer.image.applied, NULL, update) ||
         attached->bundle != NULL || !is_wanted(replication, attached, from, &offer.image))
         return 0;
     if (offer.is_bundled &&

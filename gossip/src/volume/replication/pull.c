@@ -41,14 +41,6 @@ static bool is_stuck(const struct attached_volume *attached, struct gossip_time 
     return attached->wanted.length > 0 && time.now_ms >= attached->wanted_ms;
 }
 
-void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,
-                     struct gossip_update *update)
-{
-    struct pull pull = {.lost = true};
-    replica_volume_stored(attached->volume, &pull.have);
-    REPLICATION_SEND(update, to, MESSAGE_PULL, &attached->id, replication_wire_pull, &pull, true);
-}
-
 void pull_send(struct gossip_replication *replication, struct attached_volume *attached,
                const struct replica_id *to, struct gossip_time time, struct gossip_update *update)
 {

@@ -101,9 +101,6 @@ void pull_begin(struct gossip_replication *replication, struct attached_volume *
                 const struct replica_id *hint, struct gossip_time time, struct gossip_update *update);
 void pull_send(struct gossip_replication *replication, struct attached_volume *attached,
                const struct replica_id *to, struct gossip_time time, struct gossip_update *update);
-/* Asks a seat only for the description of an image, which has its applied vector and its state hash. */
-void pull_send_probe(const struct attached_volume *attached, const struct replica_id *to,
-                     struct gossip_update *update);
 
 /* deltas.c. Errors: as gossip_replication_step. */
 #define DELTAS_SIZE_MAX (256 * 1024) /* of the records of one answer, but always at least one */

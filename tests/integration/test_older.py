@@ -43,6 +43,14 @@ class Refusal(unittest.TestCase):
             self.assertEqual(old.cli("cat", "v", "/f").stdout, data)
             self.assertNotIn("too old", doctor(voter))
 
+    def test_a_node_that_joins_an_old_cluster_says_why_it_waits(self):
+        cluster = remora.Cluster(1)
+        self.make_old(cluster[1])
+        with cluster:
+            new = cluster.add("new").start()
+            self.expect_refused(new, cluster[1])
+            remora.wait_for(new.tail, lambda: b"node n1 runs Remora" in new.cli("wait", "--timeout", "1", check=3).stderr)
+
     def test_voters_that_skip_a_release_work_again_when_most_have(self):
         cluster = remora.Cluster(3)
         for node in cluster.nodes:

@@ -437,6 +437,7 @@ static void describe_expect(struct gossip_control *control)
 
 void control_begin_describe(struct gossip_control *control)
 {
+    const struct gossip_outdated *outdated = gossip_member_outdated_at(control->member, 0);
     char name[GOSSIP_NAME_MAX + 1], told[CONTROL_WAITING_MAX];
     const char *text;
     bool others = gossip_member_count(control->member) > 1;
@@ -455,6 +456,12 @@ void control_begin_describe(struct gossip_control *control)
                  "waiting for %s to bootstrap the cluster, which this node has promised to join; if that "
                  "store is permanently lost, start with an empty data directory",
                  name);
+        return;
+    } else if (outdated != NULL && !others) {
+        snprintf(control->waiting, sizeof control->waiting,
+                 "waiting: node %s runs Remora %s, which is too old for this release; upgrade it to "
+                 "Remora " GOSSIP_OLDEST_RELEASE " first",
+                 outdated->name, outdated->version);
         return;
     } else if (expects(control)) {
         describe_expect(control);

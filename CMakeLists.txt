@@ -22,6 +22,9 @@ add_compile_options(-UNDEBUG) # assertions stay on: CMake's own release types de
 if(CMAKE_C_COMPILER_ID MATCHES "Clang")
   # gcc leaves both out, too: signs under -Wconversion, and fields behind a designated one
   add_compile_options(-Wno-sign-conversion -Wno-missing-field-initializers)
+elseif(CMAKE_C_COMPILER_VERSION VERSION_LESS 11)
+  # These versions give both for correct code: designated initializers, and __typeof__ of a comma expression.
+  add_compile_options(-Wno-missing-field-initializers -Wno-discarded-qualifiers)
 endif()
 if(REMORA_WERROR)
   add_compile_options(-Werror)

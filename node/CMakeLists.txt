@@ -104,6 +104,7 @@ add_library(remora_client_objects OBJECT ${CLIENT_SOURCES})
 target_sources(remora_client_objects PRIVATE ../replica/src/base/buffer.c ../replica/src/base/error.c ../replica/src/base/ids.c
                                              ../replica/src/base/list.c ../replica/src/base/pack.c)
 target_include_directories(remora_client_objects PRIVATE include src ../replica/include ../replica/src)
+target_include_directories(remora_client_objects SYSTEM PRIVATE ${MSGPACK_INCLUDE_DIR})
 target_compile_options(remora_client_objects PRIVATE -fPIC)
 add_custom_command(
   OUTPUT remora_client.o

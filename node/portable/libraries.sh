@@ -46,6 +46,7 @@ build_xxhash() {
     dispatch=0 # Only x86 chooses its vector instructions at run time.
     [ "$(uname -m)" != x86_64 ] || dispatch=1
     with_make DISPATCH=$dispatch LIBXXH_DISPATCH=$dispatch CFLAGS="$CFLAGS -O3" install_libxxhash install_libxxhash.includes install_libxxhash.pc
+    sed -i "s|^prefix=.*|prefix=$PREFIX|" "$PREFIX/lib/pkgconfig/libxxhash.pc" # Debian's patch sets /usr.
 }
 
 # apt_in SUITE ARGUMENT …: apt-get with only the sources of that release and of its security updates, so it chooses the latest fix.

@@ -37,7 +37,7 @@ class Source:
             copy_checkout(root)
             root.run("""cd remora; . ./node/packages.sh; prepare_build
                         cmake --preset dev -DCMAKE_C_FLAGS_DEBUG=-Wno-format-truncation
-                        cmake --build --preset dev --target remora remora-csi remora-sim""")
+                        cmake --build --preset dev --target remora remora-csi remora-sim -- -k 20""")
             root.check_first_session(self, "PATH=$PWD/remora/build/dev/node:$PATH")
 
     @remora.full("an optimised build, and the tests of mounts")

@@ -41,7 +41,7 @@ static ssize_t read_body(void *body, uint64_t at, char *data, size_t n)
 {
     (void)at;
     n = body ? mirror_body_read(body, data, n) : 0;
-    return n > 0 ? (ssize_t)n : MHD_CONTENT_READER_END_WITH_ERROR;
+    return n > 0 ? (ssize_t)n : (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
 static struct MHD_Response *file_response(const struct mirror_exchange *exchange)

@@ -56,3 +56,12 @@ prepare_build() {
     sh node/tools.sh
     PATH=$PWD/build/tools/bin:$PATH
 }
+
+# compile_fuse PREFIX static|shared: installs only the library of the libfuse sources in the current directory. It is configured for
+# /usr, because that is where it then looks for the host's set-user-id fusermount3.
+compile_fuse() {
+    meson setup out --prefix=/usr --libdir=lib --buildtype=release --default-library="$2" -Dutils=false -Dexamples=false -Dtests=false &&
+        DESTDIR=$PWD/staged ninja -C out install &&
+        sed -i "s|^prefix=.*|prefix=$1|" staged/usr/lib/pkgconfig/fuse3.pc &&
+        cp -a staged/usr/. "$1"
+}

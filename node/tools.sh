@@ -63,10 +63,8 @@ get_fuse() {
     if uses_dnf; then install_packages meson tar xz; else install_packages meson xz-utils ca-certificates; fi
     download_fuse
     tar -x -f "$work/fuse.tar.xz" -C "$work" --no-same-owner
-    {
-        meson setup "$work/out" "$work/fuse-$FUSE_VERSION" --prefix=/ --bindir=usr/bin --libdir="${tools#/}/lib" --includedir="${tools#/}/include" \
-            --buildtype=release --default-library=static -Dutils=false -Dexamples=false -Dtests=false && ninja -C "$work/out" install
-    } >"$work/log" 2>&1 || { tail -n 30 "$work/log" >&2 && fail "libfuse did not compile"; }
+    (cd "$work/fuse-$FUSE_VERSION" && compile_fuse "$tools" static) >"$work/log" 2>&1 ||
+        { tail -n 30 "$work/log" >&2 && fail "libfuse did not compile"; }
     rm -f build/*/CMakeCache.txt # An earlier configuration has the paths of the system's libfuse.
 }
 

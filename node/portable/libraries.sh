@@ -5,6 +5,7 @@
 #
 # usage: libraries.sh   installs into $PREFIX; a library is compiled again only if its source package or this script has changed
 set -eu
+. "$(dirname "$0")/../packages.sh"
 recipe=$(sha256sum <"$0" | cut -c1-12)
 CFLAGS="-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2 -I$PREFIX/include"
 export CFLAGS CXXFLAGS="$CFLAGS" PKG_CONFIG_LIBDIR="$PREFIX/lib/pkgconfig"
@@ -33,13 +34,6 @@ build_openssl() {
         no-legacy no-quic no-dtls no-cmp no-cms no-ts no-srp no-comp
     make "$jobs" build_libs
     make install_dev
-}
-
-# Only the library is built. The host's fusermount3, which is set-user-id, is looked for in /usr/bin and then in PATH.
-build_fuse() {
-    meson setup out --prefix=/ --bindir=usr/bin --libdir="${PREFIX#/}/lib" --includedir="${PREFIX#/}/include" --buildtype=plain \
-        -Dutils=false -Dexamples=false -Dtests=false
-    ninja -C out install
 }
 
 build_xxhash() {
@@ -89,7 +83,7 @@ library openssl/trixie build_openssl
 library curl/trixie with_cmake -DHTTP_ONLY=ON -DCURL_USE_OPENSSL=ON -DCURL_CA_BUNDLE=none -DCURL_CA_PATH=none -DBUILD_CURL_EXE=OFF \
     -DBUILD_EXAMPLES=OFF -DBUILD_LIBCURL_DOCS=OFF -DBUILD_MISC_DOCS=OFF -DENABLE_CURL_MANUAL=OFF -DCURL_USE_LIBPSL=OFF -DUSE_NGHTTP2=OFF \
     -DCURL_ZLIB=OFF -DCURL_ZSTD=OFF -DCURL_BROTLI=OFF -DCMAKE_UNITY_BUILD=ON
-library fuse3/bookworm build_fuse # the version that continuous integration tests
+library fuse3/bookworm compile_fuse "$PREFIX" shared # the version that continuous integration tests
 library libsodium/trixie with_autoconf
 library zeromq3/trixie with_cmake -DWITH_LIBSODIUM=ON -DENABLE_CURVE=ON -DENABLE_DRAFTS=OFF -DENABLE_WS=OFF -DWITH_LIBBSD=OFF \
     -DBUILD_STATIC=OFF -DBUILD_TESTS=OFF -DWITH_DOCS=OFF -DWITH_PERF_TOOL=OFF

@@ -14,7 +14,7 @@ sh node/tools.sh
 # RPATH, unlike RUNPATH, also applies to the libraries' own dependencies, and comes before LD_LIBRARY_PATH, which conda and
 # environment modules set.
 # shellcheck disable=SC2016 # $ORIGIN is for the dynamic linker
-cmake --preset release --fresh -DCMAKE_PREFIX_PATH="$PREFIX" -DCMAKE_INSTALL_LIBDIR=lib -DCMAKE_EXE_LINKER_FLAGS=-Wl,--disable-new-dtags \
+cmake --preset release -DCMAKE_PREFIX_PATH="$PREFIX" -DCMAKE_INSTALL_LIBDIR:PATH=lib -DCMAKE_EXE_LINKER_FLAGS=-Wl,--disable-new-dtags \
     -DCMAKE_INSTALL_RPATH='$ORIGIN/../lib/remora;$ORIGIN/../../lib/remora'
 # An optional part that is not found would be left out without an error.
 for found in FUSE_FOUND GRPC_FOUND $([ "$(uname -m)" != x86_64 ] || echo REPLICA_XXHASH_DISPATCH); do

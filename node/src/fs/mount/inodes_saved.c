@@ -33,13 +33,15 @@
 
 static uint16_t saved_flags(const struct mount_inode *inode)
 {
-    return (inode->found.has_acl ? RECORD_HAS_ACL : 0) | (inode->found.gives_acl ? RECORD_GIVES_ACL : 0) |
-           (inode->found.draft ? RECORD_IS_DRAFT : 0) |
-           (inode->is_mtime_moving ? RECORD_IS_MTIME_MOVING : 0) |
-           (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
-           (inode->is_overwritten ? RECORD_IS_OVERWRITTEN : 0) |
-           (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) | (inode->is_retained ? RECORD_IS_RETAINED : 0) |
-           (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0);
+    return (uint16_t)((inode->found.has_acl ? RECORD_HAS_ACL : 0) |
+                      (inode->found.gives_acl ? RECORD_GIVES_ACL : 0) |
+                      (inode->found.draft ? RECORD_IS_DRAFT : 0) |
+                      (inode->is_mtime_moving ? RECORD_IS_MTIME_MOVING : 0) |
+                      (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
+                      (inode->is_overwritten ? RECORD_IS_OVERWRITTEN : 0) |
+                      (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) |
+                      (inode->is_retained ? RECORD_IS_RETAINED : 0) |
+                      (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0));
 }
 
 static struct record_inode encode_inode(const struct mount_inode *inode)

@@ -120,8 +120,8 @@ static int open_place(struct run *run, size_t at)
 {
     struct run_place *place = &run->places[at];
     unsigned flags = (place->words.read_only ? REMORA_READ_ONLY : 0u) |
-                     (place->words.automatic ? REMORA_AUTO : 0) |
-                     (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0);
+                     (place->words.automatic ? REMORA_AUTO : 0u) |
+                     (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0u);
     int error = cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF,
                                   place->words.verifies, place->words.shared);
     if (error != 0)

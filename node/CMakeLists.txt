@@ -119,6 +119,9 @@ file(RELATIVE_PATH PC_PREFIX /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
 configure_file(remora-client.pc.in remora-client.pc @ONLY)
 
 install(TARGETS remora remora-mountd COMPONENT remora)
+# It lies one level deeper than the others. One search path for both levels would lead out of the installed tree.
+string(REPLACE "$ORIGIN/" "$ORIGIN/../" NODE_RPATH "${CMAKE_INSTALL_RPATH}")
+set_target_properties(remora-node PROPERTIES INSTALL_RPATH "${NODE_RPATH}")
 install(TARGETS remora-node DESTINATION ${CMAKE_INSTALL_LIBEXECDIR}/remora COMPONENT remora)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora.1.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT remora)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME remora

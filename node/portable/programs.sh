@@ -15,7 +15,7 @@ sh node/tools.sh
 # environment modules set.
 # shellcheck disable=SC2016 # $ORIGIN is for the dynamic linker
 cmake --preset release -DCMAKE_PREFIX_PATH="$PREFIX" -DCMAKE_INSTALL_LIBDIR:PATH=lib -DCMAKE_EXE_LINKER_FLAGS=-Wl,--disable-new-dtags \
-    -DCMAKE_INSTALL_RPATH='$ORIGIN/../lib/remora;$ORIGIN/../../lib/remora'
+    -DCMAKE_INSTALL_RPATH='$ORIGIN/../lib/remora'
 # An optional part that is not found would be left out without an error.
 for found in FUSE_FOUND GRPC_FOUND $([ "$(uname -m)" != x86_64 ] || echo REPLICA_XXHASH_DISPATCH); do
     grep -qx "$found:INTERNAL=1" build/release/CMakeCache.txt || { echo "$0: CMake did not set $found" >&2 && exit 1; }
@@ -30,6 +30,9 @@ for link in "$PREFIX"/lib/*.so; do
     strip --strip-unneeded -o "$tree/lib/remora/$name" "$link"
 done
 cp -r "$PREFIX/licenses" "$tree/share/doc/remora/licenses"
+mkdir "$tree/share/doc/remora/licenses/gcc" # The C++ libraries contain libstdc++.
+cp /usr/share/doc/libstdc++6/copyright "$tree/share/doc/remora/licenses/gcc"
+cp -rL /usr/share/common-licenses "$tree/share/doc/remora/licenses" # Debian's copyright files refer to these texts.
 cp LICENSE "$tree/share/doc/remora"
 
 # Nothing but glibc and GCC's support library may come from the host.

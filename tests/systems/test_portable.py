@@ -1,6 +1,7 @@
 """The archive and the wheel of node/portable/build.sh, on systems that have nothing else. REMORA_PORTABLE is their directory."""
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import unittest
@@ -43,6 +44,15 @@ class Archive(unittest.TestCase):
                                               ln -s "$PWD/moved here/bin/remora" bin
                                               for library in 'moved here'/lib/remora/lib[cfl][rue]*; do echo >"other/${library##*/}"; done
                                               export PATH=$PWD/bin:$PATH LD_LIBRARY_PATH=$PWD/other""", WITH_FILES, as_user=True)
+
+    def test_it_searches_no_directory_beside_its_own(self):
+        """Other users may be able to write there, as in /tmp."""
+        with roots.fresh(11) as root:
+            output = root.run(f"""{setup("archive")}
+                                  export LD_DEBUG=libs; remora node --help 2>&1; remora-mountd --help 2>&1""", WITH_FILES)
+            tried = {os.path.normpath(path) for path in re.findall(r"trying file=(/root/\S+)", output)}
+            self.assertTrue(tried)
+            self.assertEqual([path for path in tried if not re.match("/root/remora-[^/]+/lib/remora/", path)], [])
 
     def test_it_has_all_programs_and_a_licence_for_each_library(self):
         with roots.fresh(11) as root:

@@ -4,6 +4,7 @@
 #
 # usage: slurm_cluster.sh COMMAND …
 set -eu
+rm -rf /var/spool/slurmctld /disks # of an earlier cluster
 mkdir -p /run/munge /var/spool/slurmctld /local /run/netns
 chown munge /run/munge
 ip link add switch type bridge
@@ -36,7 +37,7 @@ for n in 1 2 3; do
     [ $n = 1 ] || hide="mount -t tmpfs none /shared/models;"
     nsenter --net=/run/netns/gpu$n unshare --mount --uts sh -ec "hostname gpu$n; mount --bind /disks/gpu$n /local; $hide slurmd"
 done
-tries=600
+tries=300
 until [ "$(sinfo --noheader --states=idle --format=%D)" = 3 ]; do
     tries=$((tries - 1))
     [ $tries -gt 0 ] || { tail /var/log/slurm*.log && exit 1; }

@@ -16,8 +16,7 @@ export PORT=$((20000 + SLURM_JOB_ID % 4000 * 3)) # Jobs that share a machine get
 export FOUNDER=$HOSTNAME
 
 on_each_machine() {
-    srun --overlap --nodes="$SLURM_JOB_NUM_NODES" --ntasks="$SLURM_JOB_NUM_NODES" --ntasks-per-node=1 --cpu-bind=none \
-        --kill-on-bad-exit "$@"
+    srun --overlap --nodes="$SLURM_JOB_NUM_NODES" --ntasks="$SLURM_JOB_NUM_NODES" --ntasks-per-node=1 --kill-on-bad-exit "$@"
 }
 
 # Runs until SIGTERM, which also comes from scancel and at the time limit. The script's own machine is the only voter.
@@ -28,14 +27,14 @@ run_node() {
     trap 'kill "$node" 2>/dev/null; wait; chmod -R u+w "$WORK"; rm -rf "$WORK"' EXIT
     trap 'exit 0' TERM
     remora node --data "$WORK/data" --key "$WORK/key" --listen "tcp://0.0.0.0:$PORT" --advertise "tcp://$host:$PORT" \
-        --join "tcp://$FOUNDER:$PORT" --log-level warning "${role[@]}" >/dev/null &
+        --join "tcp://$FOUNDER:$PORT" "${role[@]}" >"$WORK/log" 2>&1 &
     node=$!
-    wait "$node"
+    wait "$node" || { echo "the Remora node on $host has failed:" && tail "$WORK/log" && exit 1; } >&2
 }
 export -f run_node
 
 stop_nodes() {
-    scancel --signal=TERM "$SLURM_JOB_ID" # This reaches the job's steps, and not this script.
+    scancel --quiet --signal=TERM "$SLURM_JOB_ID" 2>/dev/null || true # This reaches the job's steps, and not this script.
     wait
 }
 

@@ -65,6 +65,7 @@ static void close_socket(struct node_channel_actor *channel, struct node_link *l
     zsock_destroy(&link->socket);
     link->state = NODE_LINK_CLOSED;
     link->hello_due = false;
+    link->hellos_n = 0;
 }
 
 void node_link_close(struct node_channel_actor *channel, struct node_link *link)
@@ -193,7 +194,8 @@ static void set_token(struct node_channel_actor *channel, struct node_link *link
     pthread_mutex_unlock(&data->lock);
 }
 
-/* Who answers must be somebody who may, and hold the CURVE key that its hello names. */
+/* Who answers must be somebody who may, and hold the CURVE key that its hello names. AGAIN: the answer may belong to
+ * an earlier hello, so the link waits for another one, or for its timeout. */
 static int check_answer(struct node_channel_actor *channel, struct node_link *link, const uint8_t *header,
                         zmq_msg_t *body, const char **ret_reason)
 {
@@ -212,7 +214,7 @@ static int check_answer(struct node_channel_actor *channel, struct node_link *li
                          header + 1 + NODE_PROOF_SIZE, proof) != 0 ||
         sodium_memcmp(proof, header + 1, sizeof proof) != 0) {
         *ret_reason = "it does not hold the key that its hello names";
-        return REPLICA_E_DENIED;
+        return link->hellos_n > 1 ? REPLICA_E_AGAIN : REPLICA_E_DENIED;
     }
     link->peer = hello.store;
     link->peer_port = hello.bulk_port;
@@ -233,7 +235,10 @@ static void on_answer(struct node_channel_actor *channel, struct node_link *link
     if (n != PARTS_MAX || zmq_msg_size(&parts[0]) != NODE_FRAME_ANSWER_SIZE ||
         link->state != NODE_LINK_GREETING || link->hello_due)
         return;
-    if (check_answer(channel, link, header, &parts[1], &reason) != 0) {
+    const int code = check_answer(channel, link, header, &parts[1], &reason);
+    if (code == REPLICA_E_AGAIN)
+        return;
+    if (code != 0) {
         node_transport_log(channel, 2, "refused the peer at %s: %s", link->endpoint, reason);
         if (strcmp(reason, NODE_REASON_REVOKED) !=
             0) /* That is intended, so it is no problem of this node. */
@@ -243,7 +248,7 @@ static void on_answer(struct node_channel_actor *channel, struct node_link *link
     }
     link->state = NODE_LINK_READY;
     atomic_store(&channel->transport->gate, link->gate);
-    link->failures = link->unanswered = 0;
+    link->failures = link->unanswered = link->hellos_n = 0;
     link->progress_ms = link->heartbeat_ms = node_now_ms();
     link->awaits_pong = false;
     set_token(channel, link, header + 1 + NODE_PROOF_SIZE);
@@ -337,6 +342,7 @@ static bool send_hello(struct node_channel_actor *channel, struct node_link *lin
     zmq_send(socket, transport->hello_packed.data, transport->hello_packed.size, ZMQ_DONTWAIT);
     pthread_mutex_unlock(&transport->lock);
     link->hello_due = false;
+    link->hellos_n++;
     return true;
 }
 

@@ -169,7 +169,8 @@ struct node_link {
     uint64_t heartbeat_ms;  /* READY: when the last PING was sent, or the link became ready */
     bool awaits_pong;       /* READY: the last PING has no reply yet */
     uint64_t expires_ms;    /* of its credential, by the wall clock; 0: never */
-    uint8_t nonce[NODE_NONCE_SIZE];
+    uint8_t nonce[NODE_NONCE_SIZE];      /* of the latest hello */
+    unsigned hellos_n;                   /* sent since the link was last READY or CLOSED */
     uint8_t send_token[NODE_TOKEN_SIZE]; /* plain data channel */
     uint64_t opened_ms;                  /* since when an answer is waited for */
     uint64_t progress_ms;                /* when a message last left, or there was none */

@@ -143,6 +143,27 @@ static void plain_data_goes_on_when_the_cluster_begins(void **state)
     close_end(&a);
 }
 
+/* A node greets again when it learns its cluster. The answer to the greeting before that proves another nonce. */
+static void a_greeting_that_overtakes_an_answer_is_no_refusal(void **state)
+{
+    const struct replica_id cluster = {{7}};
+    struct end a, b;
+    (void)state;
+    start(&a, key_file("key"));
+    start(&b, key_file("key"));
+    for (uint32_t round = 1; round <= 50; round++) {
+        for (uint32_t greeting = 0; greeting < 3; greeting++) {
+            node_transport_set_cluster(a.transport, &cluster);
+            usleep(10 * round); /* to vary the overlap */
+        }
+        tell(&a, &b, CONTROL, round, 100);
+        wait_received(&b, CONTROL, round);
+    }
+    close_end(&a);
+    close_end(&b);
+    assert_null(strstr(a.log, "refused the peer"));
+}
+
 static void a_name_is_looked_up(void **state)
 {
     struct end a, b;
@@ -562,6 +583,7 @@ int main(void)
         cmocka_unit_test(bulk_does_not_stop_control),
         cmocka_unit_test(bulk_may_be_plain),
         cmocka_unit_test(plain_data_goes_on_when_the_cluster_begins),
+        cmocka_unit_test(a_greeting_that_overtakes_an_answer_is_no_refusal),
         cmocka_unit_test(a_name_is_looked_up),
         cmocka_unit_test(a_name_of_this_machine_is_listened_at),
         cmocka_unit_test(who_listens_first_speaks_later),

@@ -96,11 +96,16 @@ run_part() {
             LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
         ;;
     older)
-        REMORA_OLDER=${REMORA_OLDER:-$(sh tests/older.sh 72f448f0)}
-        REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh d3faa193)}
-        export REMORA_OLDER REMORA_PREVIOUS
+        REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh 17988280)}
+        export REMORA_PREVIOUS
+        files=test_previous
+        if [ $full = yes ]; then
+            REMORA_OLDER=${REMORA_OLDER:-$(sh tests/older.sh d3faa193)}
+            export REMORA_OLDER
+            files=$(grep -lwE 'OLDER|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
+        fi
         full=no # The sizes make no difference to compatibility.
-        check release -R "^integration.($(grep -lwE 'OLDER|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|'))\$"
+        check release -R "^integration.($files)\$"
         ;;
     profiles)
         full=no # The services' rules apply at every size.

@@ -209,7 +209,14 @@ class Limits(unittest.TestCase):
             node.cli("volume", "create", "v")
             self.fill(node, "v", 1, 262_144)
             self.assertIn(b'a directory of "v" would hold more than 262144 names', node.cli("mkdir", "v", "/d0/more", check=5).stderr)
-            node.cli("mkdir", "v", "/elsewhere")
+            with node.api() as api:  # Only the edit fails, and not the commit of the view's other changes.
+                view = api.view("v")
+                api.write(view, "elsewhere", b"kept")
+                for method, params in ("fs.mkdir", {"path": "d0/more"}), ("fs.rename", {"from": "elsewhere", "to": "d0/more"}):
+                    with self.assertRaisesRegex(remora.ApiError, "NOSPACE: /d0/more: .* 262144 names"):
+                        api.call(method, view=view, **params)
+                api.commit(view)
+            self.assertEqual(node.cli("cat", "v", "/elsewhere").stdout, b"kept")
             node.cli("rm", "v", "/d0/77")
             node.cli("mkdir", "v", "/d0/more")
 

@@ -19,6 +19,7 @@
 #include "retention/purge.h"
 #include "transfer/swarm.h"
 #include "volume/quorum/quorum_early.h"
+#include "volume/quorum/quorum_limits.h"
 #include "volume/replication/bundle.h"
 
 #include <assert.h>
@@ -330,6 +331,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                             peer->control, peer->views, &peer->self, options->seed);
     gossip_quorum_init(&peer->quorum, &options->quorum, &peer->table, &peer->replication, peer->member,
                        peer->control, peer->views, &options->principal, options->seed);
+    quorum_limits_attach(&peer->quorum);
     peer->edits.quorum = &peer->quorum;
     shared_init(&peer->shared, &peer->quorum, &peer->edits, &peer->running);
     make_locks(peer, options);
@@ -485,15 +487,19 @@ uint64_t gossip_peer_foldable_seq(const struct gossip_peer *peer, const struct r
     return state->applied_seq;
 }
 
+static uint64_t count_behind(const struct attached_volume *attached)
+{
+    const uint64_t applied_seq = replica_volume_state(attached->volume)->applied_seq;
+    return applied_seq < attached->loaded_seq ? attached->loaded_seq - applied_seq : 0;
+}
+
 uint64_t gossip_peer_behind(const struct gossip_peer *peer, const struct replica_id *volume)
 {
-    uint64_t behind = 0;
-    for (size_t i = 0; i < peer->table.n; i++) {
-        const struct attached_volume *attached = peer->table.items[i];
-        uint64_t applied_seq = replica_volume_state(attached->volume)->applied_seq;
-        if (applied_seq < attached->loaded_seq && (volume == NULL || replica_id_equal(volume, &attached->id)))
-            behind += attached->loaded_seq - applied_seq;
-    }
+    const struct attached_volume *attached =
+        volume == NULL ? NULL : attached_volume_find(&peer->table, volume);
+    uint64_t behind = attached == NULL ? 0 : count_behind(attached);
+    for (size_t i = 0; volume == NULL && i < peer->table.n; i++)
+        behind += count_behind(peer->table.items[i]);
     return behind;
 }
 

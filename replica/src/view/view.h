@@ -21,6 +21,7 @@
 #include "replica/path_set.h"
 #include "replica/tag_kv.h"
 #include "replica/view.h"
+#include "replica/view_limit.h"
 #include "replica/view_partial.h"
 #include "replica/view_shown.h"
 
@@ -80,6 +81,30 @@ struct view_tentative {
     uint64_t high; /* UINT64_MAX until the change is selected for its commit */
 };
 
+/* The number of names in a directory or in the whole volume, with what is applied up to `seq`. */
+struct view_tally {
+    bool is_valid;
+    uint64_t scope, seq;
+    int64_t n;
+};
+
+#define VIEW_LIMIT_BOUNDS  256 /* Directories share them by hash. */
+#define VIEW_LIMIT_TALLIES 4   /* Few directories are near their limit at once. */
+
+/* The state of view_limit.c. */
+struct view_limit {
+    uint64_t
+        pending; /* the first generation that the replica had not applied at the last check; 0: unknown */
+    uint32_t added[VIEW_LIMIT_BOUNDS + 1]; /* at least the names that these add; the last is for the volume */
+    struct view_tally tallies[VIEW_LIMIT_TALLIES], applied;
+    bool is_waived; /* Data that is being saved must not be refused. */
+};
+/* Checks whether a new name at a whole path fits. Errors: LIMIT, CORRUPT, IO, NOMEM. */
+int view_limit_check(struct replica_view *view, struct replica_path full, bool is_new_inode);
+/* A record adds (1) or removes (-1) a name. is_shown: the record is not staged. */
+void view_limit_note(struct replica_view *view, struct replica_path full, int change, bool is_shown);
+void view_limit_forget(struct replica_view *view); /* Names have changed without such notes. */
+
 struct replica_view {
     struct replica_views *views;
     struct replica_view_info info;
@@ -123,6 +148,7 @@ struct replica_view {
         struct replica_path_set found; /* split directories that are to be reported */
     } unseen;
     struct view_bases bases;
+    struct view_limit limit;
     struct view_tentative tentative;
     uint64_t kept;                    /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */
@@ -161,6 +187,8 @@ struct replica_views {
     struct replica_view **items; /* sorted by id */
     size_t n, capacity;
     uint64_t wall_ms; /* as it was last told */
+    replica_view_limit_fn find_limits; /* may be NULL */
+    void *limits_context;
 };
 
 /* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */

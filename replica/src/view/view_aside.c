@@ -159,6 +159,7 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, collect_object, &files);
     if (rv == 0)
         rv = undo_all(view, log);
+    view->limit.is_waived = true;
     if (rv == 0 && files.list.n > 0)
         rv = put_directory(&files, directory, log);
     const bool has_directory = rv == 0;
@@ -167,6 +168,7 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
         rv = rv != 0 ? rv : code; /* The changes are undone, so one failure must not cost the other files. */
         free_aside_file(file);
     }
+    view->limit.is_waived = false;
     if (rv == 0)
         *ret_n = n;
     return rv;

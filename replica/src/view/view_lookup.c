@@ -222,6 +222,7 @@ void view_lookup_remember(struct view_known *known, struct replica_path path)
 void view_lookup_forget_all(struct replica_view *view)
 {
     view->parent.any = view->listed.any = view->fresh.any = false;
+    view_limit_forget(view);
 }
 
 static void forget_below(struct view_known *known, struct replica_path full)

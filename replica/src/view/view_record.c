@@ -406,9 +406,12 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
     if (rv == 0 && !*ret_added) /* what this generation already says about the target goes: its indexes too */
         view_index(view, &overlay, generation, &beneath.entry, false, log);
+    const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
     view_record_close(&beneath);
     if (rv != 0)
         return rv;
+    if (change->name->target == REPLICA_TARGET_PATH)
+        view_limit_note(view, change->name->path, !change->tombstone - existed, generation != view->stage);
     *ret_size = write_record(view, &overlay, &record, log);
     return log->failed ? REPLICA_E_NOMEM : 0;
 }

@@ -38,14 +38,22 @@ static int move_file(struct replica_view *view, struct replica_path from, struct
 
 /* The verb */
 
-static int check_target(struct replica_view *view, struct replica_path to, struct replica_path to_full,
-                        bool directory, struct replica_version *target)
+static bool are_siblings(struct replica_path a, struct replica_path b)
+{
+    struct replica_path a_parent, b_parent, name;
+    replica_path_split(a, &a_parent, &name);
+    replica_path_split(b, &b_parent, &name);
+    return replica_bytes_compare(a_parent.text, a_parent.size, b_parent.text, b_parent.size) == 0;
+}
+
+static int check_target(struct replica_view *view, struct replica_path to, struct replica_path from_full,
+                        struct replica_path to_full, bool directory, struct replica_version *target)
 {
     bool empty = true;
     int rv = replica_view_lookup(view, to, target);
     if (rv == REPLICA_E_NOTFOUND) {
         replica_version_close(target);
-        return 0;
+        return are_siblings(from_full, to_full) ? 0 : view_limit_check(view, to_full, false);
     }
     if (rv != 0)
         return rv;
@@ -94,7 +102,7 @@ static int move(struct replica_view *view, struct replica_path to, struct replic
     if (rv == 0)
         rv = view_write_check_parent(view, to_full, log);
     if (rv == 0)
-        rv = check_target(view, to, to_full, directory, &target);
+        rv = check_target(view, to, from_full, to_full, directory, &target);
     if (rv == 0)
         rv = directory ? move_directory(view, from_full, to_full, source, max, log)
                        : move_file(view, from_full, to_full, source, &target, log);

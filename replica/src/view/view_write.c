@@ -160,7 +160,7 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     rv = replica_view_lookup(view, path, &existing);
     if (rv == REPLICA_E_NOTFOUND) {
         replica_version_close(&existing);
-        rv = 0;
+        rv = view_limit_check(view, full, true);
     } else if (rv == 0 &&
                (existing.entry.kind == REPLICA_KIND_DIRECTORY) != (entry->kind == REPLICA_KIND_DIRECTORY)) {
         rv = entry->kind == REPLICA_KIND_DIRECTORY ? REPLICA_E_EXISTS : REPLICA_E_ISDIR;
@@ -209,6 +209,8 @@ int replica_view_put_back(struct replica_view *view, struct replica_path path,
         rv = view_write_full_path(view, path, text, &full);
     if (rv == 0)
         rv = view_write_check_parent(view, full, log);
+    if (rv == 0)
+        rv = view_limit_check(view, full, false);
     if (rv != 0)
         return rv;
     rv = view_links_count(view, &version->object, &links);
@@ -238,6 +240,8 @@ static int make_directory(struct replica_view *view, struct replica_path full, b
         if (rv == 0)
             rv = view_write_check_parent(view, full, log);
     }
+    if (rv == 0)
+        rv = view_limit_check(view, full, true);
     return rv != 0 ? rv : view_record_put(view, &target, false, entry, log);
 }
 
@@ -404,7 +408,9 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
         rv = view_write_check_parent(view, to_full, log);
     if (rv == 0) {
         rv = replica_view_lookup(view, to, &existing);
-        rv = rv == 0 ? REPLICA_E_EXISTS : rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        rv = rv == 0                    ? REPLICA_E_EXISTS
+             : rv == REPLICA_E_NOTFOUND ? view_limit_check(view, to_full, false)
+                                        : rv;
     }
     if (rv == 0 && replica_id_is_zero(&version.object)) { /* its first second name */
         name = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = *object};

@@ -9,6 +9,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_admission.h"
+#include "volume/quorum/quorum_limits.h"
 #include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
@@ -319,12 +320,6 @@ static void drop_prepare(struct attached_voting *voting, size_t index)
     voting->prepares[index] = voting->prepares[--voting->prepares_n];
 }
 
-static struct replica_limits limits_of(const struct gossip_volume *volume)
-{
-    return volume->version == 1 ? (struct replica_limits){.inodes_max = GOSSIP_VERSION1_INODES_MAX}
-                                : (struct replica_limits){.children_max = GOSSIP_VERSION2_CHILDREN_MAX};
-}
-
 /* What can be refused at once. Whether a commit has too many files is found out later, from its op list. */
 static int refusal(const struct gossip_volume *volume, const struct replica_delta *delta, bool has_stamp)
 {
@@ -345,7 +340,7 @@ static int refusal(const struct gossip_volume *volume, const struct replica_delt
 static int start_limit_check(const struct attached_volume *attached, const struct gossip_volume *volume,
                              struct prepare *prepare)
 {
-    struct replica_limits limits = limits_of(volume);
+    struct replica_limits limits = quorum_limits_of(volume);
     if (prepare->closure.delta.tag.action == REPLICA_TAG_CATALOG ||
         !replica_limit_may_exceed(&limits, attached->volume, prepare->closure.delta.op_count))
         return 0;
@@ -358,7 +353,7 @@ static int check_limit(struct gossip_quorum *quorum, const struct attached_volum
                        const struct gossip_volume *volume, struct prepare *prepare,
                        struct gossip_update *update)
 {
-    struct replica_limits limits = limits_of(volume);
+    struct replica_limits limits = quorum_limits_of(volume);
     const uint8_t *list;
     size_t n;
     int rv;

@@ -89,6 +89,24 @@ static void fail_no_space(struct api_call *call, const char *path)
     api_call_fail(call, REPLICA_E_NOSPACE, "%s: no space left: %s%s", path, why, history);
 }
 
+/* To callers a limit of the volume is like a full disk, as it is at a commit. */
+static void fail_limit(struct api_call *call, const char *path)
+{
+    const struct gossip_volume *volume = api_call_volume(call);
+    const char *name = volume == NULL ? "" : volume->name;
+    if (volume != NULL && volume->version == 1)
+        api_call_fail(
+            call, REPLICA_E_NOSPACE,
+            "%s: \"%s\" would hold more than %d files and directories, including those of its tags, "
+            "the limit for a volume of version 1; remove some, or use a volume of version 2",
+            path, name, GOSSIP_VERSION1_INODES_MAX);
+    else
+        api_call_fail(
+            call, REPLICA_E_NOSPACE,
+            "%s: a directory of \"%s\" would hold more than %d names; spread them over several directories",
+            path, name, GOSSIP_VERSION2_CHILDREN_MAX);
+}
+
 void api_fs_fail_path(struct api_call *call, struct replica_path path, int code, const uint8_t *result,
                       size_t n)
 {
@@ -98,6 +116,8 @@ void api_fs_fail_path(struct api_call *call, struct replica_path path, int code,
         api_call_fail_answer(call, text, code, result, n);
     else if (code == REPLICA_E_NOSPACE)
         fail_no_space(call, text);
+    else if (code == REPLICA_E_LIMIT)
+        fail_limit(call, text);
     else
         api_call_fail(call, code, "%s: %s", text, advice(code));
 }

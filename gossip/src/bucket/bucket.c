@@ -20,6 +20,7 @@
 #include "bucket/write/bucket_stage.h"
 #include "bucket/write/bucket_upload.h"
 #include "volume/quorum/quorum.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -152,7 +153,7 @@ static void refresh_volumes(struct gossip_bucket *bucket)
     for (size_t i = bucket->volumes_n; i > 0; i--)
         if (!has_bucket(bucket, &bucket->volumes[i - 1]->id))
             close_volume(bucket, i - 1);
-    for (size_t i = 0; i < table->n; i++)
+    ACTIVITY_EACH (i, table) /* A volume that was attached in the previous step is still fresh. */
         (void)bucket_find(bucket, &table->items[i]->id);
 }
 

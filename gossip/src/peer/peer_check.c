@@ -6,6 +6,7 @@
 #include "cluster/control/control.h"
 #include "cluster/member/member.h"
 #include "transfer/swarm.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 
@@ -20,7 +21,9 @@ static void check_volume(const struct attached_volume *attached)
     assert(attached->floor.promises_n <= GOSSIP_VOTERS_MAX);
     for (size_t i = 0; i < attached->marks_n;
          i++) /* else it would be said too early that something is durable */
-        assert(attached->marks[i].batch > (i == 0 ? attached->synced : attached->marks[i - 1].batch));
+        assert(attached->marks[i].batch > (i == 0 ? attached->table->synced : attached->marks[i - 1].batch));
+    if (attached->applying || attached->marks_n > 0 || attached->wanted.length > 0)
+        assert(activity_is_marked(attached));
     replica_volume_check_invariants(attached->volume);
 }
 

@@ -135,11 +135,14 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
 static int attach_if_seated(struct gossip_peer *peer, const struct replica_id *volume,
                             struct gossip_update *update)
 {
+    const size_t before = peer->table.n;
     struct attached_volume *attached;
     int rv;
     if (!gossip_control_has_seat(peer->control, volume, &peer->self))
         return 0;
     rv = attached_volume_open(&peer->table, volume, &update->log, &attached);
+    if (peer->table.n > before)
+        retention_usage_add_volume(&peer->retention, volume);
     if (rv == 0)
         rv = retention_handover_notify(&peer->retention, volume);
     return rv == REPLICA_E_NOSPACE ? 0 : rv; /* it takes no part in what it cannot hold */
@@ -173,7 +176,8 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     int rv;
     if (peer->running.failed != 0 && note->kind != GOSSIP_NOTE_MEMBER_DEAD)
         return 0;
-    activity_mark(attached_volume_find(&peer->table, &note->volume));
+    struct attached_volume *attached = attached_volume_find(&peer->table, &note->volume);
+    activity_mark(attached);
     switch (note->kind) {
     case GOSSIP_NOTE_GIVE_WAY:
         quorum_amnesia_found(&peer->quorum);
@@ -185,7 +189,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
     case GOSSIP_NOTE_MEMBER_DEAD:
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
-        peer->retention.usage.are_seats_stale = true;
+        peer->retention.usage.are_seats_stale |= attached != NULL;
         readers_follow(&peer->readers, &note->volume);
         purge_return_follow(&peer->returns, &note->volume);
         subscription_notify(&peer->replication, &note->volume, update);
@@ -369,7 +373,7 @@ static int replication_timer(struct gossip_peer *peer, const struct gossip_peer_
 static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update)
 {
-    activity_begin_timers(&peer->table, event->time.now_ms);
+    activity_begin_timers(&peer->table, event->time.now_ms, update);
     int rv = retention_purge_continue(&peer->retention, event->time.now_ms, update);
     if (rv == 0)
         rv = bucket_tick(peer->bucket);

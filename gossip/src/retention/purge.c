@@ -294,9 +294,9 @@ static int start_purge_jobs(struct gossip_retention *retention, uint64_t now_ms,
     int rv = 0;
     if (checks_copies)
         retention->purges.copies_ms = now_ms + PURGE_COPIES_MS;
-    for (size_t i = 0; rv == 0 && i < retention->table->n; i++)
-        if ((checks_copies || activity_is_due(retention->table, retention->table->items[i])) &&
-            has_whole_map(retention->table->items[i]))
+    for (size_t i = 0;
+         rv == 0 && (i = checks_copies ? i : activity_next(retention->table, i)) < retention->table->n; i++)
+        if (has_whole_map(retention->table->items[i]))
             rv = start_purge_job(retention, retention->table->items[i], checks_copies, update);
     return rv;
 }

@@ -267,6 +267,8 @@ void retention_usage_forget(struct gossip_retention *retention, const struct rep
 bool retention_usage_has_untracked(const struct gossip_retention *retention);
 /* Starts the scan for untracked data from the beginning. */
 void retention_usage_rescan(struct gossip_retention *retention);
+/* A volume was just attached. This saves counting the seats of all volumes again. */
+void retention_usage_add_volume(struct gossip_retention *retention, const struct replica_id *volume);
 /* Continues the scan by a few contents, if it is running or due. Errors: IO, NOMEM. */
 int retention_usage_scan(struct gossip_retention *retention, struct gossip_update *update);
 /* Saves which data is reused, if that has changed: now, or when it is due. The errors are those of the scan. */

@@ -45,22 +45,33 @@ int retention_usage_init(struct gossip_retention *retention, uint64_t limit, uin
 
 /* What is tracked */
 
+static void count_volume(struct gossip_retention *retention, const struct replica_id *volume)
+{
+    const bool has_seat = gossip_control_has_seat(retention->control, volume, &retention->self);
+    retention->usage.seats_n += has_seat;
+    retention->usage.buckets_n += has_seat && !retention_kept_is_all_of(retention, volume);
+    retention->usage.volumes_n++;
+}
+
+void retention_usage_add_volume(struct gossip_retention *retention, const struct replica_id *volume)
+{
+    if (retention->usage.volumes_n + 1 == retention->table->n)
+        count_volume(retention, volume);
+    else
+        retention->usage.are_seats_stale = true;
+}
+
 /* Whether any attached volume is only cached here, or has a bucket. A node that keeps all its data needs no policy. */
 static bool is_caching(struct gossip_retention *retention)
 {
     struct retention_usage *usage = &retention->usage;
     if (usage->are_seats_stale || usage->volumes_n != retention->table->n) {
         const size_t before = usage->seats_n;
-        usage->seats_n = usage->buckets_n = 0;
-        for (size_t i = 0; i < retention->table->n; i++) {
-            const struct replica_id *volume = &retention->table->items[i]->id;
-            const bool has_seat = gossip_control_has_seat(retention->control, volume, &retention->self);
-            usage->seats_n += has_seat;
-            usage->buckets_n += has_seat && !retention_kept_is_all_of(retention, volume);
-        }
+        usage->seats_n = usage->buckets_n = usage->volumes_n = 0;
+        for (size_t i = 0; i < retention->table->n; i++)
+            count_volume(retention, &retention->table->items[i]->id);
         if (usage->seats_n < before)
             retention_usage_rescan(retention);
-        usage->volumes_n = retention->table->n;
         usage->are_seats_stale = false;
     }
     return retention->evict.limit > 0 && usage->seats_n - usage->buckets_n < usage->volumes_n;

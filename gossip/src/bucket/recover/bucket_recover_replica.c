@@ -10,6 +10,7 @@
 #include "replica/archive_import.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -212,6 +213,7 @@ static int explain(struct gossip_bucket *bucket, struct bucket_recover_replica *
                    char ret_reason[BUCKET_REASON_MAX])
 {
     replica->attached->applying = true;
+    activity_mark(replica->attached);
     if (rv == REPLICA_E_VERSION)
         snprintf(ret_reason, BUCKET_REASON_MAX,
                  "the metadata in %s has a newer format than this node can read; upgrade Remora",

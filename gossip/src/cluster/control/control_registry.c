@@ -130,6 +130,7 @@ int control_registry_put(struct control_registry *registry, const struct gossip_
     if (known != NULL) { /* its place among the names may change */
         move_out(registry->by_name, registry->n, place_in_names(registry, known));
         *known = copy;
+        registry->recent[registry->changes++ % CONTROL_RECENT_MAX] = known;
         at = place_of_name(registry, registry->n - 1, known->name, known->deleted, &known->id);
         move_in(registry->by_name, registry->n - 1, at, known);
         return 0;
@@ -140,6 +141,7 @@ int control_registry_put(struct control_registry *registry, const struct gossip_
     move_in(registry->by_name, registry->n, place_in_names(registry, known), known);
     move_in(registry->by_id, registry->n, place_of_id(registry, &known->id), known);
     registry->n++;
+    registry->recent[registry->changes++ % CONTROL_RECENT_MAX] = known;
     return 0;
 }
 
@@ -152,6 +154,12 @@ void control_registry_remove(struct control_registry *registry, const struct rep
     move_out(registry->by_id, registry->n, place_of_id(registry, id));
     registry->n--;
     free(volume);
+    control_registry_change_all(registry);
+}
+
+void control_registry_change_all(struct control_registry *registry)
+{
+    registry->changes += CONTROL_RECENT_MAX + 1;
 }
 
 const struct control_outcome *control_registry_outcome(const struct control_registry *registry,

@@ -96,6 +96,8 @@ int control_record_decode_proposal(const uint8_t *data, size_t n, struct control
 
 /* The registry */
 
+#define CONTROL_RECENT_MAX 64 /* A follower that has missed more changes looks at all volumes. */
+
 struct control_registry {
     struct gossip_volume **by_id, **by_name; /* by_name: by name, the live one first */
     size_t n, capacity;
@@ -111,6 +113,9 @@ struct control_registry {
     /* Up to this index, volumes have all their fields and the ring has all outcomes. It is below `index` only
      * in a copy that an older version has written or served. */
     uint64_t complete;
+    /* gossip/changes.h: a ring of the volumes that changed last, and the number of changes */
+    const struct gossip_volume *recent[CONTROL_RECENT_MAX];
+    uint64_t changes;
 };
 
 void control_registry_close(struct control_registry *registry);
@@ -123,6 +128,8 @@ struct gossip_volume *control_registry_find_deleted(const struct control_registr
 /* Adds or replaces by id (copied). Errors: NOMEM. */
 int control_registry_put(struct control_registry *registry, const struct gossip_volume *volume);
 void control_registry_remove(struct control_registry *registry, const struct replica_id *id);
+/* Volumes have changed other than by control_registry_put. */
+void control_registry_change_all(struct control_registry *registry);
 const struct control_outcome *control_registry_outcome(const struct control_registry *registry,
                                                        const struct replica_id *id);
 /* Into *ret_slot of the ring. Errors: NOMEM. */

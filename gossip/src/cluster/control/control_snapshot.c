@@ -194,6 +194,8 @@ static void replace(struct gossip_control *control, struct control_registry *reg
     registry->complete = registry->index;
     control_registry_write_state(registry, update);
     control_verdict_announce(update);
+    registry->changes = old->changes;
+    control_registry_change_all(registry);
     control_registry_close(old);
     *old = *registry;
 }

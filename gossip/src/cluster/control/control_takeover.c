@@ -78,6 +78,7 @@ void control_takeover_log(struct gossip_control *control, struct gossip_update *
         control_registry_write_volume(registry->by_id[i], update);
         gossip_update_note(update, GOSSIP_NOTE_VOLUME, &registry->by_id[i]->id, NULL, NULL);
     }
+    control_registry_change_all(registry);
     registry->complete = control->commit = registry->index;
     registry->term = control->term;
     seat_alone(&registry->members, &control->self);

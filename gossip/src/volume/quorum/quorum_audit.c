@@ -8,6 +8,7 @@
 
 #include "gossip/rpc.h"
 #include "volume/quorum/quorum_wire.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
 
 #include <string.h>
@@ -111,7 +112,7 @@ static void continue_audit(struct gossip_quorum *quorum, struct attached_volume 
 
 void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, struct gossip_update *update)
 {
-    for (size_t i = 0; i < quorum->table->n; i++) {
+    ACTIVITY_EACH (i, quorum->table) {
         struct attached_volume *attached = quorum->table->items[i];
         const struct attached_audit *audit = &attached->audit;
         const bool urgent = audit->unchecked || audit->foreign;
@@ -119,6 +120,7 @@ void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, st
         if (!audit_applies(attached) || (audit->phase == AUDIT_IDLE && !audit->doubted && !urgent) ||
             (configuration = replication_configuration(quorum->replication, attached)) == NULL)
             continue;
+        activity_mark(attached);
         if (audit->phase == AUDIT_IDLE && !urgent && time.now_ms < audit->rest_until_ms)
             gossip_update_wake(update, audit->rest_until_ms);
         else if (audit->phase == AUDIT_IDLE)

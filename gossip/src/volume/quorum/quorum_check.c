@@ -3,6 +3,7 @@
 #include "volume/quorum/quorum_group.h"
 #include "volume/quorum/quorum_partial.h"
 #include "volume/quorum/quorum_voter.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 
@@ -81,7 +82,10 @@ void quorum_check_invariants(const struct gossip_quorum *quorum)
         check_group(quorum->groups[i]);
     for (size_t i = 0; i < quorum->reloads_n; i++)
         check_reload(quorum->reloads[i]);
-    for (size_t i = 0; i < quorum->table->n; i++)
-        if (quorum->table->items[i]->voting != NULL)
-            check_voting(quorum->table->items[i]->voting);
+    for (size_t i = 0; i < quorum->table->n; i++) {
+        const struct attached_volume *attached = quorum->table->items[i];
+        if (attached->voting != NULL)
+            check_voting(attached->voting);
+        assert(!quorum_voter_is_at_work(attached) || activity_is_marked(attached));
+    }
 }

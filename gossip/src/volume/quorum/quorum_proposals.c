@@ -12,6 +12,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_admission.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/replication/activity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -197,6 +198,7 @@ static int start_release(struct attached_volume *attached, struct kept *kept, bo
     quorum_prepare_take(voting, &kept->commit, &release->wanted);
     replica_list_prepend(&voting->releases, &release->link);
     voting->busy = update->again = true;
+    activity_mark(attached);
     return 0;
 }
 

@@ -19,6 +19,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_partial.h"
 #include "volume/quorum/quorum_wire.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
 
 #include <assert.h>
@@ -239,7 +240,9 @@ static bool covers_applied(struct gossip_quorum *quorum, const struct reload *re
     (void)gossip_configuration_take(configuration, &join);
     if (replica_vector_covers(&join, &reload->applied))
         return true;
-    attached_volume_find(quorum->table, &reload->volume)->audit.doubted = true;
+    struct attached_volume *attached = attached_volume_find(quorum->table, &reload->volume);
+    attached->audit.doubted = true;
+    activity_mark(attached);
     update->again = true;
     return false;
 }

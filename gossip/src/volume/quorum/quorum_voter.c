@@ -11,6 +11,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 void quorum_voter_close(struct attached_voting *voting)
 {
@@ -162,6 +163,7 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     rv = quorum_change_open(quorum, volume, update, &attached);
     if (rv != 0)
         return rv == REPLICA_E_NOSPACE ? 0 : rv;
+    activity_mark(attached); /* The message may have waited for admission since an earlier step. */
     rv = take_seat(quorum, attached, volume);
     if (rv != 0)
         return rv;
@@ -264,8 +266,7 @@ static bool concerns_all(enum gossip_quorum_event_kind kind)
            kind == GOSSIP_QUORUM_EVENT_DAMAGED;
 }
 
-/* Such a volume must not miss the arrival of a content. */
-static bool is_at_work(const struct attached_volume *attached)
+bool quorum_voter_is_at_work(const struct attached_volume *attached)
 {
     const struct attached_voting *voting = attached->voting;
     return voting != NULL &&
@@ -341,8 +342,8 @@ static int vote(struct gossip_quorum *quorum, struct attached_volume *attached,
     return go_on(quorum, attached, volume, event, update);
 }
 
-static int visit_volume(struct gossip_quorum *quorum, struct attached_volume *attached,
-                        const struct gossip_quorum_event *event, struct gossip_update *update)
+static int step_volume(struct gossip_quorum *quorum, struct attached_volume *attached,
+                       const struct gossip_quorum_event *event, struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &attached->id);
     int rv = 0;
@@ -358,6 +359,43 @@ static int visit_volume(struct gossip_quorum *quorum, struct attached_volume *at
     return rv == 0 && is_seated(quorum, volume) ? vote(quorum, attached, volume, event, update) : rv;
 }
 
+static void free_if_empty(void *items_at, size_t n, size_t *capacity)
+{
+    void *items;
+    if (n > 0 || *capacity == 0)
+        return;
+    memcpy(&items, items_at, sizeof items);
+    free(items);
+    items = NULL;
+    memcpy(items_at, &items, sizeof items);
+    *capacity = 0;
+}
+
+/* An idle volume gives back the memory of its empty lists, whose items are large. */
+static void free_empty_lists(struct attached_voting *voting)
+{
+    free_if_empty(&voting->kept, voting->kept_n, &voting->kept_capacity);
+    free_if_empty(&voting->prepares, voting->prepares_n, &voting->prepares_capacity);
+    free_if_empty(&voting->aheads, voting->aheads_n, &voting->aheads_capacity);
+    free_if_empty(&voting->waiters, voting->waiters_n, &voting->waiters_capacity);
+}
+
+static int visit_volume(struct gossip_quorum *quorum, struct attached_volume *attached,
+                        const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    const bool was_again = update->again;
+    update->again = false;
+    const int rv = step_volume(quorum, attached, event, update);
+    if (update->again || quorum_voter_is_at_work(attached))
+        activity_mark(attached);
+    else if (attached->voting != NULL &&
+             attached->voting->prepares_capacity + attached->voting->aheads_capacity > 0 &&
+             activity_is_idle(attached))
+        free_empty_lists(attached->voting);
+    update->again |= was_again;
+    return rv;
+}
+
 int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update)
 {
@@ -368,10 +406,10 @@ int quorum_voter_event(struct gossip_quorum *quorum, const struct gossip_quorum_
         struct attached_volume *attached = attached_volume_find(quorum->table, &event->volume);
         return attached == NULL ? 0 : visit_volume(quorum, attached, event, update);
     }
-    for (size_t i = 0; rv == 0 && i < quorum->table->n; i++) {
-        struct attached_volume *attached = quorum->table->items[i];
-        if (skips_none || is_at_work(attached) || activity_visits(quorum->table, attached, update))
-            rv = visit_volume(quorum, attached, event, update);
+    for (size_t i = 0; rv == 0 && (i = skips_none ? i : activity_next(quorum->table, i)) < quorum->table->n;
+         i++) {
+        quorum->table->visits++;
+        rv = visit_volume(quorum, quorum->table->items[i], event, update);
     }
     return rv;
 }

@@ -338,4 +338,7 @@ void quorum_hold_add_follower(struct gossip_quorum *quorum, struct attached_voti
                               const struct replica_id *reader, uint64_t round,
                               const struct replica_vector *target);
 
+/* quorum_voter.c: such a volume must not miss the arrival of a content. */
+bool quorum_voter_is_at_work(const struct attached_volume *attached);
+
 #endif

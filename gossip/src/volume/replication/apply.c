@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>
@@ -85,7 +86,7 @@ int apply_checkpoint(struct gossip_replication *replication, struct attached_vol
 int apply_committed(struct gossip_replication *replication, const struct gossip_replication_event *event,
                     struct gossip_update *update)
 {
-    for (size_t i = 0; i < replication->table->n; i++) {
+    ACTIVITY_EACH (i, replication->table) {
         struct attached_volume *attached = replication->table->items[i];
         uint64_t age;
         int rv;
@@ -95,6 +96,7 @@ int apply_committed(struct gossip_replication *replication, const struct gossip_
             update->again = true;
             return 0;
         }
+        activity_mark(attached);
         age = checkpoint_age(attached);
         const size_t written = update->map.bytes.size;
         rv = apply_some(attached, event, update);

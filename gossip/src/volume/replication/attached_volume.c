@@ -84,8 +84,12 @@ struct attached_volume *attached_volume_find(const struct attached_volume_table 
 static int insert(struct attached_volume_table *table, struct attached_volume *attached)
 {
     assert(attached_volume_find(table, &attached->id) == NULL); /* two would write the same records */
-    return replica_array_insert(&table->items, &table->n, &table->capacity, sizeof(struct attached_volume *),
-                                attached_volume_position(table, &attached->id), &attached);
+    const size_t at = attached_volume_position(table, &attached->id);
+    const int rv = replica_array_insert(&table->items, &table->n, &table->capacity,
+                                        sizeof(struct attached_volume *), at, &attached);
+    if (rv == 0)
+        activity_insert(table, at);
+    return rv;
 }
 
 static int attach(struct attached_volume_table *table, const struct replica_id *volume,
@@ -106,6 +110,7 @@ static int attach(struct attached_volume_table *table, const struct replica_id *
     if (attached == NULL)
         return REPLICA_E_NOMEM;
     attached->id = *volume;
+    attached->table = table;
     attached->secret = &table->secret;
     attached->marks = calloc(
         1, sizeof *attached->marks); /* most volumes need no more: vectors are large, and volumes many */
@@ -166,6 +171,7 @@ void attached_volume_leave(struct attached_volume_table *table, struct attached_
     replica_kv_batch_put(log, key.bytes, sizeof key.bytes, "", 0);
     table->leaving = attached->id;
     replica_array_remove(table->items, &table->n, sizeof(struct attached_volume *), at);
+    activity_remove(table, at);
     destroy(attached, close_voting);
 }
 
@@ -289,13 +295,12 @@ void attached_volume_mark(struct attached_volume *attached, uint64_t batch, stru
     mark->held = state->held;
     mark->ordered_seq = state->ordered_seq;
     update->sync = true;
+    activity_mark(attached);
 }
 
-void attached_volume_synced(struct attached_volume *attached, uint64_t synced)
+static void take_marks(struct attached_volume *attached, uint64_t synced)
 {
     size_t done = 0;
-    assert(synced >= attached->synced);
-    attached->synced = synced;
     while (done < attached->marks_n && attached->marks[done].batch <= synced)
         done++;
     if (done == 0)
@@ -307,6 +312,14 @@ void attached_volume_synced(struct attached_volume *attached, uint64_t synced)
     activity_mark(attached);
     attached->marks_n -= done;
     memmove(attached->marks, attached->marks + done, attached->marks_n * sizeof attached->marks[0]);
+}
+
+void attached_volume_table_synced(struct attached_volume_table *table, uint64_t synced)
+{
+    assert(synced >= table->synced);
+    table->synced = synced;
+    ACTIVITY_EACH (i, table)
+        take_marks(table->items[i], synced);
 }
 
 struct replica_volume *attached_volume_replica(const struct attached_volume_table *table,

@@ -70,15 +70,13 @@ struct attached_image;  /* replication's part: an image on its way in; see image
 
 struct attached_volume {
     struct replica_id id;
+    struct attached_volume_table *table;
     struct replica_volume *volume;
     const struct replica_secret *secret; /* the table's */
     /* both modules */
-    uint8_t activity;            /* activity.h: the sweeps until it is no longer active */
-    bool is_swept;               /* activity.h: the latest sweep includes it */
     struct attached_mark *marks; /* at most MARKS_MAX; for one there is always a place */
     size_t marks_n, marks_capacity;
     struct replica_vector durable; /* held, as of the last sync: what this voter counts of itself */
-    uint64_t synced;               /* batches up to this are durable */
     bool applying;                 /* more could be ordered or applied at once */
     /* What was applied before the last batch that continued to apply. Readers get it if that batch is lost. */
     struct {
@@ -136,9 +134,11 @@ struct attached_volume_table {
     struct replica_secret secret;   /* of self */
     struct attached_volume **items; /* sorted by id */
     size_t n, capacity;
+    uint64_t synced; /* batches up to this are durable */
     /* activity.h */
-    bool is_sweep;
-    uint64_t sweep_ms, sweeps, visits;
+    uint8_t activity[ATTACHED_MAX], due; /* the state of each item; the bits that make one due in this step */
+    size_t active_n;
+    uint64_t round_ms, sweep_ms, sweeps, visits;
     struct replica_id leaving; /* detached, and its records are being erased; zero: none */
 };
 
@@ -193,6 +193,6 @@ bool attached_volume_is_reader(const struct attached_volume *attached, const str
  * once. */
 void attached_volume_mark(struct attached_volume *attached, uint64_t batch, struct gossip_update *update);
 /* Batches up to synced are durable. */
-void attached_volume_synced(struct attached_volume *attached, uint64_t synced);
+void attached_volume_table_synced(struct attached_volume_table *table, uint64_t synced);
 
 #endif

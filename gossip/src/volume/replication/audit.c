@@ -2,6 +2,7 @@
 #include "volume/replication/audit.h"
 
 #include "replica/mutant.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
 #include "volume/replication/replication.h"
 
@@ -71,18 +72,20 @@ bool audit_contradicts(const struct attached_volume *attached, const struct audi
     return find_state(attached, theirs->vector, &own) && !is_same_state(&own, theirs);
 }
 
-static void raise_doubt(struct attached_audit *audit, struct gossip_update *update)
+static void raise_doubt(struct attached_volume *attached, struct gossip_update *update)
 {
-    audit->doubted = true;
+    attached->audit.doubted = true;
+    activity_mark(attached);
     update->again = true;
 }
 
 /* A seat that is known to contradict raises no further doubt, because each doubt delays reloads. */
-static void note_contradiction(struct attached_audit *audit, size_t seat, struct gossip_update *update)
+static void note_contradiction(struct attached_volume *attached, size_t seat, struct gossip_update *update)
 {
+    struct attached_audit *audit = &attached->audit;
     const gossip_seat_set bit = (gossip_seat_set)1 << seat;
     if ((audit->dissent.contradicts & bit) == 0)
-        raise_doubt(audit, update);
+        raise_doubt(attached, update);
     audit->dissent.contradicts |= bit;
 }
 
@@ -97,7 +100,7 @@ static void compare_ahead(struct attached_volume *attached, size_t seat, struct 
         audit->agreed = true;
         update->again = update->again || audit->phase == AUDIT_ASKING;
     } else {
-        note_contradiction(audit, seat, update);
+        note_contradiction(attached, seat, update);
     }
     audit->ahead[seat].vector = 0;
 }
@@ -152,7 +155,7 @@ void audit_hear_stored(const struct gossip_replication *replication, struct atta
     audit->behind |= (gossip_seat_set)1 << seat;
     if (gossip_configuration_decides(replication_configuration(replication, attached),
                                      audit->behind | audit->dissent.contradicts))
-        raise_doubt(audit, update);
+        raise_doubt(attached, update);
 }
 
 void audit_hear_committed(struct attached_volume *attached, const struct replica_vector *committed)
@@ -174,7 +177,7 @@ void audit_hear_mismatch(const struct gossip_replication *replication, struct at
     const int seat = audited_seat(replication, attached, from);
     if (seat < 0 || audit_own_fingerprint(attached).vector == 0)
         return;
-    note_contradiction(&attached->audit, (size_t)seat, update);
+    note_contradiction(attached, (size_t)seat, update);
 }
 
 /* Changes */
@@ -224,6 +227,7 @@ void audit_rewound(struct gossip_replication *replication, struct attached_volum
     const struct replica_vector *applied = &replica_volume_state(attached->volume)->applied;
     attached->audit = (struct attached_audit){.loaded = true, .seated = attached->audit.seated};
     attached->audit.unchecked = attached->audit.seated && lean_is_filling(attached);
+    activity_mark(attached);
     attached->peers_n = 0;
     memset(&attached->floor, 0, sizeof attached->floor);
     replica_vector_clear(&attached->target);

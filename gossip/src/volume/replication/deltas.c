@@ -5,6 +5,7 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 #include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
@@ -389,6 +390,7 @@ int deltas_receive(struct gossip_replication *replication, const struct gossip_r
         hint = NULL; /* it gave what it had */
     }
     attached->applying = true;
+    activity_mark(attached);
     pull_begin(replication, attached, hint, event->time, update);
     return 0;
 }

@@ -21,6 +21,7 @@
 #include "replica/mutant.h"
 #include "replica/rewind.h"
 #include "replica/spare.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/lean.h"
 #include "volume/replication/replication_wire.h"
@@ -128,6 +129,7 @@ static void end_image(struct attached_volume *attached, struct gossip_update *up
     attached->image = NULL;
     image_bundle_end(attached, true, update);
     attached->applying = true;
+    activity_mark(attached);
     memset(&attached->source, 0, sizeof attached->source);
     update->again = true; /* the pull begins anew */
 }
@@ -254,7 +256,7 @@ static int forget_some(struct gossip_replication *replication, struct attached_v
 {
     struct attached_image *image = attached->image;
     int rv;
-    if (attached->synced < image->mark_batch) {
+    if (attached->table->synced < image->mark_batch) {
         gossip_update_wake(update, event->time.now_ms + MARK_LOOK_MS);
         return 0;
     }
@@ -390,7 +392,7 @@ static int read_local_part(struct gossip_replication *replication, struct attach
                            uint64_t now_ms, struct gossip_update *update)
 {
     struct attached_image *image = attached->image;
-    if (attached->synced < image->mark_batch) {
+    if (attached->table->synced < image->mark_batch) {
         gossip_update_wake(update, now_ms + MARK_LOOK_MS);
         return 0;
     }

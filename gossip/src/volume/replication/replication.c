@@ -164,16 +164,19 @@ static int tick_volume(struct gossip_replication *replication, struct attached_v
                        const struct gossip_replication_event *event, struct gossip_update *update)
 {
     const size_t reads = update->reads;
+    const bool was_again = update->again;
+    update->again = false;
     int rv = image_tick(replication, attached, event, update);
     if (rv == 0)
         rv = trim_tick(replication, attached, event, update);
-    if (rv != 0)
-        return rv;
-    pull_begin(replication, attached, NULL, event->time, update);
-    if (update->reads > reads || attached->image != NULL || attached->bundle != NULL ||
+    if (rv == 0)
+        pull_begin(replication, attached, NULL, event->time, update);
+    if (update->again || update->reads > reads || attached->applying || attached->marks_n > 0 ||
+        attached->wanted.length > 0 || attached->image != NULL || attached->bundle != NULL ||
         lean_is_filling(attached) || replica_volume_is_sweeping(attached->volume))
         activity_mark(attached);
-    return 0;
+    update->again |= was_again;
+    return rv;
 }
 
 static int tick(struct gossip_replication *replication, const struct gossip_replication_event *event,
@@ -186,11 +189,9 @@ static int tick(struct gossip_replication *replication, const struct gossip_repl
                                     gossip_random_below(&replication->random, replication->options.digest_ms);
     }
     gossip_update_wake(update, replication->digest_at_ms);
-    for (size_t i = 0; i < replication->table->n; i++) {
-        struct attached_volume *attached = replication->table->items[i];
-        const int rv = activity_visits(replication->table, attached, update)
-                           ? tick_volume(replication, attached, event, update)
-                           : 0;
+    ACTIVITY_EACH (i, replication->table) {
+        replication->table->visits++;
+        const int rv = tick_volume(replication, replication->table->items[i], event, update);
         if (rv != 0)
             return rv;
     }
@@ -275,7 +276,7 @@ int gossip_replication_step(struct gossip_replication *replication,
         break;
     case GOSSIP_REPLICATION_EVENT_HAVE:
         bundle_fetch_notify(replication, &event->content, true, update);
-        for (size_t i = 0; i < replication->table->n; i++)
+        ACTIVITY_EACH (i, replication->table)
             if (replication->table->items[i]->wanted.length > 0 &&
                 replica_content_id_equal(&replication->table->items[i]->wanted, &event->content)) {
                 memset(&replication->table->items[i]->wanted, 0, sizeof event->content);
@@ -283,8 +284,7 @@ int gossip_replication_step(struct gossip_replication *replication,
             }
         break;
     case GOSSIP_REPLICATION_EVENT_SYNCED:
-        for (size_t i = 0; i < replication->table->n; i++)
-            attached_volume_synced(replication->table->items[i], event->synced);
+        attached_volume_table_synced(replication->table, event->synced);
         break;
     case GOSSIP_REPLICATION_EVENT_MAP_SYNCED:
         rv = apply_map_synced(replication, update);

@@ -72,7 +72,7 @@ static int sweep_some(struct gossip_replication *replication, struct attached_vo
         replica_volume_sweep_begin(attached->volume, past_seq < views_seq ? past_seq : views_seq, past_seq,
                                    ids_span, &update->log))
         trim->sweep_batch = event->batch;
-    if (!replica_volume_is_sweeping(attached->volume) || attached->synced < trim->sweep_batch)
+    if (!replica_volume_is_sweeping(attached->volume) || attached->table->synced < trim->sweep_batch)
         return 0;
     gossip_update_wake(update, trim->sweep_at_ms);
     if (event->time.now_ms < trim->sweep_at_ms)

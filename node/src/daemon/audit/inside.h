@@ -4,6 +4,7 @@
 
 #include "daemon/audit/audit.h"
 #include "daemon/audit/life.h"
+#include "gossip/changes.h"
 #include "replica/user.h"
 
 #include <pthread.h>
@@ -33,6 +34,7 @@ struct node_audit {
     struct node_job sync;
     bool is_syncing, is_stopped;
     uint64_t registry_index;
+    struct gossip_changes changes;
 
     pthread_mutex_t lock;           /* for the following */
     struct replica_buffer identity; /* the fields "node" and "credential" */

@@ -114,8 +114,8 @@ int audit_volumes_refresh(struct node_audit *audit)
     if (status.applied_index == audit->registry_index)
         return 0;
     audit->registry_index = status.applied_index;
-    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
-        const struct gossip_volume *entry = gossip_control_volume_at(control, i);
+    for (const struct gossip_volume *entry;
+         (entry = gossip_changes_next(control, &audit->changes)) != NULL;) {
         struct audit_volume *known = audit_volumes_peek(audit, &entry->id);
         const struct audit_volume former = known != NULL ? *known : (struct audit_volume){0};
         if (known == NULL ? !is_audited(entry)

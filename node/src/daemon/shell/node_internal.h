@@ -39,6 +39,7 @@
 #include "backends/difference/differences.h"
 #include "backends/store/store.h"
 #include "daemon/shell/node_service.h"
+#include "gossip/changes.h"
 #include "gossip/outbox.h"
 #include "gossip/survey.h"
 #include "platform/process/complain.h"
@@ -145,8 +146,9 @@ struct node_blamed {
 /* Which configurations were last seen, and have been told of. */
 struct node_voters {
     struct node_voters_seen *seen; /* by id */
-    size_t n;
+    size_t n, capacity;
     uint64_t index; /* of the control log, when last looked at */
+    struct gossip_changes changes;
 };
 
 /* What waits for a limit's leave, in order. */

@@ -4,6 +4,8 @@
  * came of them; and what was so when it started is not logged. */
 #include "daemon/shell/node_internal.h"
 
+#include "replica/array.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -69,41 +71,55 @@ static void tell(const struct node *node, const char *whose, const struct gossip
                  find_reason(node, now), join_names(node, now->next, now->next_n, next), voters);
 }
 
-static void tell_change(const struct node *node, const char *whose, const struct gossip_configuration *now,
+/* Without memory, a volume's first change is not logged. */
+static void tell_change(struct node *node, const char *whose, const struct gossip_configuration *now,
                         const struct node_voters_seen *seen)
 {
-    const struct node_voters *voters = &node->voters;
-    const struct node_voters_seen *before =
-        voters->n == 0 ? NULL : bsearch(seen, voters->seen, voters->n, sizeof *seen, compare_seen);
-    if (before != NULL && (before->epoch != seen->epoch || before->admitted != seen->admitted))
-        tell(node, whose, now, before, seen);
+    struct node_voters *voters = &node->voters;
+    const size_t at = replica_array_lower_bound(voters->seen, voters->n, sizeof *seen, seen, compare_seen);
+    if (at == voters->n || compare_seen(seen, &voters->seen[at]) != 0) {
+        (void)replica_array_insert(&voters->seen, &voters->n, &voters->capacity, sizeof *seen, at, seen);
+        return;
+    }
+    if (voters->seen[at].epoch != seen->epoch || voters->seen[at].admitted != seen->admitted)
+        tell(node, whose, now, &voters->seen[at], seen);
+    voters->seen[at] = *seen;
+}
+
+static void forget_removed(struct node_voters *voters, const struct gossip_control *control)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < voters->n; i++)
+        if (replica_id_is_zero(&voters->seen[i].id) ||
+            gossip_control_volume(control, &voters->seen[i].id) != NULL)
+            voters->seen[kept++] = voters->seen[i];
+    voters->n = kept;
 }
 
 void node_voters_look(struct node *node)
 {
     const struct gossip_control *control = gossip_peer_control(node->peer);
     const struct gossip_configuration *members = gossip_control_members(control);
-    struct node_voters now = {.n = 1 + gossip_control_volumes(control)};
+    const struct gossip_volume *volume;
     struct gossip_control_status status;
     gossip_control_status(control, &status);
-    if (status.applied_index == node->voters.index || (now.seen = calloc(now.n, sizeof *now.seen)) == NULL)
+    if (status.applied_index == node->voters.index)
         return;
-    now.index = status.applied_index;
+    node->voters.index = status.applied_index;
     /* A change of the control log's members takes one epoch and always succeeds. */
-    now.seen[0].epoch = members->epoch;
-    now.seen[0].admitted = members->epoch - (members->phase != GOSSIP_PHASE_FINAL);
-    tell_change(node, "log=control", members, &now.seen[0]);
-    for (size_t i = 1; i < now.n; i++) {
-        const struct gossip_volume *volume = gossip_control_volume_at(control, i - 1);
+    tell_change(
+        node, "log=control", members,
+        &(struct node_voters_seen){.epoch = members->epoch,
+                                   .admitted = members->epoch - (members->phase != GOSSIP_PHASE_FINAL)});
+    while ((volume = gossip_changes_next(control, &node->voters.changes)) != NULL) {
         char whose[sizeof "volume=" + GOSSIP_VOLUME_NAME_MAX];
         snprintf(whose, sizeof whose, "volume=%s", volume->name);
-        now.seen[i] =
-            (struct node_voters_seen){volume->id, volume->configuration.epoch, volume->configuration.minting};
-        tell_change(node, whose, &volume->configuration, &now.seen[i]);
+        tell_change(node, whose, &volume->configuration,
+                    &(struct node_voters_seen){volume->id, volume->configuration.epoch,
+                                               volume->configuration.minting});
     }
-    qsort(now.seen, now.n, sizeof *now.seen, compare_seen);
-    node_voters_close(node);
-    node->voters = now;
+    if (node->voters.n > 1 + gossip_control_volumes(control))
+        forget_removed(&node->voters, control);
 }
 
 void node_voters_close(struct node *node)

@@ -204,7 +204,10 @@ void replica_volume_destroy(struct replica_volume **volume)
         return;
     replica_buffer_close(&(*volume)->job.record);
     replica_buffer_close(&(*volume)->job.ops);
+    replica_buffer_close(&(*volume)->clearing);
     map_filter_destroy(&(*volume)->imported);
+    free((*volume)->job.work);
+    free((*volume)->sweep);
     free(*volume);
     *volume = NULL;
 }

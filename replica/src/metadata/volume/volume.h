@@ -17,6 +17,12 @@ enum volume_done {
     VOLUME_DONE
 };
 
+/* The large parts of a job. A node can have thousands of idle volumes. */
+struct volume_work {
+    struct replica_delta delta; /* points into the job's record */
+    struct replica_map_run run;
+};
+
 /* The delta that is being applied, in pieces: one of 300,000 changes takes many steps. While it is active,
  * the map shows nothing of it, since nobody reads at its place yet; the totals are its own until it is
  * finished. Only an image could come in between, and none begins before it is. */
@@ -26,14 +32,13 @@ struct replica_volume_job {
      * delta */
     enum volume_done done;
     struct replica_buffer record;
-    struct replica_delta delta;        /* points into record */
+    struct volume_work *work;          /* from the start of a job until it finishes */
     struct replica_buffer ops;         /* of an op list that lies in a content … */
     struct replica_content_id reading; /* … which is this one, as far as it has been read */
     const uint8_t *list;
     size_t list_size, offset;
     struct replica_op last;       /* before offset; points into list */
     struct replica_totals totals; /* as of the ops applied so far */
-    struct replica_map_run run;
     bool is_purge; /* One of the ops so far wrote the record of a purge. */
 };
 
@@ -126,7 +131,7 @@ struct replica_volume {
     /* not 0: an image has begun at that place and was not adopted, so the map may hold parts of it */
     uint64_t image_seq;
     /* how far such parts were taken out of the map; empty: that has not begun */
-    struct map_key clearing;
+    struct replica_buffer clearing;
     struct replica_vector checkpoint;            /* applied as of the last one written */
     struct volume_time times[REPLICA_TIMES_MAX]; /* oldest first */
     size_t times_n;
@@ -135,7 +140,7 @@ struct replica_volume {
     uint64_t forgotten_hlc;      /* commit ids up to it may be gone; it never falls, whatever the retention */
     uint64_t sweep_ids_hlc;      /* the running sweep takes the ids up to it */
     bool sweeping, sweep_unfinished; /* … in an earlier life */
-    struct map_sweep sweep;
+    struct map_sweep *sweep;         /* while it is sweeping */
     struct replica_log_key sweep_ids; /* how far the known ids were looked through; empty: not begun */
     uint64_t sweep_history_before;    /* history_bytes when it began */
     struct volume_horizon horizon;

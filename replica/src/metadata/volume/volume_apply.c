@@ -5,6 +5,7 @@
 #include "replica/mutant.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Ops applied in one call: with a few reads each, a step stays near its bound. */
@@ -17,20 +18,23 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     int rv;
     assert(!job->active);
     assert(volume->state.applied_seq < volume->order_synced); /* else a crash may give the place to another */
+    if (job->work == NULL && (job->work = calloc(1, sizeof *job->work)) == NULL)
+        return REPLICA_E_NOMEM;
     rv = replica_volume_at(volume, volume->state.applied_seq + 1, &dot);
     if (rv == 0)
         rv = replica_volume_read(volume, &dot, &job->record);
     if (rv == 0)
-        rv = replica_delta_decode(job->record.data, job->record.size, &job->delta);
+        rv = replica_delta_decode(job->record.data, job->record.size, &job->work->delta);
     if (rv != 0)
         return rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
-    rv = volume_ids_look_up(volume, &job->delta, &job->done);
-    if (!replica_content_id_equal(&job->reading, &job->delta.ops_content)) {
+    rv = volume_ids_look_up(volume, &job->work->delta, &job->done);
+    if (!replica_content_id_equal(&job->reading, &job->work->delta.ops_content)) {
         replica_buffer_close(&job->ops);
-        job->reading = job->delta.ops_content;
+        job->reading = job->work->delta.ops_content;
     }
     if (rv == 0)
-        rv = replica_delta_ops_some(&job->delta, volume->contents, &job->ops, &job->list, &job->list_size);
+        rv = replica_delta_ops_some(&job->work->delta, volume->contents, &job->ops, &job->list,
+                                    &job->list_size);
     if (rv == REPLICA_E_ABSENT)
         replica_buffer_close(&job->ops);
     if (rv == REPLICA_E_ABSENT &&
@@ -40,13 +44,13 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
         rv = 0;
     }
     if (rv == REPLICA_E_ABSENT)
-        *ret_wanted = job->delta.ops_content;
+        *ret_wanted = job->work->delta.ops_content;
     if (rv != 0)
         return rv;
     job->offset = 0;
     job->totals = volume->state.totals;
-    job->run.any = false;
-    job->run.gap_seq = 0;
+    job->work->run.any = false;
+    job->work->run.gap_seq = 0;
     job->is_purge = false;
     job->active = true;
     return 0;
@@ -61,12 +65,12 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     assert(job->offset == job->list_size);
     /* The applied vector must cover what earlier epochs were left with: all of that has an earlier place in
      * the order. It is said as the order says it, which may still name their dots */
-    const uint64_t epoch = job->delta.dot.actor.epoch,
+    const uint64_t epoch = job->work->delta.dot.actor.epoch,
                    since = epoch < state->ordered.since ? epoch : state->ordered.since;
     const struct replica_vector before = {.since = since > 1 ? since : 0};
     int rv = replica_vector_join(&state->applied, &before);
     if (rv == 0)
-        rv = replica_vector_set(&state->applied, &job->delta.dot.actor, job->delta.dot.seq);
+        rv = replica_vector_set(&state->applied, &job->work->delta.dot.actor, job->work->delta.dot.seq);
     if (rv != 0)
         return rv;
     state->applied_seq++;
@@ -76,14 +80,16 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     replica_volume_settle(volume);
     replica_volume_mark_map(volume, state->applied_seq, map);
     state->totals = job->totals;
-    volume_bookkeeping_note(volume, &job->delta);
-    purge_note_commit(volume, job->delta.stamp_hlc, job->is_purge, log);
-    replica_volume_proposal_remove(volume, &job->delta.commit, log);
+    volume_bookkeeping_note(volume, &job->work->delta);
+    purge_note_commit(volume, job->work->delta.stamp_hlc, job->is_purge, log);
+    replica_volume_proposal_remove(volume, &job->work->delta.commit, log);
     /* The op list is needed as long as the delta is in the log: by others who pull the delta, and by this
      * store if its map should fall behind */
-    if (job->delta.ops == NULL && job->list_size > 0)
-        replica_volume_need(volume, &job->delta.commit, &job->delta.ops_content, log);
+    if (job->work->delta.ops == NULL && job->list_size > 0)
+        replica_volume_need(volume, &job->work->delta.commit, &job->work->delta.ops_content, log);
     job->active = false;
+    free(job->work);
+    job->work = NULL;
     replica_buffer_close(&job->ops);
     return 0;
 }
@@ -108,9 +114,9 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
     struct replica_apply apply = {
         .apply_seq = volume->state.applied_seq +
                      (REPLICA_MUTANT(SHOW_HALF_A_COMMIT) && volume->state.applied_seq > 0 ? 0 : 1),
-        .stamp = replica_delta_stamp(&job->delta),
-        .node = job->delta.node,
-        .time_ms = job->delta.time_ms,
+        .stamp = replica_delta_stamp(&job->work->delta),
+        .node = job->work->delta.node,
+        .time_ms = job->work->delta.time_ms,
         /* Perhaps done already, under another dot: then what was removed since must not come back. */
         .image = job->done == VOLUME_MAYBE_DONE,
         .floor = volume->state.swept_floor,
@@ -134,18 +140,18 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
         rv = job->done == VOLUME_DONE || is_omitted
                  ? 0
                  : map_apply_filtered(&volume->map, volume->imported, &apply, &op, map, &job->totals,
-                                      &job->run, reads);
+                                      &job->work->run, reads);
         if (rv != 0)
             return rv;
         job->is_purge = job->is_purge || replica_purge_has_path(op.path);
         /* An imported commit was never prepared here, so its files have no need records. */
         if (volume->imported == NULL && !op.tombstone && op.entry.blob.kind == REPLICA_BLOB_CONTENT)
-            replica_volume_need_remove(volume, &job->delta.commit, &op.entry.blob.content, log);
+            replica_volume_need_remove(volume, &job->work->delta.commit, &op.entry.blob.content, log);
     }
     job->offset = reader.offset;
     if (reader.offset < reader.size)
         return REPLICA_E_AGAIN;
-    rv = replica_map_apply_end(&volume->map, &apply, &job->run, map, reads);
+    rv = replica_map_apply_end(&volume->map, &apply, &job->work->run, map, reads);
     if (rv != 0)
         return rv;
     return job_finish(volume, log, map);

@@ -10,6 +10,7 @@
 #include "replica/number.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define RECORDS_MAX 300 /* looked at in one step */
@@ -36,6 +37,8 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
         (seq <= state->swept_seq && contents_seq <= volume->swept_contents_seq &&
          floor <= state->swept_floor && !volume->sweep_unfinished))
         return false;
+    if (volume->sweep == NULL && (volume->sweep = malloc(sizeof *volume->sweep)) == NULL)
+        return false;
     state->swept_seq = seq > state->swept_seq ? seq : state->swept_seq;
     const uint64_t ids_hlc = floor > ids_span ? floor - ids_span : 0;
     /* It rises only with the floor, because an image stays valid for as long as its floor does. */
@@ -47,10 +50,10 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
         volume->swept_contents_seq = contents_seq;
     volume->sweeping = true;
     volume->sweep_unfinished = false;
-    memset(&volume->sweep, 0, sizeof volume->sweep);
-    volume->sweep.seq = state->swept_seq;
-    volume->sweep.contents_seq = volume->swept_contents_seq;
-    volume->sweep.floor = state->swept_floor;
+    memset(volume->sweep, 0, sizeof *volume->sweep);
+    volume->sweep->seq = state->swept_seq;
+    volume->sweep->contents_seq = volume->swept_contents_seq;
+    volume->sweep->floor = state->swept_floor;
     volume->sweep_history_before = state->totals.history_bytes;
     volume->sweep_ids.size = 0;
     volume_history_write(volume, log);
@@ -90,7 +93,7 @@ static int sweep_ids(struct replica_volume *volume, size_t *reads, struct replic
 static void count_history(struct replica_volume *volume)
 {
     uint64_t now = volume->state.totals.history_bytes, before = volume->sweep_history_before;
-    volume->state.totals.history_bytes = volume->sweep.history_bytes + (now > before ? now - before : 0);
+    volume->state.totals.history_bytes = volume->sweep->history_bytes + (now > before ? now - before : 0);
 }
 
 uint64_t volume_sweep_reach(const struct replica_volume *volume)
@@ -115,11 +118,11 @@ int replica_volume_sweep(struct replica_volume *volume, size_t *reads, struct re
     int rv;
     if (!volume->sweeping)
         return 0;
-    volume->sweep.rewound = volume->state.rewound;
-    volume->sweep.freed_seq = volume->horizon.freed_seq;
-    rv = map_sweep(&volume->map, &volume->sweep, RECORDS_MAX, reads, map);
-    if (volume->sweep.expired_hlc > volume->horizon.expired_hlc) {
-        volume->horizon.expired_hlc = volume->sweep.expired_hlc;
+    volume->sweep->rewound = volume->state.rewound;
+    volume->sweep->freed_seq = volume->horizon.freed_seq;
+    rv = map_sweep(&volume->map, volume->sweep, RECORDS_MAX, reads, map);
+    if (volume->sweep->expired_hlc > volume->horizon.expired_hlc) {
+        volume->horizon.expired_hlc = volume->sweep->expired_hlc;
         volume_horizon_write(volume, log);
     }
     if (rv != 0)
@@ -131,6 +134,8 @@ int replica_volume_sweep(struct replica_volume *volume, size_t *reads, struct re
         return rv;
     count_history(volume);
     volume->sweeping = false;
+    free(volume->sweep);
+    volume->sweep = NULL;
     volume_history_write(volume, log);
     return 0;
 }

@@ -39,21 +39,20 @@ static int clear_record(const struct replica_volume *volume, const struct replic
 
 int replica_image_clear(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *map)
 {
-    struct map_key prefix, *at = &volume->clearing;
+    struct replica_buffer *at = &volume->clearing;
+    struct map_key prefix;
     size_t left = RECORDS_MAX;
     assert(volume->image_seq != 0);
     for (const char *tag = "den" /* ascending */; *tag != '\0'; tag++) {
         map_key_start(&prefix, *tag, &volume->state.id);
-        struct replica_scan scan = MAP_SCAN(volume->map.kv, prefix, 0, .from = at->bytes, .from_n = at->size,
-                                            .left = &left, .reads = reads);
-        while (replica_scan_next(&scan)) {
+        struct replica_scan scan =
+            MAP_SCAN(volume->map.kv, prefix, 0, .position = at, .left = &left, .reads = reads);
+        while (replica_scan_next(&scan))
             scan.rv = clear_record(volume, &scan, map);
-            map_key_set(at, scan.key, scan.key_n);
-        }
         if (replica_scan_end(&scan) != 0)
             return scan.rv;
     }
-    at->size = 0;
+    replica_buffer_close(at);
     replica_volume_mark_map(volume, volume->image_seq - 1, map);
     return 0;
 }

@@ -693,12 +693,12 @@ class Mounting(unittest.TestCase):
             node = cluster[1]
 
             def serving():
-                """The threads that answer the kernel."""
-                names = []
-                for task in os.listdir(f"/proc/{node.process.pid}/task"):
-                    with contextlib.suppress(FileNotFoundError), open(f"/proc/{node.process.pid}/task/{task}/comm") as name:
-                        names.append(name.read())
-                return names.count("mount\n")
+                """The node's connections to the kernel."""
+                targets = []
+                for fd in os.listdir(f"/proc/{node.process.pid}/fd"):
+                    with contextlib.suppress(FileNotFoundError):
+                        targets.append(os.readlink(f"/proc/{node.process.pid}/fd/{fd}"))
+                return targets.count("/dev/fuse")
 
             node.cli("volume", "create", "v")
             node.cli("put", "v", "-", "/f", input=b"x" * 100000)

@@ -30,8 +30,8 @@ def alone():
             yield node, top
 
 
-def threads_of(node):
-    for task in glob.glob(f"/proc/{node.process.pid}/task/*"):
+def threads_of(pid):
+    for task in glob.glob(f"/proc/{pid}/task/*"):
         with contextlib.suppress(OSError):  # The thread has ended.
             yield task, read(f"{task}/comm")
 
@@ -40,11 +40,16 @@ def threads_of(node):
 def count_requests(node):
     """Yields a counter, which afterwards holds the requests that programs have waited for."""
     counts, trace = collections.Counter(), os.path.join(node.directory, "trace")
-    tasks = [task for task, name in threads_of(node) if name == b"mount\n"]
-    command = ["strace", "-qq", "-xx", "-s8", "-e", "trace=read,readv", "-P", "/dev/fuse", "-o", trace]
-    with subprocess.Popen(command + [f"-p{os.path.basename(task)}" for task in tasks]) as strace:
+    command = ["strace", "-f", "-qq", "-xx", "-s8", "-e", "trace=read,readv", "-P", "/dev/fuse", "-o", trace]
+
+    def is_traced():
+        """The watcher is traced, and so are the threads that it starts. None is left from before."""
+        tasks = {name: task for task, name in threads_of(node.process.pid)}
+        return b"mount\n" not in tasks and b"TracerPid:\t0\n" not in read(tasks[b"mount-watcher\n"] + "/status")
+
+    with subprocess.Popen([*command, f"-p{node.process.pid}"]) as strace:
         try:
-            wait_for("strace to attach", lambda: os.path.exists(trace) and len(re.findall(rb"readv?\(", read(trace))) >= len(tasks))
+            wait_for("strace to attach", is_traced)
             yield counts
         finally:
             strace.terminate()

@@ -59,6 +59,12 @@ LIMITS = {
     "blobs being fetched": "GOSSIP_SWARM_FETCHES_MAX; GOSSIP_SWARM_SOURCES_MAX",
     # Programs on this machine
     "API connections": "NODE_API_CONNECTIONS_MAX; descriptors.NO_APPS / 16",
+    "mounts per node": "NODE_MOUNTS_MAX; 1 / descriptors.MOUNTS_SHARE",
+    "writable or uncommitted files that are open in mounts":
+        "1 / descriptors.PLACES_SHARE; NODE_PLACES_MAX; THREAD_FACTOR / (THREAD_FACTOR + 1); MOUNT_FACTOR / (MOUNT_FACTOR + 1)",
+    "other open files that keep a descriptor in the node": "READER_HANDLES_MAX; 1 / READER_HANDLES_SHARE",
+    "descriptors in unread responses, per connection": "1 / descriptors.UNREAD_SHARE",
+    "descriptors that uncommitted files never take": "1 / disk_posix.RESERVED_SHARE",
     "concurrent calls per connection": "API_BUSY_MAX; API_BUSY_BYTES_MAX",
     "message size": "FRAME_SIZE_MAX; API_FDS_MAX; API_DATA_MAX",
     "one listing": "API_ENTRIES_MAX; API_REPLY_MAX",
@@ -103,6 +109,8 @@ LIMITS = {
     "hashes of uncommitted files": "HASHES_MEMORY_MAX; ?",
     "files that are hashed early and not yet synced": "REPLICA_BACKLOG_DRAFTS_MAX; REPLICA_BACKLOG_DRAFTS_MAX / 2",
     "threads": "?; ?; resolve.LOOKUPS_MAX",
+    "threads of a mount that was used in the last second":
+        "MOUNT_THREADS_MIN; MOUNT_THREADS_MAX; threads.MEMORY_SHARE * 2 * MOUNT_DATA_MAX; threads.BUDGET_MIN; threads.BUDGET_MAX",
     # Memory
     "data channel: chunks that wait for a queue": "GOSSIP_UPLOADS_MAX; node_uploads.RESENDS_MAX",
 }

@@ -2,6 +2,7 @@
 #include "fs/mount/cache.h"
 #include "fs/mount/shown.h"
 
+#include "platform/process/descriptors.h"
 #include "replica/error.h"
 #include "replica/timespec.h"
 
@@ -19,8 +20,9 @@ int mount_attributes_errno(int code)
     switch (code) {
     case 0:
         return 0;
-    case EINTR: /* interrupt.h; the library has no code for it */
-        return EINTR;
+    case EINTR: /* interrupt.h and open_drafts.h; the library has no codes for these */
+    case EMFILE:
+        return code;
     case REPLICA_E_NOMEM:
         return ENOMEM;
     case REPLICA_E_NOTFOUND:
@@ -28,6 +30,7 @@ int mount_attributes_errno(int code)
     case REPLICA_E_EXISTS:
         return EEXIST;
     case REPLICA_E_NOSPACE:
+        return node_descriptors_are_left() ? ENOSPC : ENFILE;
     case REPLICA_E_LIMIT:
         return ENOSPC;
     case REPLICA_E_TOOBIG:

@@ -19,7 +19,7 @@ static void on_wake_signal(int number)
     (void)number;
 }
 
-void mount_barrier_join(struct mount_barrier_slot *slot)
+void mount_barrier_join(struct mount_slot *slot)
 {
     const struct sigaction action = {.sa_handler = on_wake_signal}; /* without SA_RESTART */
     sigset_t wake;
@@ -30,15 +30,22 @@ void mount_barrier_join(struct mount_barrier_slot *slot)
     atomic_store(&slot->thread, gettid());
 }
 
-void mount_barrier_mark(struct mount_barrier_slot *slot, bool may_have_release)
+void mount_barrier_mark(struct mount_slot *slot, bool may_have_release)
 {
     if (atomic_load(&slot->phase) % 2 != may_have_release)
         atomic_fetch_add(&slot->phase, 1);
 }
 
-void mount_barrier_wake(pthread_t thread)
+bool mount_barrier_may_be_reading(const struct mount_slot *slot)
 {
-    pthread_kill(thread, WAKE_SIGNAL);
+    return atomic_load(&slot->phase) % 2 == 1;
+}
+
+void mount_barrier_wake(const struct mount_slot *slot)
+{
+    const pid_t thread = atomic_load(&slot->thread);
+    if (thread != 0)
+        tgkill(getpid(), thread, WAKE_SIGNAL);
 }
 
 void mount_barrier_wait(struct node_mount *mount)
@@ -53,7 +60,7 @@ void mount_barrier_wait(struct node_mount *mount)
             if (phases[i] % 2 == 0 || atomic_load(&mount->slots[i].phase) != phases[i])
                 continue;
             is_waiting = true;
-            tgkill(getpid(), atomic_load(&mount->slots[i].thread), WAKE_SIGNAL);
+            mount_barrier_wake(&mount->slots[i]);
         }
         if (is_waiting)
             usleep(RETRY_US);
@@ -64,7 +71,7 @@ void mount_barrier_drain(struct node_mount *mount)
 {
     struct pollfd queue = {.fd = fuse_session_fd(mount->session), .events = POLLIN};
     const uint64_t deadline_ms = node_now_ms() + DRAIN_MS;
-    while (mount->threads_n > 0 && poll(&queue, 1, 0) == 1 && queue.revents == POLLIN &&
+    while (mount->is_served && poll(&queue, 1, 0) == 1 && queue.revents == POLLIN &&
            node_now_ms() < deadline_ms)
         usleep(RETRY_US);
     mount_barrier_wait(mount);

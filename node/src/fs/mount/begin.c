@@ -16,6 +16,7 @@
 #include "fs/mountd/kernel.h"
 #include "platform/config/config.h"
 #include "platform/config/version_word.h"
+#include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/view_aside.h"
@@ -388,6 +389,15 @@ static int check(struct node_mount *mount, bool exists)
                                 : "%s: this node has a volume mounted there already",
                  mount->path);
         return REPLICA_E_EXISTS;
+    }
+    if (mount->mounts->all.n > node_descriptors_mounts_max()) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the node has %zu mounts, which is its limit; unmount some%s", mount->path,
+                 node_descriptors_mounts_max(),
+                 node_descriptors_mounts_max() < NODE_MOUNTS_MAX
+                     ? ", or raise its limit of open files (LimitNOFILE)"
+                     : "");
+        return REPLICA_E_NOSPACE;
     }
     const struct replica_view *lent =
         mount->is_lent ? replica_view_find(mounts_views(mount->mounts), &mount->origin.view) : NULL;

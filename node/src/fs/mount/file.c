@@ -5,6 +5,7 @@
 #include "fs/mount/grow.h"
 #include "fs/mount/handles.h"
 #include "fs/mount/interrupt.h"
+#include "fs/mount/open_drafts.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
 #include "fs/mount/passthrough.h"
@@ -164,6 +165,7 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
         keep_size(inode);
         mount_inodes_saved_update(&mount->inodes, inode);
         mount_grow_untrack(inode);
+        mount_open_drafts_remove(mount, inode);
         file = inode->file;
         copy = inode->copy;
         inode->file = NULL;
@@ -252,12 +254,15 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     if (mount->options.read_only && mount_file_may_write(info))
         rv = REPLICA_E_READONLY;
     if (rv == 0)
+        rv = mount_open_drafts_admit(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
+    if (rv == 0)
         rv = mount_audited_inode(req, inode, "open", mount_audited_access(info));
     if (rv == 0)
         rv = mount_file_may_write(info) ? open_for_writing(req, inode) : mount_file_open(mount, inode, false);
     if (rv == 0)
         rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info));
     if (rv == 0) {
+        mount_open_drafts_add(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
         if (!mount_file_may_write(info))
             node_file_use_open(inode->file);
         if (!mount_file_may_write(info) && !(info->flags & O_DIRECT))

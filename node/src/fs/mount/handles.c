@@ -1,5 +1,6 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/grow.h"
+#include "fs/mount/open_drafts.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
@@ -293,6 +294,7 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
     if (mount->options.shared && inode->writers > 0)
         mount_shared_files_adopt(mount, inode, MOUNT_WRITE_APPEND /* is_overwritten was saved. */);
     rv = open_source(mount, inode->source);
+    mount_open_drafts_add(mount, inode, inode->writers > 0, 0 /* The thread is not saved. */);
     if (rv != 0)
         node_log(NODE_LOG_ERROR, "mount",
                  "path=\"%s\" error=%s text=\"the data of open inode %llu is gone, so calls on it fail with "

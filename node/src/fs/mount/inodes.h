@@ -132,6 +132,8 @@ struct mount_inode {
     uint64_t opens, writers;            /* writers: those that may write to it */
     _Atomic uint64_t written_ms;        /* when one of them last did */
     _Atomic bool is_published;          /* by a background commit, while it was open (defer.c) */
+    bool has_place;                     /* open_drafts.h */
+    pid_t opener;                       /* the thread that took the place */
     struct replica_link among_writable; /* of those that have any */
 };
 

@@ -1,9 +1,9 @@
 /* What a mount is, for the files of this folder. What they do for each other is said in narrower headers:
  *
  *   life.h        how mounts begin and end
- *   session.h     the session with the kernel; cache.h: what it may cache
+ *   session.h     the session with the kernel; threads.h: who answers it; cache.h: what it may cache
  *   shown.h       what a view shows, and how the kernel is told
- *   opened.h      open files and directories; passthrough.h: those that the kernel reads itself
+ *   opened.h      open files and directories; open_drafts.h: their limit; passthrough.h: those that the kernel reads itself
  *   edit.h        changes to the view; draft.h: to a file's bytes
  *   follow.h      mounts that reload by themselves; grow.h: their open files
  *   shared.h      mounts with close-to-open consistency
@@ -106,11 +106,31 @@ struct mount_renaming {
     char name[REPLICA_NAME_MAX + 1], new_name[REPLICA_NAME_MAX + 1];
 };
 
-/* What barrier.c knows of a thread that answers the kernel. */
-struct mount_barrier_slot {
+/* The place of a thread that answers the kernel (threads.h). */
+struct mount_slot {
     struct node_mount *mount;
-    _Atomic pid_t thread;
-    _Atomic uint64_t phase; /* odd while the thread may have a release in hand */
+    struct replica_link link;
+    char *buffers;            /* NULL: the slot is free. */
+    _Atomic pid_t thread;     /* 0: it cannot be woken yet. */
+    _Atomic uint64_t phase;   /* odd while the thread may have a release in hand (barrier.c) */
+    _Atomic uint64_t used_ms; /* when it last finished a request */
+    atomic_bool is_retired;
+};
+
+/* The state of threads.c; it changes under that file's lock. */
+struct mount_threads {
+    bool (*serve)(struct mount_slot *slot, struct fuse_buf *request);
+    unsigned n;
+    atomic_bool stops;
+    atomic_bool has_ended; /* The kernel has closed the connection, and the last thread has said so. */
+};
+
+/* The state of open_drafts.c; under the lock of inodes. */
+struct mount_open_drafts {
+    size_t places;
+    struct mount_opener *openers; /* the threads that took them */
+    size_t openers_n, openers_capacity;
+    uint64_t quiet_until_ms; /* No warning is logged before this time. */
 };
 
 /* The state of state.c; under the lock of inodes. */
@@ -177,6 +197,7 @@ struct node_mount {
     struct replica_table requests;         /* requests.h; likewise */
     atomic_size_t requests_n;              /* Any thread may read this. */
     struct mount_saved saved;
+    struct mount_open_drafts open_drafts;
     struct mount_locks locks;
     uint64_t deferred_ms; /* since when the background commit waits for writers; 0: it does not; loop only */
     _Atomic uint64_t snapshot; /* that the picture shows; set after the picture */
@@ -207,13 +228,11 @@ struct node_mount {
     atomic_bool is_opening;     /* A worker mounts it, so requests other than INIT wait. */
     atomic_bool can_resend;     /* The kernel can send requests again (requests.h). */
     atomic_bool has_holder;     /* Another process keeps the mount if the node ends (carry.c). */
-    atomic_bool threads_stop;
+    atomic_bool is_served;      /* Requests get a thread. */
     uint64_t resume_by_ms; /* the deadline of a restored mount that has to wait; loop only */
     uint64_t resumed_ms;   /* when this node resumed the session; 0: it has begun it */
-    pthread_t threads[MOUNT_THREADS_MAX];
-    struct mount_barrier_slot slots[MOUNT_THREADS_MAX]; /* one for each of the threads */
-    atomic_uint threads_n;                              /* that are not joined */
-    atomic_uint running;                                /* of them, those that have not ended by themselves */
+    struct mount_threads threads;
+    struct mount_slot slots[MOUNT_THREADS_MAX];
     struct node_post ended;
     struct mount_writers writers;
 

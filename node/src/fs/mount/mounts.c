@@ -5,6 +5,7 @@
 #include "fs/mount/grow.h"
 #include "fs/mount/handles.h"
 #include "fs/mount/life.h"
+#include "fs/mount/open_drafts.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
@@ -20,6 +21,7 @@
 #include "gossip/control.h"
 #include "gossip/partial.h"
 #include "platform/config/config.h"
+#include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
@@ -52,7 +54,7 @@ void mounts_let_go(struct node_mount *mount)
 {
     if (atomic_fetch_sub(&mount->users, 1) != 1)
         return;
-    assert(atomic_load(&mount->threads_n) == 0); /* they would go on to answer the kernel from freed memory */
+    assert(!mount->is_served); /* Threads would go on to answer the kernel from freed memory. */
     assert(mount->picture == NULL);
     if (mount->options.fd >= 0 && (mount->session == NULL || fuse_session_fd(mount->session) < 0))
         node_workers_close(node_get_app_workers(mount->node), &mount->options.fd,
@@ -61,6 +63,7 @@ void mounts_let_go(struct node_mount *mount)
         fuse_session_destroy(mount->session);
     mount_handles_free_all(mount);
     mount_requests_free_all(mount);
+    mount_open_drafts_close(mount);
     mount_grow_close(mount);
     mount_shared_files_close(mount);
     mount_shared_pages_close(mount);
@@ -114,6 +117,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
         memcpy(mount->volume_name, volume->name, sizeof mount->volume_name);
     if (mount_inodes_init(&mount->inodes) == 0) {
         replica_list_prepend(&mounts->all, &mount->link);
+        node_descriptors_set_mounts(mounts->all.n);
         return mount;
     }
     mount->options.fd = -1; /* still the caller's, who closes it */
@@ -126,6 +130,7 @@ void mounts_unlist(struct node_mount *mount)
     assert(mounts_is_on_loop(mount));
     assert(mount->state != MOUNT_GONE);
     replica_list_remove(&mount->mounts->all, &mount->link);
+    node_descriptors_set_mounts(mount->mounts->all.n);
     mount->state = MOUNT_GONE;
     mount_shared_locks_holder_close(mount);
     mount_follow_stop(mount);
@@ -485,8 +490,7 @@ void node_mounts_destroy(struct node_mounts **mounts)
     mount_carry_guard_end();
     while (gone->all.n > 0) {
         struct node_mount *mount = REPLICA_ITEM(gone->all.first, struct node_mount, link);
-        const bool is_served =
-            atomic_load(&mount->threads_n) > 0; /* a worker mounted it while the node ended */
+        const bool is_served = mount->is_served; /* a worker mounted it while the node ended */
         mount_session_end(mount);
         if (is_served && mount->options.fd < 0)
             mount_point_clear_dead(mount->path);

@@ -2,8 +2,10 @@
 #include "fs/mount/cache.h"
 #include "fs/mount/edit.h"
 #include "fs/mount/handles.h"
+#include "fs/mount/open_drafts.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/operations.h"
+#include "fs/mount/session.h"
 #include "fs/mount/shared.h"
 #include "fs/mount/shown.h"
 
@@ -226,6 +228,8 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
         (rv = node_files_open(node_get_files(edit->mount->node), &edit->mount->origin, &edit->entry,
                               &edit->file)) == 0)
         mount_file_adopt(edit->mount, inode, &edit->file, is_writer);
+    if (rv == 0)
+        mount_open_drafts_add(edit->mount, inode, is_writer, fuse_req_ctx(edit->req)->pid);
     edit->info.fh = edit->request;
     edit->info.keep_cache = 1;
     edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
@@ -282,6 +286,14 @@ static void created(struct mount_edit *edit, int code)
 void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                            struct fuse_file_info *info)
 {
+    /* The last node may have created the file of a resent request. */
+    const int error =
+        mount_is_resent ? 0
+                        : mount_open_drafts_admit(fuse_req_userdata(req), NULL, true, fuse_req_ctx(req)->pid);
+    if (error != 0) {
+        fuse_reply_err(req, error);
+        return;
+    }
     struct mount_edit *edit = mount_edit_new(req, parent, name);
     if (edit == NULL)
         return;

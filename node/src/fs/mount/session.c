@@ -15,8 +15,6 @@
 #include "fs/mountd/kernel.h"
 #include "platform/config/config.h"
 #include "platform/process/log.h"
-#include "platform/process/resources.h"
-#include "platform/process/thread.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -41,7 +39,6 @@
 /* How long the node's own calls into the kernel are waited for: before a mount is left to the next node, while its programs
  * are answered; and at its end, while they are refused. */
 #define VISITS_MS 5000
-#define WAKE_US   100 /* between signals to a thread that is to stop */
 /* The notifier outwaits the holder by this time, because the holder may be the one to unblock it. */
 #define NOTIFIER_MARGIN_S 60
 
@@ -108,14 +105,12 @@ static bool takes_privileges(const struct fuse_in_header *header)
            ((const struct fuse_setattr_in *)body)->valid & WIRE_SETATTR_KILL_SUIDGID;
 }
 
-/* A process with SIGKILL pending cannot fault pages in. If that stops the copy of a request, the kernel fails the request
- * with EIO instead of keeping it (fuse_dev_do_read in fs/fuse/dev.c). Each thread therefore touches its buffer first. */
+/* libfuse assumes a buffer of its own size, which grows with the size of a page. */
 static ssize_t read_request(int fd, void *data, size_t n, void *userdata)
 {
-    static _Thread_local const void *resident;
     const struct node_mount *mount = userdata;
-    if (data != resident)
-        resident = memset(data, 0, n);
+    if (n > MOUNT_REQUEST_MAX)
+        n = MOUNT_REQUEST_MAX;
     return mount->is_initialized && mount->can_resend ? read(fd, data, n) : mount_requests_read(fd, data, n);
 }
 
@@ -137,7 +132,7 @@ static void note_init(struct node_mount *mount, const struct fuse_buf *request)
  * wait is limited in case the request comes from the worker that mounts it. */
 static void wait_until_live(const struct node_mount *mount)
 {
-    for (unsigned i = 0; i < VISITS_MS && mount->is_opening && !mount->threads_stop; i++)
+    for (unsigned i = 0; i < VISITS_MS && mount->is_opening && !mount->threads.stops; i++)
         usleep(1000);
 }
 
@@ -272,17 +267,6 @@ static void on_ended(void *context)
     mounts_let_go(mount);
 }
 
-_Thread_local char *mount_buffer;
-
-/* One less of what `running` counts. The last one tells the loop that the kernel has let go of the mount. */
-static void end_one(struct node_mount *mount)
-{
-    const unsigned running = atomic_fetch_sub(&mount->running, 1);
-    assert(running > 0);
-    if (running == 1)
-        node_loop_post(node_get_loop(mount->node), &mount->ended);
-}
-
 /* Returns false if no request has that id. */
 static bool reply_error(struct node_mount *mount, uint64_t unique, int error)
 {
@@ -301,7 +285,7 @@ static void admit_request(struct node_mount *mount, const struct fuse_buf *reque
 }
 
 /* Returns false if the connection has ended. */
-static bool serve_request(struct mount_barrier_slot *slot, struct fuse_buf *request)
+static bool serve_request(struct mount_slot *slot, struct fuse_buf *request)
 {
     struct node_mount *mount = slot->mount;
     const struct fuse_in_header *header;
@@ -315,48 +299,22 @@ static bool serve_request(struct mount_barrier_slot *slot, struct fuse_buf *requ
     else if (size > 0 && needs_reply(header))
         (void)reply_error(mount, header->unique, ENOTCONN);
     mount_barrier_mark(slot, false);
-    return size > 0 || size == -EINTR;
+    return (size > 0 || size == -EINTR) && !fuse_session_exited(mount->session);
 }
 
-static void *answer(void *context)
-{
-    struct mount_barrier_slot *slot = context;
-    struct node_mount *mount = slot->mount;
-    struct fuse_buf request = {0};
-    bool is_serving = (mount_buffer = malloc(MOUNT_DATA_MAX)) != NULL;
-    mount_barrier_join(slot);
-    mount_requests_join(mount, (size_t)(slot - mount->slots));
-    while (is_serving && !mount->threads_stop)
-        is_serving = serve_request(slot, &request) && !fuse_session_exited(mount->session);
-    free(request.mem);
-    free(mount_buffer);
-    if (!mount->threads_stop)
-        end_one(mount);
-    return NULL;
-}
-
+/* The mount is kept until the loop hears that the connection has ended, or until its threads are stopped. */
 static int start_threads(struct node_mount *mount)
 {
-    const unsigned wanted = (unsigned)node_resources_clamp(node_resources_cpus(), 2, MOUNT_THREADS_MAX);
-    unsigned n = 0;
-    assert(atomic_load(&mount->threads_n) == 0);
+    assert(!mount->is_served);
     mount->ended = (struct node_post){.call = on_ended, .context = mount};
-    atomic_store(&mount->running, 1); /* for this one: none of them is the last before all are there */
-    while (n < wanted) {
-        atomic_fetch_add(&mount->running, 1);
-        mount->slots[n].mount = mount;
-        if (node_thread_start("mount", answer, &mount->slots[n], &mount->threads[n]) != 0) {
-            atomic_fetch_sub(&mount->running, 1);
-            break;
-        }
-        n++;
+    mounts_keep(mount);
+    mount->is_served = true;
+    const int rv = mount_threads_begin(mount, serve_request);
+    if (rv != 0) {
+        mount->is_served = false;
+        mounts_let_go(mount);
     }
-    if (n == 0)
-        return REPLICA_E_NOMEM;
-    mounts_keep(mount); /* until it is told that they have ended, or they were made to */
-    atomic_store(&mount->threads_n, n);
-    end_one(mount);
-    return 0;
+    return rv;
 }
 
 /* Beginning and end */
@@ -412,7 +370,7 @@ static void tune(struct node_mount *mount)
     struct statx status;
     if (mount->options.fd >= 0)
         return;
-    for (unsigned i = 0; i < VISITS_MS && !mount->is_initialized && mount->running > 0; i++)
+    for (unsigned i = 0; i < VISITS_MS && !mount->is_initialized && !mount->threads.has_ended; i++)
         usleep(1000);
     /* Without root or a helper, the kernel's 128 KiB have to do. */
     if (statx(AT_FDCWD, mount->path, AT_STATX_DONT_SYNC, 0, &status) == 0 &&
@@ -446,16 +404,11 @@ int mount_session_begin(struct node_mount *mount)
  * could lose the request that it has just read. */
 static void stop_threads(struct node_mount *mount)
 {
-    const unsigned n = atomic_exchange(&mount->threads_n, 0);
-    atomic_store(&mount->threads_stop, true);
-    for (unsigned i = 0; i < n; i++)
-        while (pthread_tryjoin_np(mount->threads[i], NULL) == EBUSY) {
-            mount_barrier_wake(mount->threads[i]);
-            usleep(WAKE_US);
-        }
-    if (n > 0)
-        mount_lock_calls_abandon(mount);
-    if (n > 0 && atomic_load(&mount->running) > 0)
+    if (!atomic_exchange(&mount->is_served, false))
+        return;
+    const bool has_ended = mount_threads_end(mount);
+    mount_lock_calls_abandon(mount);
+    if (!has_ended)
         mounts_let_go(mount);
 }
 
@@ -489,7 +442,7 @@ static bool close_to_visits(struct node_mount *mount, unsigned patience_ms)
 /* What the loop was to answer comes again, and is refused with the rest. */
 static void end_visits(struct node_mount *mount)
 {
-    if (close_to_visits(mount, 0) || atomic_load(&mount->threads_n) == 0)
+    if (close_to_visits(mount, 0) || !mount->is_served)
         return;
     atomic_store(&mount->refuses, true);
     (void)mountd_kernel_resend(fuse_session_fd(mount->session));
@@ -583,8 +536,7 @@ static enum mount_notifier_session state_of(void *context)
     struct node_mount *mount = context;
     if (atomic_load(&mount->is_pausing))
         return MOUNT_NOTIFIER_PAUSED;
-    return atomic_load(&mount->refuses) || atomic_load(&mount->threads_n) == 0 ? MOUNT_NOTIFIER_ENDED
-                                                                               : MOUNT_NOTIFIER_SERVED;
+    return atomic_load(&mount->refuses) || !mount->is_served ? MOUNT_NOTIFIER_ENDED : MOUNT_NOTIFIER_SERVED;
 }
 
 void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices)

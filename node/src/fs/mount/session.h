@@ -3,10 +3,9 @@
 #define NODE_MOUNT_SESSION_H
 
 #include "fs/mount/inside.h"
+#include "fs/mount/threads.h"
 
-/* Of the thread that answers the kernel: MOUNT_DATA_MAX bytes. */
-extern _Thread_local char *mount_buffer;
-/* The same: whether the request that it has in hand, a write or a setattr, takes away the set-user-id bit and, of a file
+/* Of the thread that answers the kernel: whether the request that it has in hand, a write or a setattr, takes away the set-user-id bit and, of a file
  * that its group may execute, the set-group-id bit. */
 extern _Thread_local bool mount_takes_privileges;
 /* The same: the id of that request (requests.h). */
@@ -39,9 +38,11 @@ bool mount_session_can_expire_names(const struct node_mount *mount);
 void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices);
 
 /* barrier.c; for the threads that answer the kernel, each with its own slot */
-void mount_barrier_join(struct mount_barrier_slot *slot);
-void mount_barrier_mark(struct mount_barrier_slot *slot, bool may_have_release);
-void mount_barrier_wake(pthread_t thread); /* Any thread. Interrupts its read, if it is in one. */
+void mount_barrier_join(struct mount_slot *slot);
+void mount_barrier_mark(struct mount_slot *slot, bool may_have_release);
+/* These two are for any thread. Waking interrupts the read of the slot's thread, if it is in one. */
+bool mount_barrier_may_be_reading(const struct mount_slot *slot);
+void mount_barrier_wake(const struct mount_slot *slot);
 /* Returns when every release that the kernel sent before the caller's request has been handled. */
 void mount_barrier_wait(struct node_mount *mount);
 /* The same for the loop, which has no request: it first waits, for a limited time, until the kernel's queue is empty. */

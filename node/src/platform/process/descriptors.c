@@ -1,8 +1,11 @@
 #include "platform/process/descriptors.h"
 
+#include "replica/disk_posix.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -19,17 +22,34 @@
  * 64 at once before their connection is looked at. */
 #define NO_APPS 14
 
-static rlim_t limit(void)
+/* Mounts and their files do not count against these thresholds. They raise the ones for peers by at most this much of the
+ * process's limit. */
+#define RAISED 3
+
+#define MOUNT_DESCRIPTORS 6 /* its session and journal, and the copies for its holder */
+#define MOUNTS_SHARE      16
+#define PLACES_SHARE      4
+#define UNREAD_SHARE      16
+
+static atomic_size_t places, mounts; /* that are taken */
+
+static rlim_t process_limit(void)
 {
     struct rlimit files;
-    return getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < NODE_DESCRIPTORS_MAX
-               ? files.rlim_cur
-               : NODE_DESCRIPTORS_MAX;
+    return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : NODE_DESCRIPTORS_MAX;
+}
+
+static rlim_t limit(void)
+{
+    return replica_min(process_limit(), NODE_DESCRIPTORS_MAX);
 }
 
 static bool is_below(int fd, unsigned sixteenths)
 {
-    return fd >= 0 && (rlim_t)fd < limit() / 16 * sixteenths;
+    const rlim_t ceiling = process_limit() / 16 * replica_min(sixteenths + RAISED, NO_APPS);
+    return fd >= 0 &&
+           (rlim_t)fd <
+               replica_min(limit() / 16 * sixteenths + 2 * places + MOUNT_DESCRIPTORS * mounts, ceiling);
 }
 
 int node_descriptors_init(char **ret_message)
@@ -80,5 +100,37 @@ bool node_descriptors_are_free(void)
 
 bool node_descriptors_are_left(void)
 {
-    return next_free() >= 0;
+    const int fd = next_free();
+    return fd >= 0 && !replica_disk_posix_is_reserved(fd);
+}
+
+size_t node_descriptors_mounts_max(void)
+{
+    return replica_min(limit() / MOUNTS_SHARE, NODE_MOUNTS_MAX);
+}
+
+void node_descriptors_set_mounts(size_t n)
+{
+    mounts = n;
+}
+
+size_t node_descriptors_unread_max(void)
+{
+    return limit() / UNREAD_SHARE;
+}
+
+size_t node_descriptors_places_left(void)
+{
+    const size_t all = replica_min(process_limit() / PLACES_SHARE, NODE_PLACES_MAX), taken = places;
+    return all > taken ? all - taken : 0;
+}
+
+void node_descriptors_take_place(void)
+{
+    places++;
+}
+
+void node_descriptors_free_places(size_t n)
+{
+    places -= n;
 }

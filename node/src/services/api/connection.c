@@ -44,6 +44,7 @@ struct api_connection {
     struct incoming input;
     struct replica_list queue;
     size_t queued; /* bytes */
+    size_t queued_fds;
     struct api_memory *memory;
     struct api_booking booking; /* for the message that is on its way in */
     uint64_t received_ms;       /* when something came last */
@@ -103,6 +104,7 @@ static void drop_first(struct api_connection *connection)
     struct outgoing *first = REPLICA_ITEM(replica_list_pop(&connection->queue), struct outgoing, link);
     count_queued(connection, 0, first->bytes.size - first->sent);
     close_all(first->fds, first->fds_n);
+    connection->queued_fds -= first->fds_n;
     replica_buffer_close(&first->bytes);
     free(first);
 }
@@ -271,6 +273,7 @@ void api_connection_send(struct api_connection *connection, struct replica_buffe
     item->bytes = *message;
     replica_buffer_init(message);
     item->fds_n = fds_n;
+    connection->queued_fds += fds_n;
     if (fds_n > 0)
         memcpy(item->fds, fds, fds_n * sizeof fds[0]);
     replica_list_append(&connection->queue, &item->link);
@@ -283,6 +286,11 @@ void api_connection_send(struct api_connection *connection, struct replica_buffe
 size_t api_connection_queued(const struct api_connection *connection)
 {
     return connection->queued;
+}
+
+bool api_connection_takes_fd(const struct api_connection *connection, int fd)
+{
+    return connection->queued_fds < node_descriptors_unread_max() && node_descriptors_for_apps(fd);
 }
 
 void api_connection_begin(struct api_connection *connection, size_t n)

@@ -45,6 +45,8 @@ void *api_connection_user(const struct api_connection *connection);
 void api_connection_send(struct api_connection *connection, struct replica_buffer *message, int *fds,
                          size_t fds_n);
 size_t api_connection_queued(const struct api_connection *connection);
+/* Whether a reply may bring this descriptor. The node keeps it open until the client has made room for the reply. */
+bool api_connection_takes_fd(const struct api_connection *connection, int fd);
 /* It has booked memory for a large message, of which nothing has come for a while. */
 bool api_connection_is_stalled(const struct api_connection *connection);
 void api_connection_hang_up(struct api_connection *connection); /* it ends in its own turn, with on_close */

@@ -1,4 +1,5 @@
 /* Looking at entries, and reading files: what that means is in files/files.h. */
+#include "services/api/api_internal.h"
 #include "services/api/audit.h"
 #include "services/api/fs.h"
 
@@ -179,6 +180,12 @@ static void reply_reading(struct api_call *call)
     struct reading *reading = call->state;
     int fd = reading->fd;
     assert(fd >= 0 || reading->data != NULL);
+    if (fd >= 0 && call->session != NULL && !api_connection_takes_fd(call->session->connection, fd)) {
+        api_call_fail(call, REPLICA_E_BUSY,
+                      "the node has too many open files, or too many wait for this connection; read the "
+                      "earlier responses and try again, or raise the node's limit (LimitNOFILE)");
+        return;
+    }
     if (reading->whole)
         api_pack_uint(&call->result, "size", reading->size);
     if (reading->checksum != 0)

@@ -2,8 +2,13 @@
  * else goes through the map. */
 #include "data/store/store.h"
 #include "replica/contents_reader.h"
+#include "replica/number.h"
 
 #include <stdlib.h>
+
+/* Readers keep at most this many handles, and this part of the disk's. Further readers open their file for each read. */
+#define READER_HANDLES_MAX   1024
+#define READER_HANDLES_SHARE 16
 
 struct replica_contents_reader {
     struct store *store;
@@ -54,6 +59,7 @@ static void set_handle(struct replica_contents_reader *reader, int handle, uint6
     pthread_rwlock_wrlock(&reader->lock);
     if (reader->handle >= 0)
         disk->ops->close(disk, reader->handle);
+    reader->store->reader_handles += (uint64_t)((handle >= 0) - (reader->handle >= 0));
     reader->handle = handle;
     reader->epoch = epoch;
     pthread_rwlock_unlock(&reader->lock);
@@ -131,7 +137,11 @@ static int read_by_map(struct replica_contents_reader *reader, void *data, size_
     if (rv != 0)
         return rv;
     set_handle(reader, handle, epoch);
-    return read_directly(reader, data, n, offset) == 0 ? 0 : read_by_map(reader, data, n, offset, false);
+    rv = read_directly(reader, data, n, offset);
+    if (store->reader_handles >
+        replica_min(store->disk->ops->handles_max(store->disk) / READER_HANDLES_SHARE, READER_HANDLES_MAX))
+        replica_contents_reader_rest(reader);
+    return rv == 0 ? 0 : read_by_map(reader, data, n, offset, false);
 }
 
 int replica_contents_reader_read(struct replica_contents_reader *reader, void *data, size_t n,

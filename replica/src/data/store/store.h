@@ -164,6 +164,7 @@ struct store {
     uint64_t missing; /* replica_contents_status */
     uint64_t copying; /* Under the lock: bytes that ingests have yet to write. */
     _Atomic uint64_t capacity, releasing, temporaries;
+    _Atomic uint64_t reader_handles; /* reader.c */
     pthread_mutex_t
         fold_lock; /* Held by a fold, and by a wipe, which would miss what a fold adds to a file. */
     pthread_mutex_t sync_lock, reclaim_lock;

@@ -1,4 +1,5 @@
 /* A directory of the local file system as a disk. */
+#include "replica/disk_posix.h"
 #include "replica/contents_files_write.h"
 #include "replica/disk.h"
 #include "replica/error.h"
@@ -20,6 +21,7 @@
 
 #define LARGE_WRITE_MIN (1u << 20) /* Smaller writes gain nothing from replica_file_write. */
 #define STAT_BLOCK      512        /* the unit of st_blocks */
+#define RESERVED_SHARE  16         /* of the process's descriptors */
 #define WRITERS         61         /* Files that are written at once rarely share one. */
 
 struct posix_disk {
@@ -49,6 +51,20 @@ static int check_space(const struct replica_disk *disk, int code)
     return replica_space_reserve_check(disk->reserve, code);
 }
 
+static uint64_t get_handles_max(struct replica_disk *disk)
+{
+    struct rlimit limit;
+    (void)disk;
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+}
+
+/* The kernel gives out the lowest free number, so all descriptors below this one are taken. */
+bool replica_disk_posix_is_reserved(int fd)
+{
+    const uint64_t max = get_handles_max(NULL);
+    return (uint64_t)fd >= max - max / RESERVED_SHARE;
+}
+
 /* Files */
 
 static int open_file(struct replica_disk *disk, const char *path, enum replica_disk_mode mode, int *ret_file)
@@ -63,6 +79,12 @@ static int open_file(struct replica_disk *disk, const char *path, enum replica_d
         return errno == EACCES && (mode == REPLICA_DISK_WRITE || mode == REPLICA_DISK_UPDATE)
                    ? REPLICA_E_DENIED
                    : check_space(disk, check(fd));
+    if ((flags[mode] & O_ACCMODE) == O_RDWR && replica_disk_posix_is_reserved(fd)) {
+        if (mode == REPLICA_DISK_CREATE_UPDATE)
+            (void)unlinkat(replica_disk_posix_root(disk), path, 0);
+        close(fd);
+        return REPLICA_E_NOSPACE;
+    }
     *ret_file = fd;
     return 0;
 }
@@ -284,13 +306,6 @@ static int get_free_bytes(struct replica_disk *disk, uint64_t *ret_bytes)
     else
         *ret_bytes = (uint64_t)status.f_bavail * status.f_frsize;
     return 0;
-}
-
-static uint64_t get_handles_max(struct replica_disk *disk)
-{
-    struct rlimit limit;
-    (void)disk;
-    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
 }
 
 static void destroy(struct replica_disk *disk)

@@ -1,0 +1,102 @@
+#include "fs/mount/open_drafts.h"
+
+#include "platform/process/descriptors.h"
+#include "platform/process/lock.h"
+#include "platform/process/log.h"
+#include "replica/array.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#define THREAD_FACTOR 3
+#define MOUNT_FACTOR  7
+#define LOG_MS        60000 /* between warnings about one mount */
+
+struct mount_opener {
+    pid_t thread;
+    size_t places;
+};
+
+static struct mount_opener *find_opener(const struct mount_open_drafts *drafts, pid_t thread)
+{
+    for (size_t i = 0; i < drafts->openers_n; i++)
+        if (drafts->openers[i].thread == thread)
+            return &drafts->openers[i];
+    return NULL;
+}
+
+static bool needs_place(const struct mount_inode *inode, bool is_writer)
+{
+    return inode == NULL || (!inode->has_place && (is_writer || inode->found.draft));
+}
+
+static bool has_share(const struct mount_open_drafts *drafts, pid_t thread)
+{
+    const size_t left = node_descriptors_places_left();
+    const struct mount_opener *opener = find_opener(drafts, thread);
+    return drafts->places < MOUNT_FACTOR * left && (opener == NULL || opener->places < THREAD_FACTOR * left);
+}
+
+int mount_open_drafts_admit(struct node_mount *mount, const struct mount_inode *inode, bool is_writer,
+                            pid_t thread)
+{
+    struct mount_open_drafts *drafts = &mount->open_drafts;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const size_t places = drafts->places;
+    const bool is_refused = needs_place(inode, is_writer) && !has_share(drafts, thread);
+    const bool logs = is_refused && node_now_ms() >= drafts->quiet_until_ms;
+    if (logs)
+        drafts->quiet_until_ms = node_now_ms() + LOG_MS;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (logs)
+        node_log(
+            NODE_LOG_WARNING, "open_files_limit",
+            "path=\"%s\" pid=%d files=%zu text=\"an open failed with EMFILE, because too many writable or "
+            "uncommitted files are open; close some, or raise the node's limit (LimitNOFILE)\"",
+            mount->path, (int)thread, places);
+    return is_refused ? EMFILE : 0;
+}
+
+/* Without memory for the opener, the file is not counted. */
+void mount_open_drafts_add(struct node_mount *mount, struct mount_inode *inode, bool is_writer, pid_t thread)
+{
+    struct mount_open_drafts *drafts = &mount->open_drafts;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool is_needed = inode->opens > 0 && needs_place(inode, is_writer);
+    struct mount_opener *opener = is_needed ? find_opener(drafts, thread) : NULL;
+    if (is_needed && opener == NULL &&
+        replica_grow(&drafts->openers, drafts->openers_n, &drafts->openers_capacity, sizeof *opener) == 0) {
+        opener = &drafts->openers[drafts->openers_n++];
+        *opener = (struct mount_opener){.thread = thread};
+    }
+    if (opener != NULL) {
+        opener->places++;
+        drafts->places++;
+        inode->has_place = true;
+        inode->opener = thread;
+        node_descriptors_take_place();
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_open_drafts_remove(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct mount_open_drafts *drafts = &mount->open_drafts;
+    assert(node_lock_is_held(&mount->inodes.lock));
+    if (!inode->has_place)
+        return;
+    struct mount_opener *opener = find_opener(drafts, inode->opener);
+    assert(opener != NULL);
+    if (--opener->places == 0)
+        *opener = drafts->openers[--drafts->openers_n];
+    drafts->places--;
+    inode->has_place = false;
+    node_descriptors_free_places(1);
+}
+
+void mount_open_drafts_close(struct node_mount *mount)
+{
+    node_descriptors_free_places(mount->open_drafts.places);
+    free(mount->open_drafts.openers);
+}

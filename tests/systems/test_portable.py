@@ -64,12 +64,13 @@ class Archive(unittest.TestCase):
 
     def test_an_ordinary_user_runs_a_cluster(self):
         with roots.fresh(11) as root:
+            (root.path / "etc/hosts").write_text("127.0.0.1 gpu\n")  # The host resolves the names.
             output = root.run(f"""{setup("archive")}
                 remora keygen -q key; head -c 20M /dev/urandom >weights
                 trap 'kill $nodes; wait' EXIT
                 for n in 1 2 3; do
-                    remora node --data n$n --socket s$n --key key --listen tcp://localhost:74${{n}}0 --expect 3 \\
-                        --join tcp://localhost:7410,tcp://localhost:7420,tcp://localhost:7430 >log$n 2>&1 &
+                    remora node --data n$n --socket s$n --key key --listen tcp://gpu:74${{n}}0 --expect 3 \\
+                        --join tcp://gpu:7410,tcp://gpu:7420,tcp://gpu:7430 >log$n 2>&1 &
                     nodes="${{nodes:-}} $!"
                 done
                 export REMORA_SOCKET=$PWD/s1; remora wait; remora cluster status --wait >/dev/null

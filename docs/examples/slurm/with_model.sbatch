@@ -29,12 +29,15 @@ run_node() {
     remora node --data "$WORK/data" --key "$WORK/key" --listen "tcp://0.0.0.0:$PORT" --advertise "tcp://$host:$PORT" \
         --join "tcp://$FOUNDER:$PORT" "${role[@]}" >"$WORK/log" 2>&1 &
     node=$!
+    echo "$node" >"$WORK/pid"
     wait "$node" || { echo "the Remora node on $host has failed:" && tail "$WORK/log" && exit 1; } >&2
 }
 export -f run_node
 
+# After scancel, Slurm starts no more steps, but it has already signalled the nodes.
 stop_nodes() {
-    scancel --quiet --signal=TERM "$SLURM_JOB_ID" 2>/dev/null || true # This reaches the job's steps, and not this script.
+    # shellcheck disable=SC2016 # Each machine expands the variable.
+    on_each_machine --immediate=10 sh -c 'kill "$(cat "$WORK/pid")"' 2>/dev/null || scancel --quiet --signal=TERM "$SLURM_JOB_ID" || true
     wait
 }
 

@@ -131,8 +131,9 @@ add_test(NAME sim.table_lifeguard COMMAND remora-sim table lifeguard --trials 1)
 add_test(NAME sim.table_dissemination COMMAND remora-sim table dissemination --members 100)
 add_test(NAME sim.seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sim/seeds.sh ${PROJECT_BINARY_DIR}/seeds ${CMAKE_CROSSCOMPILING_EMULATOR}
                                 $<TARGET_FILE:remora-sim>)
+add_test(NAME sim.first_seeds COMMAND remora-sim check --seeds 1..20)
 add_test(NAME sim.scoped_seeds COMMAND remora-sim check --seeds 1..20 --set scoped=1)
-set_tests_properties(sim.seeds sim.scoped_seeds PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
+set_tests_properties(sim.seeds sim.first_seeds sim.scoped_seeds PROPERTIES TIMEOUT ${SIM_TIMEOUT} LABELS sim)
 
 # What tests/bench/*.py run beside the product.
 add_executable(bench_socket_pair bench/socket_pair.c)
@@ -283,7 +284,7 @@ set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^int
 # second pass over the larger simulations under ASan. CMake allows nine groups in an expression.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_fanout|test_world_scale)$|^build_types$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.(scoped_seeds|test_saved_plans|test_bucket_(append|collect|commit|points|read|read_small))$"
+  string(APPEND FULL_ONLY "|^sim.(first_seeds|scoped_seeds|test_saved_plans|test_bucket_(append|collect|commit|points|read|read_small))$"
                           "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
                           "|^sim.test_world_(bundle|change|cut|early|faults|isolation|replace)$"
                           "|^unit.test_(swarm|swarm_(chaos|first|group|runs)|control_(begin|change|members|raft)|commit_property)$")
@@ -293,7 +294,7 @@ if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a m
 endif()
 
 # The README's test command runs the unit tests, the simulations and the features, apart from these. The target `quick` builds just those.
-set(NOT_QUICK "^sim.mutants.missed$")
+set(NOT_QUICK "^sim.(mutants.missed|seeds)$")
 add_custom_target(quick)
 add_dependencies(quick remora remora-sim)
 if(TARGET remora-csi)

@@ -30,7 +30,7 @@ build() {
 
 # build_ahead PRESET TARGET: builds for a later part in the CPU time that tests or installations leave unused, until the subshell ends.
 build_ahead() {
-    case " $parts " in *" $1 "* | *" $2 "*) ;; *) return ;; esac
+    case " $parts " in *" $1 "* | *" $2 "*) ;; *) return 0 ;; esac
     configure "$1" >/dev/null
     nice -n 19 ninja -C "build/$1" "$2" >/dev/null 2>&1 &
     builder=$!
@@ -65,6 +65,7 @@ run_part() {
         build release
         build_ahead asan all
         except=quick
+        [ $full = yes ] || export REMORA_SEEDS_CI=1
         if [ $full = yes ]; then check release -LE 'integration|feature'; else check release; fi
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
@@ -120,9 +121,13 @@ run_part() {
         ;;
     portable)
         build release remora
-        sh node/portable/build.sh build/dist
+        export REMORA_PORTABLE="$PWD/build/portable-files"
+        rm -rf "$REMORA_PORTABLE"
+        sh node/portable/build.sh "$REMORA_PORTABLE"
         sh tests/systems/run.sh test_portable.py test_slurm.py >>$log
         REMORA_KERNEL_SUITE=bullseye sh tests/kernel.sh build/release tests/systems/test_portable.py:Archive.test_debian_11_as_an_ordinary_user
+        tar -x -f "$REMORA_PORTABLE"/*.tar.gz -C "$REMORA_PORTABLE" --strip-components=1
+        REMORA=$REMORA_PORTABLE/bin/remora REMORA_PREVIOUS=$PWD/build/release/node/remora /usr/bin/python3 tests/bench/bench.py cpu-transfer
         ;;
     ecosystem)
         build release

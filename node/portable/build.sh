@@ -26,21 +26,20 @@ mkdir -p "$root/sources" "$root/build" build
 cp /usr/share/keyrings/debian-archive-keyring.gpg "$root/sources/keyring.gpg" # Debian 11 lacks the keys of later releases.
 in_root "$root" --bind-ro="$PWD:/remora" --bind="$root/build:/remora/build" --bind="$work:/out" --setenv=PREFIX=/opt/libraries \
     sh /remora/node/portable/programs.sh "/out/$name" </dev/null
+cp README.md CHANGELOG.md LICENSE "$work/$name"
+ln -s share/doc/remora "$work/$name/docs"
 tar -c -z -f "$out/$name.tar.gz" -C "$work" --owner=0 --group=0 --numeric-owner --sort=name "$name"
 
 mkdir "$work/python" # setuptools writes beside its sources, and would reuse what an earlier build left there
 cp -r LICENSE node/python/README.md node/python/pyproject.toml node/python/src "$work/python"
 /usr/bin/python3 -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$out" "$work/python"
 
-# pip installs `scripts` into the environment's bin, and `data` beside that. So the programs have the layout of the archive, and no
-# Python process stands between the user and the command.
+# pip installs `data` into the environment's root. So the programs have the layout of the archive, also in the cache that uv links to,
+# and no Python process stands between the user and the command.
 /usr/bin/python3 -m wheel unpack --dest "$work" "$out/remora-$version-py3-none-any.whl" >/dev/null
 wheel=$work/remora-$version
-data=$wheel/remora-$version.data
-mkdir -p "$data/data/lib" "$data/data/share"
-cp -a "$work/$name/bin" "$data/scripts"
-cp -a "$work/$name/libexec" "$data/data"
-cp -a "$work/$name/lib/remora" "$data/data/lib"
-cp -a "$work/$name/share/man" "$work/$name/share/bash-completion" "$work/$name/share/doc" "$data/data/share"
+data=$wheel/remora-$version.data/data
+mkdir -p "$data"
+cp -a "$work/$name/bin" "$work/$name/libexec" "$work/$name/share" "$data"
 sed -i "s/^Tag: .*/Tag: py3-none-manylinux_2_31_$machine/; s/^Root-Is-Purelib: .*/Root-Is-Purelib: false/" "$wheel"/*.dist-info/WHEEL
 /usr/bin/python3 -m wheel pack --dest-dir "$out" "$wheel" >/dev/null

@@ -6,7 +6,7 @@
 # usage: libraries.sh   installs into $PREFIX; a library is compiled again only if its source package or this script has changed
 set -eu
 . "$(dirname "$0")/../packages.sh"
-recipe=$(sha256sum <"$0" | cut -c1-12)
+recipe=$({ cat "$0" && sed -n '/^compile_fuse/,/^}/p' "$(dirname "$0")/../packages.sh"; } | sha256sum | cut -c1-12)
 CFLAGS="-O2 -fPIC -fstack-protector-strong -D_FORTIFY_SOURCE=2 -I$PREFIX/include"
 export CFLAGS CXXFLAGS="$CFLAGS" PKG_CONFIG_LIBDIR="$PREFIX/lib/pkgconfig"
 export LDFLAGS="-L$PREFIX/lib -Wl,-rpath-link,$PREFIX/lib -Wl,-z,relro,-z,now -Wl,--as-needed -static-libstdc++"

@@ -15,7 +15,7 @@ sh node/tools.sh
 # environment modules set.
 # shellcheck disable=SC2016 # $ORIGIN is for the dynamic linker
 cmake --preset release -DCMAKE_PREFIX_PATH="$PREFIX" -DCMAKE_INSTALL_LIBDIR:PATH=lib -DCMAKE_EXE_LINKER_FLAGS=-Wl,--disable-new-dtags \
-    -DCMAKE_INSTALL_RPATH='$ORIGIN/../lib/remora'
+    -DCMAKE_INSTALL_RPATH='$ORIGIN/../libexec/remora/lib'
 # An optional part that is not found would be left out without an error.
 for found in FUSE_FOUND GRPC_FOUND $([ "$(uname -m)" != x86_64 ] || echo REPLICA_XXHASH_DISPATCH); do
     grep -qx "$found:INTERNAL=1" build/release/CMakeCache.txt || { echo "$0: CMake did not set $found" >&2 && exit 1; }
@@ -23,11 +23,12 @@ done
 cmake --build --preset release
 cmake --install build/release --prefix "$tree" --strip >/dev/null
 
-# A wheel cannot hold symbolic links, so each library has only the name under which it is loaded.
-mkdir -p "$tree/lib/remora"
+# `pip install --target` would drop a top-level lib. A wheel cannot hold symbolic links,
+# so each library has only the name under which it is loaded.
+mkdir -p "$tree/libexec/remora/lib"
 for link in "$PREFIX"/lib/*.so; do
     name=$(objdump -p "$link" | awk '$1 == "SONAME" { print $2 }')
-    strip --strip-unneeded -o "$tree/lib/remora/$name" "$link"
+    strip --strip-unneeded -o "$tree/libexec/remora/lib/$name" "$link"
 done
 cp -r "$PREFIX/licenses" "$tree/share/doc/remora/licenses"
 mkdir "$tree/share/doc/remora/licenses/gcc" # The C++ libraries contain libstdc++.
@@ -36,7 +37,7 @@ cp -rL /usr/share/common-licenses "$tree/share/doc/remora/licenses" # Debian's c
 cp LICENSE "$tree/share/doc/remora"
 
 # Nothing but glibc and GCC's support library may come from the host.
-objdump -p "$tree"/bin/* "$tree"/libexec/remora/* "$tree"/lib/remora/* | awk '$1 == "NEEDED" { print $2 }' | sort -u | while read -r name; do
+objdump -p "$tree"/bin/* "$tree"/libexec/remora/remora-node "$tree"/libexec/remora/lib/* | awk '$1 == "NEEDED" { print $2 }' | sort -u | while read -r name; do
     case $name in libc.so.* | libm.so.* | libdl.so.* | librt.so.* | libpthread.so.* | ld-linux*.so.* | libgcc_s.so.1) continue ;; esac
-    [ -f "$tree/lib/remora/$name" ] || { echo "$0: the programs need $name, which is not bundled" >&2 && exit 1; }
+    [ -f "$tree/libexec/remora/lib/$name" ] || { echo "$0: the programs need $name, which is not bundled" >&2 && exit 1; }
 done

@@ -7,7 +7,6 @@ import nodes
 
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 BASE = "docker.io/library/debian:12-slim"
-MIRROR = "http://deb.debian.org/debian"
 LIMITS = ["--ulimit=nofile=8192:8192", "--ulimit=nproc=4096:4096"]  # podman asks for more than a sandbox may have
 
 
@@ -24,7 +23,7 @@ class Podman:
     def make_base(self):
         """Debian's own packages, under the name that the Dockerfile and compose.yaml pull."""
         with tempfile.TemporaryDirectory() as directory:
-            subprocess.run(["debootstrap", "--variant=minbase", "bookworm", directory, MIRROR], check=True, stdout=subprocess.DEVNULL)
+            subprocess.run(["debootstrap", "--variant=minbase", "bookworm", directory], check=True, stdout=subprocess.DEVNULL)
             os.chmod(directory, 0o755)  # it becomes the image's root, in which others than root are to run
             with subprocess.Popen(["tar", "-C", directory, "-c", "."], stdout=subprocess.PIPE) as archive:
                 self("import", "-", BASE, stdin=archive.stdout)

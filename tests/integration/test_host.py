@@ -4,6 +4,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 import unittest
 
 import remora
@@ -102,6 +103,27 @@ class DataDirectory(unittest.TestCase):
     def test_a_local_disk_gets_none(self):
         with remora.Alone() as node:
             self.assertNotIn("data_remote", node.tail(1 << 20))
+
+
+@unittest.skipUnless(os.geteuid() == 0, "needs root, to become another user")
+class Socket(unittest.TestCase):
+    def test_a_runtime_directory_of_another_machine_is_ignored(self):
+        """The job has a /tmp of its own, as under many batch systems."""
+        script = f"""trap 'kill $!; wait' EXIT
+            ./remora node --data /tmp/data --listen tcp://127.0.0.1:{remora.free_ports(1)[0]} >/tmp/log 2>&1 &
+            ./remora wait --timeout {remora.READY_S}
+            {sys.executable} -c 'import remora.connection; print(remora.connection.default_socket())'; head -n 5 /tmp/log"""
+        with remora.scratch() as directory:
+            os.chmod(directory, 0o755)
+            os.mkdir(f"{directory}/python")
+            for name in "remora", "remora-node":
+                shutil.copy(os.path.join(os.path.dirname(remora.REMORA), name), directory)
+            shutil.copytree(os.path.join(os.path.dirname(__file__), "../../node/python/src/remora"), f"{directory}/python/remora")
+            output = subprocess.check_output(["unshare", "-m", "sh", "-ec", 'mount -t tmpfs none /tmp; mkdir /tmp/job; mount -c --bind . /tmp/job; cd /tmp/job; exec "$@"',
+                                              "sh", *USER, "sh", "-ec", script], cwd=directory, text=True,
+                                             env={"PATH": os.environ["PATH"], "XDG_RUNTIME_DIR": "/run/user/missing", "PYTHONPATH": "python"})
+        self.assertEqual(output.splitlines()[0], "/tmp/remora-1000/remora.sock")
+        self.assertIn("ready: socket /tmp/remora-1000/remora.sock ", output)
 
 
 class Processes(unittest.TestCase):

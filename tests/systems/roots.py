@@ -12,6 +12,7 @@ import unittest
 TOP = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TOP / "tests/integration"))
 import guides
+import remora
 
 SUITES = {11: "bullseye", 12: "bookworm", 13: "trixie"}
 CACHE = pathlib.Path(os.environ.get("REMORA_ROOTS", TOP / "build/roots"))
@@ -72,8 +73,14 @@ class Root:
 def fresh(release):
     """A new system, with an ordinary user."""
     source = minimal(release)
-    with tempfile.TemporaryDirectory(prefix="remora-root-") as directory:
+    with tempfile.TemporaryDirectory(prefix="remora-root-") as directory, contextlib.ExitStack() as stack:
         root = Root(pathlib.Path(directory, f"debian{release}-{os.getpid()}"))  # systemd-nspawn locks the name
-        subprocess.run(["cp", "-a", "--reflink=auto", source, root.path], check=True)
+        if remora.SLOW == 1:
+            subprocess.run(["cp", "-a", "--reflink=auto", source, root.path], check=True)
+        else:  # The copy would take many minutes in an emulator.
+            for name in root.path, f"{directory}/upper", f"{directory}/work":
+                os.mkdir(name)
+            subprocess.run(["mount", "-t", "overlay", "-o", f"lowerdir={source},upperdir={directory}/upper,workdir={directory}/work", "none", root.path], check=True)
+            stack.callback(subprocess.run, ["umount", root.path], check=True)
         subprocess.run(["useradd", "--root", root.path, "--create-home", USER], check=True)
         yield root

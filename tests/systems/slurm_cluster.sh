@@ -1,6 +1,7 @@
 #!/bin/sh
 # Starts Slurm with three machines in the Debian system of test_slurm.py, and runs a command beside it. Each machine has its own network
-# namespace, host name and /local. Only the first can read the model, so the others must get it from their peers.
+# namespace, /local, and a host name that differs from its name in Slurm.
+# Only the first can read the model, so the others must get it from their peers.
 #
 # usage: slurm_cluster.sh COMMAND …
 set -eu
@@ -10,7 +11,7 @@ chown munge /run/munge
 ip link add switch type bridge
 ip address add 10.9.0.254/24 dev switch
 ip link set switch up
-printf '%s\n' "127.0.0.1 localhost" "10.9.0.254 $(hostname)" "10.9.0.1 gpu1" "10.9.0.2 gpu2" "10.9.0.3 gpu3" >/etc/hosts
+printf '%s\n' "127.0.0.1 localhost" "10.9.0.254 $(hostname)" "10.9.0.1 gpu1.test gpu1" "10.9.0.2 gpu2.test gpu2" "10.9.0.3 gpu3.test gpu3" >/etc/hosts
 cat >/etc/slurm/slurm.conf <<END
 ClusterName=test
 SlurmctldHost=$(hostname)
@@ -35,7 +36,7 @@ for n in 1 2 3; do
     install -d -m 1777 /disks/gpu$n
     hide=
     [ $n = 1 ] || hide="mount -t tmpfs none /shared/models;"
-    nsenter --net=/run/netns/gpu$n unshare --mount --uts sh -ec "hostname gpu$n; mount --bind /disks/gpu$n /local; $hide slurmd"
+    nsenter --net=/run/netns/gpu$n unshare --mount --uts sh -ec "hostname gpu$n.test; mount --bind /disks/gpu$n /local; $hide slurmd"
 done
 tries=300
 until [ "$(sinfo --noheader --states=idle --format=%D)" = 3 ]; do

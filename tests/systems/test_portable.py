@@ -42,7 +42,7 @@ class Archive(unittest.TestCase):
         with roots.fresh(13) as root:
             root.check_first_session(self, """tar xf /files/*.tar.gz; mv remora-*/ 'moved here'; mkdir bin other
                                               ln -s "$PWD/moved here/bin/remora" bin
-                                              for library in 'moved here'/lib/remora/lib[cfl][rue]*; do echo >"other/${library##*/}"; done
+                                              for library in 'moved here'/libexec/remora/lib/lib[cfl][rue]*; do echo >"other/${library##*/}"; done
                                               export PATH=$PWD/bin:$PATH LD_LIBRARY_PATH=$PWD/other""", WITH_FILES, as_user=True)
 
     def test_it_searches_no_directory_beside_its_own(self):
@@ -52,7 +52,7 @@ class Archive(unittest.TestCase):
                                   export LD_DEBUG=libs; remora node --help 2>&1; remora-mountd --help 2>&1""", WITH_FILES)
             tried = {os.path.normpath(path) for path in re.findall(r"trying file=(/root/\S+)", output)}
             self.assertTrue(tried)
-            self.assertEqual([path for path in tried if not re.match("/root/remora-[^/]+/lib/remora/", path)], [])
+            self.assertEqual([path for path in tried if not re.match("/root/remora-[^/]+/libexec/remora/lib/", path)], [])
 
     def test_it_has_all_programs_and_a_licence_for_each_library(self):
         with roots.fresh(11) as root:
@@ -60,7 +60,7 @@ class Archive(unittest.TestCase):
                          remora-sim check --seeds 1..1; remora-csi --help; remora-mountd --help""", WITH_FILES)
             (tree,) = (path for path in root.path.glob("root/remora-*") if path.is_dir())
             licences = list(tree.glob("share/doc/remora/licenses/*/copyright"))
-            self.assertEqual(len(licences), len(list(tree.glob("lib/remora/*"))))  # OpenSSL has two libraries, and that of GCC is static.
+            self.assertEqual(len(licences), len(list(tree.glob("libexec/remora/lib/*"))))  # OpenSSL has two libraries, and that of GCC is static.
 
     def test_an_ordinary_user_runs_a_cluster(self):
         with roots.fresh(11) as root:
@@ -78,6 +78,17 @@ class Archive(unittest.TestCase):
                 export REMORA_SOCKET=$PWD/s3; remora wait --volume v
                 remora run -v v:/models:ro -- cmp /models/weights weights; remora doctor""", WITH_FILES, "--private-network", as_user=True)
             self.assertRegex(output, "well +run ")
+
+    def test_an_ordinary_user_mounts_with_the_fusermount_of_the_host(self):
+        """That is what remains where user namespaces are restricted."""
+        with roots.fresh(11) as root:
+            root.install("fuse3")
+            output = root.run(f"""{setup("archive")}
+                remora node >log 2>&1 &
+                trap 'kill $!; wait' EXIT
+                remora wait; remora volume create -q v; mkdir mounted; remora mount v mounted
+                echo written >mounted/f; remora umount mounted; remora cat v /f""", WITH_FILES, "--private-network", as_user=True)
+            self.assertIn("\nwritten\n", output)
 
     def test_it_trusts_the_certificates_of_its_host(self):
         with roots.fresh(11) as root, remora.scratch() as directory:
@@ -141,6 +152,16 @@ class Wheel(unittest.TestCase):
 
     def test_debian_13_as_root(self):
         self.run_first_session(13, as_user=False)
+
+    def test_other_ways_to_install_it_find_the_libraries(self):
+        with roots.fresh(12) as root:
+            root.install("python3-venv")
+            root.run("""export PIP_CERT=/run/pip.pem UV_NO_INDEX=1; wheel=$(ls /files/*manylinux*.whl)
+                        python3 -m venv tools; tools/bin/pip install -q uv; tools/bin/pip download -q -d wheels msgpack
+                        tools/bin/pip install -q --no-deps --target target "$wheel"
+                        python3 -m venv linked; tools/bin/uv pip install --offline --no-deps --python linked --link-mode symlink "$wheel"
+                        tools/bin/uv tool install --offline --find-links wheels "$wheel"
+                        for bin in target/bin linked/bin .local/bin; do $bin/remora node --help >/dev/null; done""", WITH_FILES, as_user=True)
 
 
 if __name__ == "__main__":

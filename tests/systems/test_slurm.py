@@ -9,6 +9,7 @@ from test_portable import WITH_FILES
 
 RANK = """#!/bin/sh
 echo "rank $SLURM_PROCID on $(hostname): $(cat "$MODEL/config.json") $(sha256sum <"$MODEL/weights")"
+[ ! -w "$MODEL/weights" ]
 """
 
 
@@ -44,10 +45,10 @@ class Slurm(unittest.TestCase):
         return (self.home / "out").read_text()
 
     def test_all_ranks_get_the_model_that_one_machine_has_read(self):
-        output = self.submit("job --wait with_model.sbatch /shared/models/llama sh rank.sh")
+        output = self.submit("job --wait --export=PATH,LOCAL_DISK with_model.sbatch /shared/models/llama sh rank.sh")
         digest = hashlib.sha256(self.weights).hexdigest()
         self.assertEqual(sorted(line for line in output.splitlines() if line.startswith("rank ")),
-                         [f"rank {rank} on gpu{rank // 2 + 1}: {{}} {digest}  -" for rank in range(6)], output)
+                         [f"rank {rank} on gpu{rank // 2 + 1}.test: {{}} {digest}  -" for rank in range(6)], output)
         self.assertNotIn("error", output)
 
     def test_the_job_has_the_exit_code_of_its_ranks(self):

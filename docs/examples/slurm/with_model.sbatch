@@ -1,22 +1,25 @@
 #!/bin/bash
 # Reads a model once from the shared file system, copies it from machine to machine, and runs a command as all ranks of the job.
-# The command finds a local copy in $MODEL. The script needs only `remora` in PATH: no root, FUSE or user namespaces.
+# The command finds a read-only local copy in $MODEL. The script needs Slurm 20.11 and `remora` in PATH, but no root, FUSE or user namespaces.
 #
-#   sbatch --nodes 16 --ntasks-per-node 8 with_model.sbatch /shared/models/llama python serve.py
+#   LOCAL_DISK=/local sbatch --nodes 16 --ntasks-per-node 8 --gpus-per-node 8 with_model.sbatch /shared/models/llama python serve.py
 #
-# LOCAL_DISK is a directory on each machine's own disk, with space for the model. The machines must reach each other's TCP ports.
+# LOCAL_DISK is a directory on each machine's own disk, with space for the model. The machines must reach each other on three TCP ports
+# from FIRST_PORT on, which by default depends on the job's id.
 #SBATCH --job-name=with-model
 set -euo pipefail
 [ $# -ge 2 ] || { echo "usage: sbatch [OPTION...] with_model.sbatch MODEL_DIRECTORY COMMAND..." >&2 && exit 2; }
 [ -d "$1" ] || { echo "$1 is not a directory" >&2 && exit 2; }
 
-export WORK=${LOCAL_DISK:-/tmp}/remora-$SLURM_JOB_ID
-export MODEL=$WORK/model REMORA_SOCKET=$WORK/socket
-export PORT=$((20000 + SLURM_JOB_ID % 4000 * 3)) # Jobs that share a machine get different ports.
-export FOUNDER=$HOSTNAME
+FOUNDER=$(hostname)
+export FOUNDER WORK=${LOCAL_DISK:?set it to a directory on a local disk}/remora-$SLURM_JOB_ID-${SLURM_RESTART_COUNT:-0}
+export MODEL=$WORK/model REMORA_SOCKET=$WORK/socket FIRST_PORT=${FIRST_PORT:-$((20000 + SLURM_JOB_ID % 4000 * 3))}
+export SLURM_EXPORT_ENV=ALL # Steps need these variables, also after `sbatch --export`.
 
+# These steps share the job's CPUs and memory, and take no GPUs.
 on_each_machine() {
-    srun --overlap --nodes="$SLURM_JOB_NUM_NODES" --ntasks="$SLURM_JOB_NUM_NODES" --ntasks-per-node=1 --kill-on-bad-exit "$@"
+    env -u SLURM_NTASKS_PER_GPU -u SLURM_MEM_PER_CPU -u SLURM_MEM_PER_GPU srun --overlap --mem=0 --gres=none --kill-on-bad-exit \
+        --nodes="$SLURM_JOB_NUM_NODES" --ntasks="$SLURM_JOB_NUM_NODES" --ntasks-per-node=1 "$@"
 }
 
 # Runs until SIGTERM, which also comes from scancel and at the time limit. The script's own machine is the only voter.
@@ -26,8 +29,8 @@ run_node() {
     [ "$host" != "$FOUNDER" ] || role=(--expect 1)
     trap 'kill "$node" 2>/dev/null; wait; chmod -R u+w "$WORK"; rm -rf "$WORK"' EXIT
     trap 'exit 0' TERM
-    remora node --data "$WORK/data" --key "$WORK/key" --listen "tcp://0.0.0.0:$PORT" --advertise "tcp://$host:$PORT" \
-        --join "tcp://$FOUNDER:$PORT" "${role[@]}" >"$WORK/log" 2>&1 &
+    remora node --data "$WORK/data" --key "$WORK/key" --listen "tcp://0.0.0.0:$FIRST_PORT" --advertise "tcp://$host:$FIRST_PORT" \
+        --join "tcp://$FOUNDER:$FIRST_PORT" "${role[@]}" >"$WORK/log" 2>&1 &
     node=$!
     echo "$node" >"$WORK/pid"
     wait "$node" || { echo "the Remora node on $host has failed:" && tail "$WORK/log" && exit 1; } >&2
@@ -42,6 +45,7 @@ stop_nodes() {
 }
 
 on_each_machine mkdir -m 700 "$WORK"
+trap 'on_each_machine rm -rf "$WORK"' EXIT
 remora keygen --quiet "$WORK/new-key"
 sbcast --preserve "$WORK/new-key" "$WORK/key"
 on_each_machine bash -c run_node &
@@ -53,6 +57,7 @@ remora put --follow-links model "$1" /model
 
 # All machines fetch at once, so they exchange data. The hard links take no further space, and a machine's ranks share the page cache.
 # shellcheck disable=SC2016 # Each machine expands the variable.
-on_each_machine sh -c 'remora wait --volume model --timeout 120 && remora checkout --quiet --hardlink model:/model "$MODEL"'
+on_each_machine sh -c 'remora wait --volume model --timeout 120 && remora checkout --quiet --hardlink model:/model "$MODEL" &&
+    find "$MODEL/" -type f -exec chmod a-w {} +'
 
-srun --overlap "${@:2}"
+srun --overlap ${SLURM_CPUS_PER_TASK:+"--cpus-per-task=$SLURM_CPUS_PER_TASK"} "${@:2}"

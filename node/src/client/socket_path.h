@@ -11,10 +11,11 @@
 
 static inline void socket_path_default(char *ret_path, size_t n)
 {
+    /* A batch job inherits this variable from the login node, and its own machine lacks the directory. */
     const char *runtime = getenv("XDG_RUNTIME_DIR");
     if (geteuid() == 0)
         snprintf(ret_path, n, "/run/remora/remora.sock");
-    else if (runtime != NULL && runtime[0] == '/')
+    else if (runtime != NULL && runtime[0] == '/' && access(runtime, X_OK) == 0)
         snprintf(ret_path, n, "%s/remora/remora.sock", runtime);
     else
         snprintf(ret_path, n, "/tmp/remora-%u/remora.sock", (unsigned)geteuid());

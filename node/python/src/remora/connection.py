@@ -31,7 +31,8 @@ _RECEIVE = 1 << 20
 def _own_default() -> str:
     if os.geteuid() == 0:
         return "/run/remora/remora.sock"
-    if runtime := os.environ.get("XDG_RUNTIME_DIR"):
+    runtime = os.environ.get("XDG_RUNTIME_DIR", "")
+    if runtime.startswith("/") and os.access(runtime, os.X_OK):  # A batch job inherits it from another machine.
         return f"{runtime}/remora/remora.sock"
     return f"/tmp/remora-{os.geteuid()}/remora.sock"
 

@@ -166,9 +166,9 @@ struct node_link {
     struct replica_id peer; /* READY: who answered */
     uint16_t peer_port;     /* … its bulk port, and its CURVE key */
     uint8_t peer_key[NODE_CURVE_KEY_SIZE];
-    uint64_t heartbeat_ms;  /* READY: when the last PING was sent, or the link became ready */
-    bool awaits_pong;       /* READY: the last PING has no reply yet */
-    uint64_t expires_ms;    /* of its credential, by the wall clock; 0: never */
+    uint64_t heartbeat_ms;               /* READY: when the last PING was sent, or the link became ready */
+    bool awaits_pong;                    /* READY: the last PING has no reply yet */
+    uint64_t expires_ms;                 /* of its credential, by the wall clock; 0: never */
     uint8_t nonce[NODE_NONCE_SIZE];      /* of the latest hello */
     unsigned hellos_n;                   /* sent since the link was last READY or CLOSED */
     uint8_t send_token[NODE_TOKEN_SIZE]; /* plain data channel */

@@ -229,8 +229,8 @@ struct node_mount {
     atomic_bool can_resend;     /* The kernel can send requests again (requests.h). */
     atomic_bool has_holder;     /* Another process keeps the mount if the node ends (carry.c). */
     atomic_bool is_served;      /* Requests get a thread. */
-    uint64_t resume_by_ms; /* the deadline of a restored mount that has to wait; loop only */
-    uint64_t resumed_ms;   /* when this node resumed the session; 0: it has begun it */
+    uint64_t resume_by_ms;      /* the deadline of a restored mount that has to wait; loop only */
+    uint64_t resumed_ms;        /* when this node resumed the session; 0: it has begun it */
     struct mount_threads threads;
     struct mount_slot slots[MOUNT_THREADS_MAX];
     struct node_post ended;

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MINOR            40        /* of the protocol that has it */
-#define STACK_DEPTH      1         /* the copies lie on a plain file system, not on overlayfs */
+#define MINOR       40 /* of the protocol that has it */
+#define STACK_DEPTH 1  /* the copies lie on a plain file system, not on overlayfs */
 
 /* The kernel cannot exchange the backing file of an open inode, so such a file could never grow (grow.h). */
 void passthrough_offered(struct node_mount *mount, const struct wire_init_request *request)

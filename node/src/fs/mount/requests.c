@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#define ID_STEP    2         /* between the ids of consecutive requests */
+#define ID_STEP 2 /* between the ids of consecutive requests */
 /* A thread may die after it has read a request and before it has noted the id. That id is this close to the newest one,
  * unless the thread was preempted for a very long time. */
 #define SWEEP_RADIUS ((uint64_t)16384 * ID_STEP)

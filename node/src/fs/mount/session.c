@@ -82,9 +82,14 @@ static int complain(struct node_mount *mount, int code)
                  "%s: mounting is not permitted here (%s); a container needs --cap-add SYS_ADMIN for it; %s",
                  mount->path, said, advice);
     else
-        snprintf(mount->message, sizeof mount->message,
-                 "%s: could not be mounted without root (%s); it needs fusermount3, of the package fuse3; %s",
-                 mount->path, said, advice);
+        snprintf(mount->message, sizeof mount->message, "%s: could not be mounted without root; %s; %s",
+                 mount->path,
+                 access("/usr/bin/fusermount3", X_OK) != 0 && access("/bin/fusermount3", X_OK) != 0
+                     ? "it needs fusermount3, of the package fuse3"
+                     : "fusermount3 has refused, and the node's standard error has its reason. The user "
+                       "needs a name and write access to the directory, and AppArmor may allow only $HOME, "
+                       "/mnt, /media and /tmp",
+                 advice);
     return code;
 }
 

@@ -12,8 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define TIMEOUT_MS 60000 /* enough to type a one-time password */
-#define POLL_MS    10
+#define TIMEOUT_MS   60000 /* enough to type a one-time password */
+#define POLL_MS      10
 #define EXIT_NOT_RUN 127 /* as in a shell */
 
 static bool silence_unless_terminal(int fd, int flags)

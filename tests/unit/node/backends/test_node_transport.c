@@ -154,7 +154,8 @@ static void a_greeting_that_overtakes_an_answer_is_no_refusal(void **state)
     for (uint32_t round = 1; round <= 50; round++) {
         for (uint32_t greeting = 0; greeting < 3; greeting++) {
             node_transport_set_cluster(a.transport, &cluster);
-            usleep(10 * round); /* to vary the overlap */
+            for (uint32_t turn = 0; turn < round; turn++) /* to vary the overlap */
+                sched_yield();
         }
         tell(&a, &b, CONTROL, round, 100);
         wait_received(&b, CONTROL, round);

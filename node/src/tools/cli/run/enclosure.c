@@ -211,7 +211,7 @@ static int make_namespaces(bool *ret_is_alone)
 int enclosure_enter(bool *ret_is_alone)
 {
     const int error = make_namespaces(ret_is_alone);
-    return error == 0 ? 0 : obstacle_report(OBSTACLE_NAMESPACE, error);
+    return error == 0 ? 0 : obstacle_report(NULL, OBSTACLE_NAMESPACE, error);
 }
 
 static int open_namespace(pid_t process, const char *name)
@@ -314,7 +314,7 @@ int enclosure_mount(const char *path, const char *source, bool read_only, bool i
     if (code != 0)
         return code;
     const int error = mount_fuse(path, source, read_only, is_alone, ret_fd, &step);
-    return error == 0 ? 0 : obstacle_report(step, error);
+    return error == 0 ? 0 : obstacle_report(path, step, error);
 }
 
 /* Trying */

@@ -101,9 +101,10 @@ void obstacle_explain(enum obstacle_step step, int error, struct obstacle *ret_o
         explain_mount(error, ret_obstacle);
 }
 
-int obstacle_report(enum obstacle_step step, int error)
+int obstacle_report(const char *path, enum obstacle_step step, int error)
 {
     struct obstacle obstacle;
     obstacle_explain(step, error, &obstacle);
-    return cli_fail(obstacle.code, "%s; %s", obstacle.cause, obstacle.advice);
+    return cli_fail(obstacle.code, "%s%s%s; %s", path != NULL ? path : "", path != NULL ? ": " : "",
+                    obstacle.cause, obstacle.advice);
 }

@@ -12,7 +12,7 @@ struct obstacle {
 
 /* error: the errno with which that step has failed. */
 void obstacle_explain(enum obstacle_step step, int error, struct obstacle *ret_obstacle);
-/* Prints the explanation as an error, and returns its exit code. */
-int obstacle_report(enum obstacle_step step, int error);
+/* Prints the explanation as an error about the path (borrowed, or NULL), and returns its exit code. */
+int obstacle_report(const char *path, enum obstacle_step step, int error);
 
 #endif

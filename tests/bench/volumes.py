@@ -4,7 +4,7 @@ from measure import process_s
 
 FEW, MANY = 200, 2000
 GROWTH_MAX = 12
-VOLUME_BYTES = 45_000  # docs/reference/limits.md
+VOLUME_BYTES = 50_000  # docs/reference/limits.md
 
 
 def cpu_s(cluster):

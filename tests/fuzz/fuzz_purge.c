@@ -10,7 +10,7 @@ static void check_report(const uint8_t *data, size_t n)
     struct gossip_survey_answer answer;
     if (REPLICA_DECODE(data, n, gossip_survey_code_answer, &answer) != 0)
         return;
-    assert(answer.report.progress <= GOSSIP_PURGE_WIPING);
+    assert(answer.report.progress <= GOSSIP_PURGE_COLLECTING);
     assert(strlen(answer.report.bucket_reason) <= GOSSIP_SURVEY_REASON_MAX);
 }
 

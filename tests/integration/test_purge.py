@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import shutil
+import threading
 import unittest
 
 import guides
@@ -11,6 +12,7 @@ import remora
 
 MIB = 1 << 20
 FUSE = os.environ.get("REMORA_FUSE") == "1"
+PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 SIZES = (100, 5000, remora.scale(3 * MIB, 100 * MIB))  # in the entry, in the delta and a pack, in a file of its own
 
 
@@ -32,8 +34,8 @@ def states(status):
     return {one["node"]: one["state"] for one in status["status"]["v"]["nodes"]}
 
 
-def wait_complete(node):
-    remora.wait_for("the purge is complete", lambda: node.cli("purge", "v", "--status", check=None).returncode == 0, 120 * remora.SLOW)
+def wait_complete(node, volume="v"):
+    remora.wait_for("the purge is complete", lambda: node.cli("purge", volume, "--status", check=None).returncode == 0, 120 * remora.SLOW)
 
 
 class InCluster(unittest.TestCase):
@@ -82,6 +84,48 @@ class InCluster(unittest.TestCase):
             self.assertEqual(found(idle, old), [])
 
     @unittest.skipUnless(FUSE, "REMORA_FUSE=1 says that FUSE is available")
+    def test_one_purge_suffices_while_others_tag_copy_and_clone(self):
+        self.race(remora.Cluster(3))
+
+    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+    def test_one_purge_suffices_with_a_voter_of_the_previous_release(self):
+        cluster = remora.Cluster(3)
+        cluster[3].program = PREVIOUS
+        self.race(cluster)
+
+    def race(self, cluster):
+        with cluster:
+            voter, racer = cluster[1], cluster[2]
+            for volume in ("v", "w"):
+                voter.cli("volume", "create", volume)
+            put(voter, "/d/other", 100)
+            secret = put(voter, "/d/secret", 200)
+            racer.cli("tag", "v", "old")
+            stop, results = threading.Event(), {}
+
+            def repeat(*words):
+                while not stop.is_set():
+                    done = results.setdefault(words, [])
+                    done.append(racer.cli(*(word.format(len(done)) for word in words), check=None))
+
+            commands = (("tag", "v", "t{}"), ("cp", "-r", "v@old:/d", "v:/restored{}"), ("cp", "-r", "v:/d", "w:/copy{}"),
+                        ("volume", "clone", "v@old", "clone{}"))
+            threads = [threading.Thread(target=repeat, args=words) for words in commands]
+            for thread in threads:
+                thread.start()
+            try:
+                remora.wait_for("each command has run", lambda: all(results.get(words) for words in commands))
+                purged = answer(voter, "purge", "v", "/d/secret", "--force", "--no-wait")["volumes"]
+            finally:
+                stop.set()
+                for thread in threads:
+                    thread.join()
+            self.assertEqual([one.stderr for done in results.values() for one in done if one.returncode != 0], [])
+            for volume in purged:
+                wait_complete(voter, volume)
+            for node in (cluster[1], cluster[2], cluster[3]):
+                self.assertEqual(found(node, secret), [])
+
     def test_an_append_on_a_node_that_was_away_does_not_bring_the_file_back(self):
         cluster = remora.Cluster(1)
         cache = cluster.add("cache")

@@ -2,11 +2,13 @@
 
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/quorum/quorum_purge.h"
 #include "volume/quorum/quorum_voter.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 #include "volume/replication/trim.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define PURGE_COPIES_MS 1000 /* between checks whether the copies that had to stay are still referenced */
@@ -62,10 +64,15 @@ static int discard_in_view(const struct purge_step *step, struct replica_view *v
 
 static int discard_changes(const struct purge_step *step)
 {
+    const struct replica_purge_state *state = replica_purge_state(step->attached->volume);
+    const struct replica_id before = state->digest;
     const int rv = each_view(step, discard_in_view);
-    if (rv == 0)
-        replica_purge_pass_adopt(step->job->pass, &step->update->log);
-    return rv;
+    if (rv != 0)
+        return rv;
+    replica_purge_pass_adopt(step->job->pass, &step->update->log);
+    return replica_id_equal(&state->digest, &before)
+               ? 0
+               : quorum_purge_end_lists(step->retention->quorum, &step->job->volume, step->update);
 }
 
 static int search_log(const struct purge_step *step)
@@ -139,7 +146,12 @@ static int erase_in_views(const struct purge_step *step)
     return each_view(step, erase_in_view);
 }
 
-/* A live writer ends its own proposal. A dead writer proposes it again if it returns. */
+static int await_own_commits(const struct purge_step *step)
+{
+    return quorum_purge_awaits_commit(step->retention->quorum, &step->job->volume) ? REPLICA_E_BUSY : 0;
+}
+
+/* A live writer ends its own proposal. A dead writer that returns has to pass the fence. */
 static int release_proposal(const struct purge_step *step, const struct replica_buffer *record)
 {
     const struct purge_job *job = step->job;
@@ -173,6 +185,11 @@ static int await_proposals(const struct purge_step *step)
         return replica_purge_pass_search_proposals(job->pass, &step->update->log, &job->proposal,
                                                    &job->writer);
     return rv != 0 ? rv : REPLICA_E_BUSY;
+}
+
+static int count_late_copies(const struct purge_step *step)
+{
+    return replica_purge_pass_search_late(step->job->pass);
 }
 
 static int purge_leases(const struct purge_step *step)
@@ -209,7 +226,9 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
     [PURGE_NEW_SPARE] = write_spare,
     [PURGE_LAYERS] = erase_in_layers,
     [PURGE_VIEWS] = erase_in_views,
+    [PURGE_OWN_COMMITS] = await_own_commits,
     [PURGE_PROPOSALS] = await_proposals,
+    [PURGE_LATE_COPIES] = count_late_copies,
     [PURGE_OFFERS] = retention_purge_contents_forget_offers,
     [PURGE_LEASES] = purge_leases,
     [PURGE_LIST_FETCHES] = retention_purge_contents_list_fetches,
@@ -219,6 +238,20 @@ static int (*const STAGES[PURGE_WANTS_WIPE])(const struct purge_step *step) = {
     [PURGE_GARBAGE] = retention_purge_contents_collect,
     [PURGE_FINISH] = finish_pass,
 };
+
+/* Each stage may be followed by the next one, and by those in this table. */
+static const uint32_t SHORTCUTS[PURGE_STAGES_N] = {
+    [PURGE_FINISH] = 1u << PURGE_WIPED,
+    [PURGE_WIPING] = 1u << PURGE_WANTS_WIPE,
+};
+_Static_assert(PURGE_STAGES_N <= 32, "a set of stages is a uint32_t");
+
+static void enter_stage(struct purge_job *job, enum purge_stage next)
+{
+    assert(next < PURGE_STAGES_N);
+    assert(next == job->stage + 1 || (SHORTCUTS[job->stage] & 1u << next) != 0);
+    job->stage = next;
+}
 
 /* Jobs */
 
@@ -324,9 +357,7 @@ static int run_stage(struct gossip_retention *retention, struct purge_job *job, 
                        : REPLICA_E_BUSY;
     job->retry_ms = rv == REPLICA_E_BUSY ? now_ms + PURGE_RETRY_MS : 0;
     if (rv == 0)
-        job->stage++;
-    if (!has_work(step.attached->volume))
-        job->stage = PURGE_WIPED;
+        enter_stage(job, has_work(step.attached->volume) ? job->stage + 1 : PURGE_WIPED);
     return rv == REPLICA_E_BUSY || rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
@@ -380,11 +411,14 @@ enum gossip_purge_progress retention_purge_progress(const struct gossip_retentio
         return is_done(retention, attached) ? GOSSIP_PURGE_DONE : GOSSIP_PURGE_STARTING;
     if (job->stage <= PURGE_DISCARD || replica_purge_pass_is_outdated(job->pass))
         return GOSSIP_PURGE_STARTING;
-    if (job->retry_ms != 0 && (job->stage == PURGE_VIEWS || job->stage == PURGE_PROPOSALS))
+    if ((job->retry_ms != 0 && (job->stage == PURGE_VIEWS || job->stage == PURGE_PROPOSALS)) ||
+        quorum_purge_awaits_commit(retention->quorum, volume))
         return GOSSIP_PURGE_AWAITING_COMMIT;
     if (job->retry_ms != 0 && (job->stage == PURGE_FETCHES || job->stage == PURGE_CONTENTS))
         return GOSSIP_PURGE_AWAITING_USE;
-    return job->stage < PURGE_WANTS_WIPE ? GOSSIP_PURGE_ERASING : GOSSIP_PURGE_WIPING;
+    if (job->stage <= PURGE_LATE_COPIES)
+        return GOSSIP_PURGE_ERASING;
+    return job->stage < PURGE_WANTS_WIPE ? GOSSIP_PURGE_COLLECTING : GOSSIP_PURGE_WIPING;
 }
 
 /* A view whose commit is in progress has to wait, and its node must go on serving that commit. */
@@ -409,7 +443,7 @@ static bool move_purge_jobs(struct gossip_retention *retention, enum purge_stage
     bool has_moved = false;
     REPLICA_LIST_EACH (struct purge_job, job, &retention->purges.jobs, link)
         if (job->stage == from) {
-            job->stage = to;
+            enter_stage(job, to);
             has_moved = true;
         }
     return has_moved;

@@ -1,5 +1,8 @@
 /* Carries out the purges of attached volumes. Each volume with a pass that is due (replica/purge.h) has a job, which takes the
- * stages below in order. A restart, a further purge, an image or a late commit starts the job again.
+ * stages below in order. A restart, a further purge, an image or a late commit replaces the job by a new one.
+ *
+ *   LOAD ─▶ … ─▶ FINISH ─▶ WANTS_WIPE ◀─▶ WIPING ─▶ WIPED
+ *                   └─── nothing was found ─────────▶┘
  *
  * Invariant: a restart never applies a delta over an erased version, and never finds a reference to an erased content. */
 #ifndef GOSSIP_SRC_PEER_PURGE_H
@@ -21,7 +24,9 @@ enum purge_stage {
     PURGE_NEW_SPARE,
     PURGE_LAYERS,
     PURGE_VIEWS,
+    PURGE_OWN_COMMITS,
     PURGE_PROPOSALS,
+    PURGE_LATE_COPIES, /* After it, no commit that has missed the purge is in flight here. */
     PURGE_OFFERS,
     PURGE_LEASES,
     PURGE_LIST_FETCHES,
@@ -33,6 +38,7 @@ enum purge_stage {
     PURGE_WANTS_WIPE,
     PURGE_WIPING,
     PURGE_WIPED,
+    PURGE_STAGES_N
 };
 
 #define PURGE_RETRY_MS 50 /* of a stage that waits */

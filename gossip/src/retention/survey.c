@@ -58,7 +58,7 @@ void gossip_survey_code_answer(struct replica_codec *c, struct gossip_survey_ans
     replica_codec_end(c);
     if (replica_codec_is_decoding(c)) /* A newer version may have further stages. */
         answer->report.progress =
-            progress <= GOSSIP_PURGE_WIPING ? (enum gossip_purge_progress)progress : GOSSIP_PURGE_ERASING;
+            progress <= GOSSIP_PURGE_COLLECTING ? (enum gossip_purge_progress)progress : GOSSIP_PURGE_ERASING;
 }
 
 /* Answering */

@@ -305,7 +305,15 @@
     X(LOCK_OVERTAKE, "a request yields to an earlier one")
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
     X(REPEAT_WITHOUT_WIPE, "a proposal that has missed a purge makes the voter remove all garbage again")    \
-    X(STAMP_PASSES_PURGE, "a stamped commit that has missed a purge repeats the pass")                       \
+    X(STAMP_PASSES_PURGE, "a stamped commit with purged data is not prepared again")                         \
+    X(RESTART_PASSES_PURGE, "a writer remembers across a restart that its commit has purged data")           \
+    X(LIST_PASSES_PURGE, "an op list that was built before a purge is refused")                              \
+    X(LIST_SURVIVES_PURGE, "a purge ends the commits of op lists that have no stamp yet")                    \
+    X(PURGE_SPARES_UNDECIDED, "a purge discards changes in a commit that is being decided")                  \
+    X(PURGE_OVERTAKES_COMMIT, "a pass waits for the node's own commits with purged data")                    \
+    X(PURGE_WITHOUT_PROMISE, "voters let a stamped commit with purged data expire at once")                  \
+    X(PURGE_WITHOUT_BARRIER, "a purge searches again only after the racing commits have ended")              \
+    X(PURGE_MISSES_LATE_COPY, "a pass reports the copies that arrive while it runs")                         \
     X(IMAGE_HIDES_PURGED, "an image that skips stored deltas repeats the wipe of a purge")                   \
     X(FETCH_AFTER_PURGE, "a node does not fetch a version that it has purged")                               \
     X(OFFER_PASSES_PURGE, "a voter ignores an offer whose writer has missed a purge")                        \

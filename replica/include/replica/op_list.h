@@ -15,6 +15,8 @@ struct replica_op_list {
     /* Set before the first op is added, if the ops reference the file data of another volume. */
     struct replica_id origin;
     struct replica_buffer contents; /* With an origin: the encoded ids of that data; sorted like the ops. */
+    /* How many purges the source of the file data had undergone when it was read (gossip_purge_count_in_view). */
+    uint64_t purges_n;
 };
 
 /* Frees the memory and leaves an empty list. */

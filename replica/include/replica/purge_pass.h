@@ -23,7 +23,8 @@ bool replica_purge_pass_is_outdated(const struct replica_purge_pass *pass);
 int replica_purge_pass_load(struct replica_purge_pass *pass);
 
 /* Discards the uncommitted renames, copies and edits of purged files, which would publish their data again.
- * *ret_changed is set if the view's frozen commit has lost a change, and must be built again. */
+ * *ret_changed is set if the view's frozen commit has lost a change, and must be built again. If that commit is already being
+ * decided, the view gets has_purged_commit instead. */
 int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,
                                struct replica_kv_batch *log, bool *ret_changed);
 /* All views have been through replica_purge_pass_discard: the volume's state now names the loaded records. */
@@ -47,6 +48,9 @@ int replica_purge_pass_erase_view(struct replica_purge_pass *pass, struct replic
 /* Errors: also BUSY: the proposal of that commit and writer has a purged version. The next call continues after it. */
 int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct replica_kv_batch *log,
                                         struct replica_id *ret_commit, struct replica_id *ret_writer);
+
+/* Counts the copies in the commits that have been applied since the pass began, which the scan of the map may have missed. */
+int replica_purge_pass_search_late(struct replica_purge_pass *pass);
 
 /* Whether the content is file data of the newest purges, or an op list that had such data. */
 bool replica_purge_pass_has_content(const struct replica_purge_pass *pass,

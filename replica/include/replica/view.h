@@ -136,6 +136,7 @@ struct replica_view_info {
     enum replica_commit_state commit;
     struct replica_id commit_id;
     struct replica_stamp stamp; /* of STAMPED */
+    bool has_purged_commit;     /* The commit in flight may have purged data, and can no longer be changed. */
     struct replica_vector own;  /* dots of own commits not yet covered by the snapshot */
 };
 const struct replica_view_info *replica_view_info(const struct replica_view *view);
@@ -324,6 +325,8 @@ int replica_view_commit_stamp(struct replica_view *view, const struct replica_st
 /* The frozen commit is handed to its group; data is its journal. */
 int replica_view_commit_join(struct replica_view *view, const void *data, size_t n,
                              struct replica_kv_batch *log);
+/* Sets has_purged_commit durably, until the commit ends. The commit is STAMPED or JOINED. */
+void replica_view_commit_note_purge(struct replica_view *view, struct replica_kv_batch *log);
 /* It certainly did not happen: the frozen generations are dirty again. */
 int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch *log);
 /* Its op list is empty: it ends without a commit. */

@@ -26,23 +26,26 @@ static void code_later_fields(struct replica_codec *c, struct replica_view *view
 {
     struct replica_view_version *version = &view->info.options.version;
     const bool is_version = version->kind != REPLICA_VIEW_LATEST;
-    const bool has_layer = !replica_id_is_zero(&view->info.options.partial);
+    const bool is_purged = view->info.has_purged_commit && !REPLICA_MUTANT(RESTART_PASSES_PURGE);
+    const bool has_tail = is_purged || !replica_id_is_zero(&view->info.options.partial);
     const bool is_tentative = view->tentative.low != 0;
     replica_codec_bool(c, &view->info.parted);
     replica_codec_uint(c, &view->parts_low, UINT64_MAX);
-    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version || is_tentative || has_layer))
+    if (replica_codec_has_more(c, view->requested_sub_n > 0 || is_version || is_tentative || has_tail))
         code_sub_path(c, view->requested_sub, &view->requested_sub_n);
-    if (replica_codec_has_more(c, is_version || is_tentative || has_layer)) {
+    if (replica_codec_has_more(c, is_version || is_tentative || has_tail)) {
         replica_codec_uint(c, &version->kind, REPLICA_VIEW_TIME);
         replica_codec_text(c, version->text, sizeof version->text);
         replica_codec_stamp(c, &version->stamp);
     }
-    if (replica_codec_has_more(c, is_tentative || has_layer)) {
+    if (replica_codec_has_more(c, is_tentative || has_tail)) {
         replica_codec_uint(c, &view->tentative.low, UINT64_MAX);
         replica_codec_uint(c, &view->tentative.high, UINT64_MAX);
     }
-    if (replica_codec_has_more(c, has_layer))
+    if (replica_codec_has_more(c, has_tail))
         replica_codec_id(c, &view->info.options.partial);
+    if (replica_codec_has_more(c, is_purged))
+        replica_codec_bool(c, &view->info.has_purged_commit);
 }
 
 static void code_view(struct replica_codec *c, struct replica_view *view)
@@ -89,6 +92,8 @@ void view_refresh_own(struct replica_view *view)
         (void)replica_vector_raise(&view->info.own, &view->own[i].dot.actor, view->own[i].dot.seq);
     view->info.commit_id = view->frozen.commit;
     view->info.stamp = view->frozen.stamp;
+    if (view->info.commit == REPLICA_COMMIT_NONE)
+        view->info.has_purged_commit = false;
 }
 
 static void attach_layer(struct replica_view *view)

@@ -385,6 +385,13 @@ int replica_view_commit_join(struct replica_view *view, const void *data, size_t
     return rv;
 }
 
+void replica_view_commit_note_purge(struct replica_view *view, struct replica_kv_batch *log)
+{
+    assert(view->info.commit == REPLICA_COMMIT_STAMPED || view->info.commit == REPLICA_COMMIT_JOINED);
+    view->info.has_purged_commit = true;
+    view_save(view, log);
+}
+
 int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch *log)
 {
     assert(view->info.commit != REPLICA_COMMIT_NONE);

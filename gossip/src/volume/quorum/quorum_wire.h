@@ -31,7 +31,7 @@ struct quorum_prepare {
     bool has_purges;
     uint64_t purges_n; /* the purges that the writer has applied to its changes */
     bool has_seen;
-    uint64_t seen_purges_n;                /* as in struct commit */
+    uint64_t seen_purges_n;                /* the purges in the snapshot of a commit without purges_n */
     struct bucket_seen_losses seen_losses; /* Any losses require has_seen. */
 };
 void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare);
@@ -54,7 +54,7 @@ void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepa
 struct quorum_mint {
     struct replica_id commit;
     uint64_t epoch, phase, hlc;
-    bool is_stuck; /* No node has its data, so it should expire even if no other commit follows. */
+    bool is_stuck; /* Its data is gone or purged, so it should expire even if no other commit follows. */
 };
 void quorum_wire_mint(struct replica_codec *c, struct quorum_mint *mint);
 

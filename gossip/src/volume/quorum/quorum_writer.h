@@ -127,12 +127,12 @@ struct commit {
     bool is_given;                               /* The caller supplied the ops. */
     struct replica_id origin;                    /* with origin_contents, as in struct replica_op_list */
     struct replica_buffer origin_contents;
+    uint64_t list_purges_n;      /* purges_n of a supplied list */
     struct replica_hash *chunks; /* of a long list, while it becomes a content */
     uint32_t hashed, stored;     /* of its chunks */
     uint64_t op_count, byte_count;
     struct commit_upload upload;
     struct replica_vector deps; /* beyond its view: its locations, or the deps of its parts */
-    uint64_t seen_purges_n;     /* the records of purges in its snapshot; 0 after a restart */
     uint64_t minting;           /* COMMIT_MERGED: only the voters that mint in this epoch may prepare it */
     struct replica_buffer proposal;        /* from PREPARING on */
     struct replica_content_id ops_content; /* kept from collection; length 0: none */
@@ -261,7 +261,7 @@ int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *co
 /* quorum_writer_gone.c: what a seat says that it lacks. */
 void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,
                              const struct quorum_prepared *prepared);
-/* Whether the commit has long been waiting for data that no node supplies. */
+/* Whether the commit has purged data, or has long been waiting for data that no node supplies. */
 bool quorum_writer_gone_is_stuck(const struct gossip_quorum *quorum, const struct commit *commit);
 /* *ret_gone: nobody has the bytes of a file any more. The commit is thawed without it, and its callers
  * know. */

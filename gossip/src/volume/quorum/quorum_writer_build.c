@@ -7,7 +7,6 @@
 #include "replica/mutant.h"
 #include "replica/rewind.h"
 #include "replica/view_shared.h"
-#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -184,7 +183,6 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->volume = commit->volume;
     delta->commit = commit->id;
     delta->deps = info == NULL ? commit->deps : info->options.vector;
-    commit->seen_purges_n = quorum_purge_count_seen(quorum, &commit->volume, view);
     delta->node = quorum->table->self;
     delta->time_ms = commit->time_ms;
     delta->message = commit->message.text;

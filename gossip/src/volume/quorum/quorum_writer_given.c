@@ -9,6 +9,7 @@
 #include "volume/quorum/quorum_writer.h"
 
 #include "replica/error.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 
@@ -27,6 +28,8 @@ bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struc
                            "the view has uncommitted changes or a commit in progress; use a new view", false);
     else if (event->ops->bytes.size > REPLICA_OPS_SIZE_MAX)
         quorum_answer_code(update, event->token, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, false);
+    else if (quorum_purge_is_list_stale(quorum, &view->options.volume, event->ops))
+        quorum_answer_code(update, event->token, REPLICA_E_STALE, QUORUM_PURGE_OVERTAKEN, false);
     else
         return false;
     return true;
@@ -39,6 +42,7 @@ static int copy_list(struct commit *commit, const struct replica_op_list *ops)
         replica_buffer_append(&commit->origin_contents, ops->contents.data, ops->contents.size) != 0)
         return REPLICA_E_NOMEM;
     commit->origin = ops->origin;
+    commit->list_purges_n = ops->purges_n;
     commit->op_count = ops->op_count;
     commit->byte_count = ops->byte_count;
     commit->tag = ops->tag;
@@ -88,7 +92,8 @@ void quorum_writer_given_take(struct commit *commit, struct replica_op_list *ret
                                          .byte_count = commit->byte_count,
                                          .tag = commit->tag,
                                          .origin = commit->origin,
-                                         .contents = commit->origin_contents};
+                                         .contents = commit->origin_contents,
+                                         .purges_n = commit->list_purges_n};
     replica_buffer_init(&commit->ops);
     replica_buffer_init(&commit->origin_contents);
     commit->is_given = false;

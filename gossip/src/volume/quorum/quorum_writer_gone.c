@@ -7,6 +7,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -63,8 +64,11 @@ static bool is_gone(const struct gossip_quorum *quorum, const struct commit *com
 bool quorum_writer_gone_is_stuck(const struct gossip_quorum *quorum, const struct commit *commit)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
-    if (volume == NULL || commit->phase != COMMIT_PREPARING ||
-        quorum->time.now_ms < commit->progress_at_ms + STUCK_MS || REPLICA_MUTANT(AWAIT_LOST_DATA))
+    if (volume == NULL || commit->phase != COMMIT_PREPARING)
+        return false;
+    if (quorum_purge_has_overtaken(quorum, commit))
+        return true;
+    if (quorum->time.now_ms < commit->progress_at_ms + STUCK_MS || REPLICA_MUTANT(AWAIT_LOST_DATA))
         return false;
     for (size_t i = 0; i < commit->lacking_n; i++)
         if (is_gone(quorum, commit, volume, &commit->lacking[i]))

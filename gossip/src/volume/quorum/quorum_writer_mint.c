@@ -5,6 +5,7 @@
 
 #include "replica/hlc.h"
 #include "replica/mutant.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 
@@ -71,11 +72,14 @@ void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const 
     if (replica_stamp_is_zero(&commit->stamp))
         return;
     if (commit->conditions.size >
-        0) /* Its real stamp may be above the floor, which only the sequencer knows. */
+        0) { /* Its real stamp may be above the floor, which only the sequencer knows. */
         quorum_writer_sequence_send(quorum, commit, gossip_configuration_sequencer(configuration), true,
                                     update);
-    else
-        send_mint(quorum, commit, &configuration->voters[any], NO_EPOCH, true, update);
+        return;
+    }
+    for (size_t i = 0; i < configuration->voters_n; i++) /* A stuck commit needs every voter's promise. */
+        if (i == any || quorum_writer_gone_is_stuck(quorum, commit))
+            send_mint(quorum, commit, &configuration->voters[i], NO_EPOCH, true, update);
 }
 
 static uint64_t choose_hlc(const struct commit *commit, struct gossip_time time)
@@ -182,10 +186,13 @@ int quorum_writer_mint_receive_outcome(struct gossip_quorum *quorum, const struc
         !replica_stamp_is_zero(&commit->stamp))
         return end_forgotten(quorum, commit, update);
     if (outcome.code == REPLICA_E_EXPIRED && !replica_stamp_is_zero(&commit->stamp))
-        return quorum_writer_end_fail(quorum, commit, REPLICA_E_EXPIRED,
-                                      "the commit took so long that the volume's voters no longer accept it; "
-                                      "nothing was committed: try again",
-                                      update);
+        return quorum_writer_end_fail(
+            quorum, commit, REPLICA_E_EXPIRED,
+            quorum_purge_has_overtaken(quorum, commit)
+                ? QUORUM_PURGE_OVERTAKEN
+                : "the commit took so long that the volume's voters no longer accept it; "
+                  "nothing was committed: try again",
+            update);
     return 0; /* not able yet: the retry asks again */
 }
 

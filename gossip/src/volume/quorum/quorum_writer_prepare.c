@@ -4,7 +4,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "replica/purge.h"
+#include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -14,27 +14,6 @@
 #define PROGRESS_SHARE 2 /* how often the bytes of a commit may come to one voter and still be progress */
 /* The first retry of a copy between volumes. The voters of a clone ignore its PREPARE until they know the new volume. */
 #define NEW_VOLUME_RETRY_MS 20
-
-/* Voters judge only tags and stamped commits by their snapshot, and the deps tell them enough unless they can exceed it. */
-static bool needs_seen_purges(const struct gossip_quorum *quorum, const struct commit *commit)
-{
-    const struct gossip_volume *entry = gossip_control_volume(quorum->control, &commit->volume);
-    const bool is_tag = commit->tag.action != REPLICA_TAG_NONE && commit->tag.action != REPLICA_TAG_CATALOG;
-    return (is_tag || !replica_stamp_is_zero(&commit->stamp)) && entry != NULL &&
-           (entry->configuration.minting > 1 || entry->bucket.address[0] != '\0');
-}
-
-/* How many records of purges the commit's changes respect (replica/purge.h); nil if a purge would not change them. */
-static void set_purges(const struct gossip_quorum *quorum, const struct commit *commit,
-                       struct quorum_prepare *prepare)
-{
-    const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
-    prepare->has_seen = needs_seen_purges(quorum, commit) || prepare->seen_losses.has_any;
-    prepare->has_purges =
-        attached != NULL && !commit->is_given && commit->role != COMMIT_MERGED && !prepare->has_stamp;
-    if (prepare->has_purges)
-        prepare->purges_n = replica_purge_state(attached->volume)->records_n;
-}
 
 void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commit *commit,
                                 const struct gossip_configuration *configuration,
@@ -47,7 +26,6 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
                                      .record_n = commit->proposal.size,
                                      .has_stamp = !replica_stamp_is_zero(&commit->stamp),
                                      .origin = commit->origin,
-                                     .seen_purges_n = commit->seen_purges_n,
                                      .seen_losses = commit->upload.seen_losses};
     gossip_seat_set unready = 0;
     struct gossip_seats seats;
@@ -55,7 +33,7 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
     assert(commit->proposal.size > 0);
     assert(commit->epoch == configuration->epoch); /* `answers` are those of these seats */
     assert(commit->config_phase == configuration->phase);
-    set_purges(quorum, commit, &prepare);
+    quorum_purge_set_count(quorum, commit, &prepare);
     for (size_t i = 0; i < asked; i++)
         unready |= (gossip_seat_set)!commit->answers[i].ready << i;
     QUORUM_SEND_EACH(update, seats.stores, unready, QUORUM_PREPARE, &commit->volume, quorum_wire_prepare,

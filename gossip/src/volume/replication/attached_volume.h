@@ -47,6 +47,7 @@ struct attached_promise {
 /* What the voters promise each other: floor.c. */
 struct attached_floor {
     uint64_t sample_hlc, sample_at_ms; /* the highest hlc at that time, to be promised after a while */
+    uint64_t urgent_hlc;               /* to be promised as soon as all voters can follow */
     struct attached_promise promises[GOSSIP_VOTERS_MAX];
     size_t promises_n;
 };

@@ -134,15 +134,21 @@ void floor_promise(struct gossip_replication *replication, struct attached_volum
     if (configuration == NULL || !gossip_configuration_is_voter(configuration, &replication->self) ||
         configuration->phase == GOSSIP_PHASE_SEALED || state->promised >= state->hlc_high)
         return;
-    if (known->sample_at_ms == 0 || (time.now_ms >= known->sample_at_ms + replication->options.floor_ms &&
-                                     all_keep_up(replication, attached, configuration))) {
+    const bool is_due =
+        known->sample_at_ms == 0 || (time.now_ms >= known->sample_at_ms + replication->options.floor_ms &&
+                                     all_keep_up(replication, attached, configuration));
+    const bool is_urgent = known->urgent_hlc > state->promised && known->urgent_hlc <= state->hlc_high &&
+                           all_keep_up(replication, attached, configuration);
+    if (is_urgent)
+        replica_volume_history_promise(attached->volume, known->urgent_hlc, &update->log);
+    if (is_due) {
         replica_volume_history_promise(attached->volume, known->sample_hlc, &update->log);
         known->sample_hlc = state->hlc_high;
         known->sample_at_ms = time.now_ms;
-        if (configuration->voters_n == 1)
-            find_floor(replication, attached, configuration,
-                       update); /* a single voter has nobody else's promises to wait for */
     }
+    if ((is_due || is_urgent) &&
+        configuration->voters_n == 1) /* It has nobody else's promises to wait for. */
+        find_floor(replication, attached, configuration, update);
     if (time.now_ms <
         known->sample_at_ms + replication->options.floor_ms) /* else the next digest may bring news */
         gossip_update_wake(update, known->sample_at_ms + replication->options.floor_ms);

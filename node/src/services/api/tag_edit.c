@@ -12,6 +12,7 @@
  *
  * A creation and tag.move are conditional commits.  */
 #include "replica/tag_edit.h"
+#include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "replica/condition.h"
 #include "replica/hlc.h"
@@ -41,6 +42,7 @@ struct tag_view {
     struct replica_id id; /* zero: it is not open */
     struct replica_view_picture *picture;
     struct replica_view *reader;
+    uint64_t purges_n; /* that the picture shows */
 };
 
 struct tagging {
@@ -166,6 +168,13 @@ static void restart_edit(struct tagging *tagging, unsigned races)
     tagging->has_failed = tagging->restarts = true;
 }
 
+static void restart_after_purge(struct api_call *call)
+{
+    struct tagging *tagging = call->state;
+    restart_edit(tagging, tagging->races);
+    api_tree_reset(call);
+}
+
 static void sleep_randomly(struct api_call *call, unsigned doublings)
 {
     struct replica_id random;
@@ -228,6 +237,8 @@ static void commit_list(struct api_call *call)
             note_commit(call);
         if (call->code == REPLICA_E_CONFLICT && is_cleanup) /* The rival has seen the same garbage. */
             reply_tagged(call);
+        else if (api_tree_is_overtaken(call))
+            API_AWAIT(call, restart_after_purge(call));
         else if (call->code == REPLICA_E_CONFLICT && tagging->options.is_shared)
             restart_edit(tagging, tagging->races + 1);
         else if (call->code == REPLICA_E_CONFLICT)
@@ -272,6 +283,9 @@ static int run_build(struct api_call *call)
     do
         rv = replica_tag_edit_step(tagging->edit, NAMES_PER_STEP, &tagging->tree.ops);
     while (rv == REPLICA_E_AGAIN && !api_call_is_gone(call));
+    tagging->tree.ops.purges_n = tagging->base.purges_n;
+    if (tagging->source.picture != NULL && tagging->source.purges_n < tagging->base.purges_n)
+        tagging->tree.ops.purges_n = tagging->source.purges_n;
     return rv;
 }
 
@@ -321,6 +335,7 @@ static bool take_picture(struct api_call *call, struct tag_view *view)
     struct tagging *tagging = call->state;
     const struct replica_view *opened = api_view(call, &view->id);
     int rv;
+    view->purges_n = opened == NULL ? 0 : gossip_purge_count_in_view(api_peer(call), opened);
     if (call->code != 0)
         fail_with_answer(call);
     else if ((rv = opened == NULL ? REPLICA_E_CANCELLED : replica_view_picture_new(opened, &view->picture)) !=

@@ -1,5 +1,7 @@
 #include "services/api/tree.h"
 
+#include "gossip/purge.h"
+#include "replica/purge.h"
 #include "replica/view_reader.h"
 #include "services/api/api_internal.h"
 #include "services/api/fs.h"
@@ -11,6 +13,9 @@
 
 /* Of all calls together. The peer holds a copy of each list while it starts the commit. */
 #define OP_LIST_BYTES_MAX (4 * REPLICA_OPS_SIZE_MAX)
+
+#define REBUILDS_MAX     64
+#define REBUILD_PAUSE_MS 32 /* It grows by that much with each attempt. */
 
 enum { SOURCE, TARGET };
 
@@ -85,6 +90,8 @@ void api_tree_read(struct api_call *call, api_tree_read_fn read)
         (!replica_id_is_zero(&tree->source) &&
          take_picture(call, &tree->source, &tree->pictures[SOURCE]) != 0))
         return;
+    if (tree->pictures[SOURCE] != NULL)
+        tree->ops.purges_n = gossip_purge_count_in_view(api_peer(call), api_view(call, &tree->source));
     tree->read = read;
     api_job(call, run_read);
     api_task_call(call, end_read);
@@ -169,4 +176,27 @@ void api_tree_commit(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
     }
+}
+
+bool api_tree_is_overtaken(const struct api_call *call)
+{
+    const struct api_tree *tree = call->state;
+    const struct replica_volume *source = gossip_peer_volume(
+        api_peer(call), replica_id_is_zero(&tree->ops.origin) ? &call->volume_id : &tree->ops.origin);
+    const bool has_missed_purge =
+        source != NULL && replica_purge_state(source)->records_n > tree->ops.purges_n;
+    /* A sequencer can refuse the commit before this node knows of the purge. */
+    return tree->rebuilds < REBUILDS_MAX &&
+           (call->code == REPLICA_E_EXPIRED || (call->code == REPLICA_E_STALE && has_missed_purge));
+}
+
+void api_tree_reset(struct api_call *call)
+{
+    struct api_tree *tree = call->state;
+    const struct replica_id origin = tree->ops.origin;
+    replica_op_list_close(&tree->ops);
+    count_bytes(tree);
+    tree->ops.origin = origin;
+    api_call_step(call);
+    api_task_sleep(call, ++tree->rebuilds * REBUILD_PAUSE_MS);
 }

@@ -24,6 +24,7 @@ struct api_tree {
     api_tree_read_fn read;
     struct node_api *api; /* whose op_list_bytes include counted_bytes */
     size_t counted_bytes;
+    unsigned rebuilds;
     struct replica_space_wait space_wait;
 };
 void api_tree_close(struct api_tree *tree);
@@ -45,5 +46,10 @@ void api_tree_fail(struct api_call *call, struct replica_path root, int code);
 /* A task that commits the op list atomically through the target view, which has no uncommitted changes and does not show the
  * result before a reload. The source view must stay open meanwhile. The outcome is the peer's answer. */
 void api_tree_commit(struct api_call *call);
+/* After that task: whether a purge has overtaken the commit, so that the caller should build the op list again. It returns
+ * false once that has happened for about a minute. */
+bool api_tree_is_overtaken(const struct api_call *call);
+/* Operation: empties the op list, and pauses while this node erases the purged versions. */
+void api_tree_reset(struct api_call *call);
 
 #endif

@@ -145,13 +145,18 @@ void api_view_copy(struct api_call *call)
                                                  .uid = call->uid,
                                                  .gid = call->gid,
                                                  .mtime_ns = api_fs_now_ns()};
-        API_AWAIT(call, api_tree_read(call, read_copies));
-        if (call->code != 0) {
-            fail_copy(call, call->code);
-            return;
+        for (;;) {
+            API_AWAIT(call, api_tree_read(call, read_copies));
+            if (call->code != 0) {
+                fail_copy(call, call->code);
+                return;
+            }
+            API_AWAIT(call, api_message_require(call));
+            API_AWAIT(call, api_task_call(call, api_tree_commit));
+            if (!api_tree_is_overtaken(call))
+                break;
+            API_AWAIT(call, api_tree_reset(call));
         }
-        API_AWAIT(call, api_message_require(call));
-        API_AWAIT(call, api_task_call(call, api_tree_commit));
         api_view_commit_reply(call, call->code, call->answer, call->answer_n);
     }
 }

@@ -74,6 +74,12 @@ static void undo(struct api_call *call)
     }
 }
 
+static int read_tree(struct api_call *call, struct replica_view *source, struct replica_view *target)
+{
+    (void)target;
+    return api_tree_add_copy(call, (struct replica_tree_copy_options){.source.view = source});
+}
+
 /* A local view suffices, since the volume is empty. */
 static void fill_volume(struct api_call *call)
 {
@@ -85,6 +91,13 @@ static void fill_volume(struct api_call *call)
         API_AWAIT(call, api_view_owner_open(call, view, GOSSIP_RELOAD_LOCAL, &cloning->tree.target));
         if (call->code == 0)
             API_AWAIT(call, api_task_call(call, api_tree_commit));
+        while (api_tree_is_overtaken(call)) {
+            API_AWAIT(call, api_tree_reset(call));
+            API_AWAIT(call, api_tree_read(call, read_tree));
+            if (call->code != 0)
+                return;
+            API_AWAIT(call, api_task_call(call, api_tree_commit));
+        }
         if (call->code == 0)
             call->code = replica_buffer_append(&cloning->result, call->answer, call->answer_n);
         /* The close is durable before the answer, or a crash could still delete the volume. */
@@ -206,12 +219,6 @@ static void choose_bucket(struct api_call *call)
 }
 
 /* Building the ops */
-
-static int read_tree(struct api_call *call, struct replica_view *source, struct replica_view *target)
-{
-    (void)target;
-    return api_tree_add_copy(call, (struct replica_tree_copy_options){.source.view = source});
-}
 
 static void build_ops(struct api_call *call)
 {

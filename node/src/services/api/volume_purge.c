@@ -1,11 +1,14 @@
 /* volume.purge
  *
  *   plan in the volume ──▶ search each other volume, and with `force` purge it ──▶ plan again, and purge the volume
+ *     ──▶ wait at the barrier ──▶ search all volumes for what racing commits have left, and purge that
+ *                  ▲────────────────────────────── if there was any ──────────────────────────────┘
  *
- * The volume itself comes last, because its versions say which data to search for. An interrupted call can thus be repeated.
- * It is planned twice, because the search can take minutes. */
+ * In the first round, the volume itself comes last, because its versions say which data to search for. An interrupted call can
+ * thus be repeated. The volume is planned twice, because the search can take minutes. */
 #include "backends/credential/credential.h"
 #include "daemon/audit/audit.h"
+#include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "replica/purge.h"
 #include "replica/purge_plan.h"
@@ -18,6 +21,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define BARRIER_MS           30000 /* for the commits in flight … */
+#define BARRIER_SEARCHES     20 /* … plus the time of so many searches, because a pass reads the whole map too */
+#define BARRIER_POLL_MS      5
+#define BARRIER_PAUSE_MS_MAX 1000 /* Each survey asks all nodes, so the pauses grow. */
+
+struct purged_volume {
+    struct replica_id id;
+    bool awaits_barrier;
+};
+
 struct purging {
     struct api_tree tree; /* with the view and the op list of the current volume */
     struct api_call *call;
@@ -27,6 +40,12 @@ struct purging {
     struct replica_purge_plan *plan;
     struct replica_id home;     /* The call names this volume, but its subject is the current one. */
     struct replica_id searched; /* Other volumes are searched in the order of their ids. */
+    unsigned round;             /* from 0 */
+    struct purged_volume *purged;
+    size_t purged_n, purged_capacity, barrier_at;
+    struct gossip_survey *survey;
+    uint64_t since_ms, search_ms; /* when the current search or barrier began; the longest search */
+    bool has_timed_out;           /* at a barrier */
     uint64_t shared_n, staying_n;
     int audit_error;
     struct api_pack shared, unsearched, volumes;
@@ -38,6 +57,8 @@ static void free_purging(void *state)
     api_view_owner_drop(purging->call, &purging->tree.target); /* The next sweep closes the view. */
     api_tree_close(&purging->tree);
     replica_purge_plan_destroy(&purging->plan);
+    gossip_survey_destroy(&purging->survey);
+    free(purging->purged);
     replica_buffer_close(&purging->shared.bytes);
     replica_buffer_close(&purging->unsearched.bytes);
     replica_buffer_close(&purging->volumes.bytes);
@@ -47,6 +68,12 @@ static void free_purging(void *state)
 static bool is_at_home(const struct purging *purging)
 {
     return replica_id_equal(&purging->call->volume_id, &purging->home);
+}
+
+/* A copy that arrives during the purge is treated like an uncommitted one, and needs no consent. */
+static bool purges_sharers(const struct purging *purging)
+{
+    return !purging->is_dry_run && (purging->is_forced || purging->round > 0);
 }
 
 /* Makes a volume the call's subject, and releases the previous one. */
@@ -76,7 +103,7 @@ static int audit_sharer(const struct purging *purging, const struct replica_purg
     if (sharer->tag[0] != '\0')
         audit_line_string(&record.fields, "version", sharer->tag);
     audit_record_path(&record, "path", (struct replica_path){"", 0}, sharer->path);
-    audit_line_bool(&record.fields, "dry_run", purging->is_dry_run || !purging->is_forced || sharer->stays);
+    audit_line_bool(&record.fields, "dry_run", !purges_sharers(purging) || sharer->stays);
     return audit_record_end(audit, &record);
 }
 
@@ -84,6 +111,8 @@ static void list_sharer(void *context, const struct replica_purge_sharer *sharer
 {
     struct purging *purging = context;
     struct api_pack *out = &purging->shared;
+    if (sharer->stays && purging->round > 0) /* The first round has listed it. */
+        return;
     purging->shared_n++;
     purging->staying_n += sharer->stays;
     if (purging->audit_error == 0)
@@ -134,14 +163,35 @@ static void reply_purged(struct api_call *call)
 
 /* Committing */
 
+static void note_purged(struct api_call *call)
+{
+    struct purging *purging = call->state;
+    size_t at = 0;
+    while (at < purging->purged_n && !replica_id_equal(&purging->purged[at].id, &call->volume_id))
+        at++;
+    if (at == purging->purged_n) {
+        if (replica_grow(&purging->purged, at, &purging->purged_capacity, sizeof *purging->purged) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+        purging->purged_n++;
+        api_pack_cstr(&purging->volumes, NULL, call->volume_name);
+    }
+    purging->purged[at] = (struct purged_volume){.id = call->volume_id, .awaits_barrier = true};
+}
+
 static void purge_volume(struct api_call *call)
 {
     struct purging *purging = call->state;
     API_TASK (call) {
         assert(!purging->is_dry_run);
-        assert(purging->is_forced || purging->shared_n == 0);
+        assert(purges_sharers(purging) || purging->shared_n == 0);
         API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_SAFEGUARDS));
         API_AWAIT(call, api_task_call(call, api_tree_commit));
+        if (purging->round > 0 && (call->code == REPLICA_E_CONFLICT || call->code == REPLICA_E_EXPIRED)) {
+            note_purged(call); /* The next round tries again. */
+            return;
+        }
         if (call->code == REPLICA_E_CONFLICT) {
             api_call_fail(call, call->code,
                           "a tag of volume %s was removed during the purge, so that volume was not purged; "
@@ -155,7 +205,7 @@ static void purge_volume(struct api_call *call)
         }
         node_log(NODE_LOG_INFO, "purge_committed", "volume=%s uid=%u", call->volume_name,
                  (unsigned)call->uid);
-        api_pack_cstr(&purging->volumes, NULL, call->volume_name);
+        note_purged(call);
     }
 }
 
@@ -167,8 +217,9 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
     struct replica_id id;
     (void)source;
     if (is_at_home(purging)) {
-        const int rv =
-            replica_purge_plan_new(target, purging->path.path, purging->includes_equal, &purging->plan);
+        const int rv = purging->round > 0 ? replica_purge_plan_repeat(purging->plan, target)
+                                          : replica_purge_plan_new(target, purging->path.path,
+                                                                   purging->includes_equal, &purging->plan);
         if (rv != 0 || !purging->is_last)
             return rv;
     }
@@ -234,7 +285,10 @@ static void search_volume(struct api_call *call)
             list_unsearched(purging, "this node has only a part of its history");
         if (call->code != 0)
             return;
+        purging->since_ms = node_now_ms();
         API_AWAIT(call, api_tree_read(call, build_purge));
+        if (node_now_ms() - purging->since_ms > purging->search_ms)
+            purging->search_ms = node_now_ms() - purging->since_ms;
         api_call_step(call);
         if (purging->audit_error != 0)
             fail_unaudited(call, purging->audit_error);
@@ -265,12 +319,26 @@ static const struct gossip_volume *find_unsearched(const struct api_call *call)
     return next;
 }
 
+static void enter_home(struct api_call *call)
+{
+    const struct purging *purging = call->state;
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &purging->home);
+    if (volume == NULL)
+        api_call_fail(call, REPLICA_E_DELETED, NULL);
+    else
+        enter_volume(call, volume);
+}
+
 /* Afterwards, the call's own volume is the current one again. */
 static void search_others(struct api_call *call)
 {
     struct purging *purging = call->state;
     const struct gossip_volume *volume;
     API_TASK (call) {
+        purging->searched = (struct replica_id){{0}};
+        replica_buffer_close(&purging->unsearched.bytes);
+        purging->unsearched = (struct api_pack){0};
         while (replica_purge_plan_totals(purging->plan).bytes > 0 &&
                (volume = find_unsearched(call)) != NULL) {
             purging->searched = volume->id;
@@ -281,15 +349,82 @@ static void search_others(struct api_call *call)
                 continue;
             }
             API_AWAIT(call, api_task_call(call, search_volume));
-            if (purging->tree.ops.op_count > 0 && !purging->is_dry_run && purging->is_forced)
+            if (purging->tree.ops.op_count > 0 && purges_sharers(purging))
                 API_AWAIT(call, api_task_call(call, purge_volume));
         }
-        replica_purge_plan_destroy(&purging->plan);
-        volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &purging->home);
-        if (volume == NULL)
-            api_call_fail(call, REPLICA_E_DELETED, NULL);
-        else
+        enter_home(call);
+    }
+}
+
+/* Further rounds */
+
+/* Returns the time until the next poll, or 0 if the wait is over. */
+static uint32_t poll_barrier(struct api_call *call)
+{
+    struct purging *purging = call->state;
+    const uint64_t waited_ms = node_now_ms() - purging->since_ms;
+    struct replica_id id;
+    api_random_id(&id);
+    api_call_step(call);
+    const int rv = gossip_purge_poll_barrier(api_peer(call), &call->volume_id, &id, &purging->survey);
+    if (rv == REPLICA_E_AGAIN)
+        return BARRIER_POLL_MS;
+    if (rv == REPLICA_E_BUSY && waited_ms < BARRIER_MS + BARRIER_SEARCHES * purging->search_ms)
+        return waited_ms / 4 < BARRIER_PAUSE_MS_MAX ? BARRIER_POLL_MS + (uint32_t)waited_ms / 4
+                                                    : BARRIER_PAUSE_MS_MAX;
+    gossip_survey_destroy(&purging->survey);
+    purging->has_timed_out |= rv != 0 && rv != REPLICA_E_DELETED;
+    return 0;
+}
+
+static void await_barriers(struct api_call *call)
+{
+    struct purging *purging = call->state;
+    const struct gossip_volume *volume;
+    uint32_t pause_ms;
+    API_TASK (call) {
+        for (purging->barrier_at = 0; purging->barrier_at < purging->purged_n; purging->barrier_at++) {
+            volume = gossip_control_volume(gossip_peer_control(api_peer(call)),
+                                           &purging->purged[purging->barrier_at].id);
+            if (volume == NULL || !purging->purged[purging->barrier_at].awaits_barrier)
+                continue;
+            purging->purged[purging->barrier_at].awaits_barrier = false;
             enter_volume(call, volume);
+            API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
+            purging->has_timed_out |= call->code != 0;
+            purging->since_ms = node_now_ms();
+            while (!purging->has_timed_out && (pause_ms = poll_barrier(call)) > 0)
+                API_AWAIT(call, api_task_sleep(call, pause_ms));
+        }
+        enter_home(call);
+    }
+}
+
+static bool has_pending_barrier(const struct purging *purging)
+{
+    for (size_t i = 0; i < purging->purged_n; i++)
+        if (purging->purged[i].awaits_barrier)
+            return true;
+    return false;
+}
+
+static void purge_leftovers(struct api_call *call)
+{
+    struct purging *purging = call->state;
+    API_TASK (call) {
+        while (has_pending_barrier(purging) && !purging->has_timed_out &&
+               ++purging->round < REPLICA_PURGE_ROUNDS_MAX) {
+            API_AWAIT(call, api_task_call(call, await_barriers));
+            API_AWAIT(call, api_task_call(call, search_volume));
+            if (purging->tree.ops.op_count > 0)
+                API_AWAIT(call, api_task_call(call, purge_volume));
+            API_AWAIT(call, api_task_call(call, search_others));
+        }
+        if (purging->has_timed_out)
+            list_unsearched(purging, "a node may still be committing a copy; `remora purge --status` names "
+                                     "the nodes that are not ready");
+        else if (has_pending_barrier(purging))
+            list_unsearched(purging, "programs keep committing copies of the data");
     }
 }
 
@@ -333,6 +468,7 @@ void api_volume_purge(struct api_call *call)
         if (find_unsearched(call) != NULL) {
             API_AWAIT(call, api_task_call(call, search_volume));
             API_AWAIT(call, api_task_call(call, search_others));
+            replica_purge_plan_destroy(&purging->plan);
         }
         assert(is_at_home(purging));
         purging->is_last = true;
@@ -345,8 +481,10 @@ void api_volume_purge(struct api_call *call)
                           purging->path.text, purging->shared_n, purging->shared_n == 1 ? "path" : "paths");
             return;
         }
-        if (!purging->is_dry_run)
+        if (!purging->is_dry_run) {
             API_AWAIT(call, api_task_call(call, purge_volume));
+            API_AWAIT(call, api_task_call(call, purge_leftovers));
+        }
         reply_purged(call);
     }
 }

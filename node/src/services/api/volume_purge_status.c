@@ -32,6 +32,7 @@ static const char *const REASONS_BY_PROGRESS[] = {
     [GOSSIP_PURGE_AWAITING_COMMIT] = "it waits for a commit in progress that has the data",
     [GOSSIP_PURGE_AWAITING_USE] =
         "the data is being fetched, or has uncommitted edits; commit or discard them",
+    [GOSSIP_PURGE_COLLECTING] = "it is deleting versions and unreferenced data",
     [GOSSIP_PURGE_WIPING] = "it is rewriting its databases and data files",
 };
 

@@ -2,6 +2,8 @@
  * mean the same ops on every node. */
 #include "versions/purge/purge.h"
 
+#include "replica/mutant.h"
+
 #define STEP_DELTAS 8 /* Each has up to PURGE_STEP_RECORDS ops examined. */
 
 enum { OPS_PURGED = 1 };
@@ -21,20 +23,21 @@ static int examine_ops(struct replica_purge_pass *pass, uint64_t hlc)
         .data = ops->list.data, .size = ops->list.size, .offset = ops->offset};
     struct replica_op op;
     int rv = 0;
-    if (hlc > pass->next.hlc)
+    if (hlc > pass->next.hlc && !pass->is_among_late)
         return 0;
     if (ops->delta.ops != NULL || ops->list.size < ops->delta.ops_content.length)
         rv = replica_delta_ops_some(&ops->delta, pass->volume->contents, &ops->list, &reader.data,
                                     &reader.size);
     for (size_t i = 1; rv == 0 && reader.offset < reader.size && replica_op_read(&reader, &op) == 0; i++) {
         const struct replica_target_name name = {op.target, op.path, op.object};
-        if (purge_digest_matches(&pass->digests, &name, &op.entry, hlc))
+        if (pass->is_among_late ? purge_pass_has_data(pass, &op.entry)
+                                : purge_digest_matches(&pass->digests, &name, &op.entry, hlc))
             rv = OPS_PURGED;
         else if (i == PURGE_STEP_RECORDS)
             rv = REPLICA_E_AGAIN;
     }
     ops->offset = reader.offset;
-    if (rv == OPS_PURGED && ops->delta.ops == NULL &&
+    if (rv == OPS_PURGED && !pass->is_among_late && ops->delta.ops == NULL &&
         purge_pass_add_content(pass, &ops->delta.ops_content) != 0)
         return REPLICA_E_NOMEM;
     return rv;
@@ -50,7 +53,9 @@ static int examine_place(struct replica_purge_pass *pass)
     if (rv != REPLICA_E_AGAIN)
         end_ops(ops);
     /* A missing op list could be fetched again later. */
-    return rv == REPLICA_E_ABSENT ? OPS_PURGED : rv == REPLICA_E_EXPIRED ? REPLICA_E_CORRUPT : rv;
+    if (rv == REPLICA_E_ABSENT)
+        return pass->is_among_late ? 0 : OPS_PURGED;
+    return rv == REPLICA_E_EXPIRED ? REPLICA_E_CORRUPT : rv;
 }
 
 int replica_purge_pass_search_log(struct replica_purge_pass *pass, struct replica_kv_batch *log,
@@ -108,4 +113,22 @@ int replica_purge_pass_search_proposals(struct replica_purge_pass *pass, struct 
     if (rv == OPS_PURGED)
         replica_purge_pass_note_found(pass, log);
     return REPLICA_E_BUSY;
+}
+
+/* One copy is enough to withhold the confirmation. */
+int replica_purge_pass_search_late(struct replica_purge_pass *pass)
+{
+    const struct replica_volume_state *state = &pass->volume->state;
+    if (!pass->is_among_late)
+        pass->log_seq = REPLICA_MUTANT(PURGE_MISSES_LATE_COPY) ? 0 : state->applied_seq;
+    pass->is_among_late = true;
+    for (size_t i = 0;
+         pass->next.copies_n == 0 && pass->log_seq > pass->seq && pass->log_seq > state->base_seq;
+         i++, pass->log_seq--) {
+        const int rv = i == STEP_DELTAS ? REPLICA_E_AGAIN : examine_place(pass);
+        if (rv < 0)
+            return rv;
+        pass->next.copies_n += rv == OPS_PURGED;
+    }
+    return 0;
 }

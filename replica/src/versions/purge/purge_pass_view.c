@@ -93,9 +93,11 @@ static int discard_record(void *context, const struct purge_item *item)
 {
     struct overlay_scan *scan = context;
     const bool is_frozen = view_record_is_frozen(scan->view, item->number);
+    const bool is_being_decided = is_frozen && scan->view->info.commit != REPLICA_COMMIT_FROZEN;
     bool replaces = false;
     int rv;
-    if (is_frozen ? scan->view->info.commit != REPLICA_COMMIT_FROZEN : item->number < scan->view->dirty_low)
+    if (is_frozen ? is_being_decided && REPLICA_MUTANT(PURGE_SPARES_UNDECIDED)
+                  : item->number < scan->view->dirty_low)
         return 0;
     rv = view_record_decode(item->value, item->value_n, &scan->record);
     if (rv == 0)
@@ -107,7 +109,10 @@ static int discard_record(void *context, const struct purge_item *item)
     if (!is_edit && !copies_purged_file(scan) && !moves_purged_file(scan))
         return 0;
     erase_record(scan, item);
-    scan->has_changed_commit = scan->has_changed_commit || is_frozen;
+    /* Such a commit keeps its proposal. If it fails, the thaw finds the change discarded. */
+    if (is_being_decided && !scan->view->info.has_purged_commit)
+        replica_view_commit_note_purge(scan->view, scan->log);
+    scan->has_changed_commit = scan->has_changed_commit || (is_frozen && !is_being_decided);
     return 0;
 }
 

@@ -12,6 +12,7 @@ struct replica_purge_plan {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
     bool includes_equal;
+    unsigned repeats;
     /* The link objects that the path has referenced, and the bytes and origins of its versions. */
     struct purge_digests found;
     struct replica_purge_totals totals;
@@ -98,6 +99,12 @@ static int collect_object(void *context, const struct purge_item *item)
     return contains(&plan->found, purge_digest_of_object(&item->name.object)) ? collect_entry(plan, item) : 0;
 }
 
+static int collect(struct replica_purge_plan *plan, const struct replica_map *map)
+{
+    const int rv = each_version(map, REPLICA_TARGET_PATH, collect_path, plan);
+    return rv != 0 ? rv : each_version(map, REPLICA_TARGET_OBJECT, collect_object, plan);
+}
+
 int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
                            struct replica_purge_plan **ret_plan)
 {
@@ -112,14 +119,25 @@ int replica_purge_plan_new(struct replica_view *view, struct replica_path path, 
     plan->includes_equal = includes_equal;
     memcpy(plan->text, path.text, path.size);
     plan->path = (struct replica_path){plan->text, path.size};
-    rv = each_version(&map, REPLICA_TARGET_PATH, collect_path, plan);
-    if (rv == 0)
-        rv = each_version(&map, REPLICA_TARGET_OBJECT, collect_object, plan);
+    rv = collect(plan, &map);
     if (rv != 0)
         replica_purge_plan_destroy(&plan);
     else
         *ret_plan = plan;
     return rv;
+}
+
+static bool purges_path(const struct replica_purge_plan *plan)
+{
+    return plan->repeats <= 1;
+}
+
+int replica_purge_plan_repeat(struct replica_purge_plan *plan, struct replica_view *view)
+{
+    const struct replica_map map = view_volume_map(view);
+    assert(replica_id_equal(&map.volume, &plan->volume));
+    plan->repeats++;
+    return purges_path(plan) ? collect(plan, &map) : 0;
 }
 
 void replica_purge_plan_destroy(struct replica_purge_plan **plan)
@@ -159,6 +177,12 @@ struct purge_build {
     struct purge_tag *tags;
     size_t tags_n, tags_capacity;
 };
+
+/* Whether everything at a path is purged, whatever its data. */
+static bool is_purged_path(const struct purge_build *build, struct replica_path path)
+{
+    return build->is_home && purges_path(build->plan) && is_within(build->plan, path);
+}
 
 static bool is_winner(struct purge_build *build, const struct purge_item *item)
 {
@@ -201,7 +225,7 @@ static int remove_name(struct purge_build *build, const struct purge_item *item)
     struct replica_op op = {.path = item->name.path, .base = item->version->stamp};
     if (!replica_tag_store_record_of(op.path, text, &record) || record.is_index)
         return add_removal(build, item);
-    op.tombstone = build->is_home && is_within(build->plan, record.path);
+    op.tombstone = is_purged_path(build, record.path);
     if (!op.tombstone && replica_tag_store_is_whiteout(&item->version->entry))
         return 0;
     if (!op.tombstone)
@@ -367,7 +391,7 @@ static int build_path(void *context, const struct purge_item *item)
         return sharer.is_current ? remove_name(build, item) : 0;
     if (item->version->tombstone || !locate(item, text, &sharer.path))
         return 0;
-    is_named = build->is_home && is_within(build->plan, sharer.path);
+    is_named = is_purged_path(build, sharer.path);
     has_data = contains(is_link ? &build->affected : &build->plan->found, data);
     sharer.stays = is_link ? !has_data && contains(&build->equal, data)
                            : has_data && !is_within(build->plan, sharer.path) && !is_derived(build, entry);
@@ -414,7 +438,8 @@ int replica_purge_plan_build(const struct replica_purge_plan *plan, struct repli
         rv = each_version(&build.map, REPLICA_TARGET_OBJECT, build_object, &build);
     if (rv == 0)
         rv = each_version(&build.map, REPLICA_TARGET_PATH, build_path, &build);
-    if (rv == 0 && build.is_home)
+    if (rv == 0 && is_purged_path(&build, plan->path) &&
+        (plan->repeats == 0 || build.recorded.set.n > 0 || ops->op_count > 0))
         rv = add_path(&build);
     if (rv == 0 && build.recorded.set.n > 0 &&
         build.earlier_n + build.recorded.set.n > REPLICA_PURGE_DIGESTS_MAX)

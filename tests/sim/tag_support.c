@@ -1,5 +1,6 @@
 #include "tag_support.h"
 
+#include "gossip/purge.h"
 #include "replica/error.h"
 #include "sim/lean.h"
 
@@ -19,6 +20,7 @@ void test_tag_prepare(struct test_three *three, size_t node, enum replica_tag_ac
     while (replica_tag_edit_step(edit, 100, &ret_tagging->ops) == REPLICA_E_AGAIN)
         continue;
     replica_tag_edit_destroy(&edit);
+    ret_tagging->ops.purges_n = gossip_purge_count_in_view(world_peer(three->world, node), options.base);
 }
 
 struct world_call *test_tag_start(struct test_three *three, size_t node, struct test_tagging *tagging)

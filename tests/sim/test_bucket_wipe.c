@@ -131,8 +131,8 @@ static bool is_purging(void *context)
     return gossip_purge_progress(world_peer(three->world, 1), &three->volume) != GOSSIP_PURGE_DONE;
 }
 
-/* The tag's upload adds the purge to its deps, although its snapshot is older. */
-static void a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
+/* The snapshot is older than the purge, but the tag's node has erased the purged versions in it. */
+static void a_tag_of_an_erased_snapshot_needs_no_further_pass(void **state)
 {
     struct test_bucket test;
     struct test_three *three = &test.three;
@@ -145,7 +145,7 @@ static void a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
     assert_false(is_purging(three));
     struct world_call *tag =
         world_tag_start(three->world, READER, &three->views[READER], "t", REPLICA_TAG_MOVE, 1);
-    assert_true(world_run_until(three->world, is_purging, three, WIPED_MS));
+    assert_false(world_run_until(three->world, is_purging, three, WIPED_MS));
     assert_int_equal(world_call_wait(three->world, tag), 0);
     test_bucket_end(&test);
 }
@@ -367,7 +367,7 @@ static void versions_of_another_file_still_share_their_chunks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tag_that_has_missed_the_purge_repeats_the_pass),
+        cmocka_unit_test(a_tag_of_an_erased_snapshot_needs_no_further_pass),
         cmocka_unit_test(all_versions_and_abandoned_uploads_go_and_clean_objects_stay),
         cmocka_unit_test(versions_that_had_expired_go_too),
         cmocka_unit_test(a_version_that_only_one_voter_keeps_is_moved),

@@ -5,9 +5,9 @@
 #include "peer/peer.h"
 #include "replica/merkle.h"
 #include "replica/purge.h"
+#include "retention/purge.h"
 #include "sim/purge.h"
 #include "sim/shared.h"
-#include "sim/tag.h"
 #include "volume/quorum/quorum.h"
 
 #include <stdio.h>
@@ -509,37 +509,30 @@ static void a_commit_with_an_earlier_stamp_arrives_late(void **state)
     }
 }
 
-static bool is_purging(void *context)
+static bool has_awaited_fetches(void *context)
 {
-    const struct test_three *three = context;
-    return gossip_purge_progress(world_peer(three->world, 1), &three->volume) != GOSSIP_PURGE_DONE;
+    const struct gossip_peer *peer = context;
+    REPLICA_LIST_EACH (const struct purge_job, job, &peer->retention.purges.jobs, link)
+        if (job->stage == PURGE_SYNC_CONTENTS)
+            return true;
+    return false;
 }
 
-/* A repeated pass rewrites the store's files, which is too costly for every tag. */
-static void only_a_tag_that_has_missed_the_purge_repeats_the_pass(void **state)
+/* A fetch ends just before the scan of the contents, which lists only the synced ones. */
+static void data_that_is_not_synced_yet_goes_too(void **state)
 {
+    struct replica_content_id content;
+    struct test_three three;
     (void)state;
-    for (unsigned i = 0; i < 4; i++) {
-        const bool has_seen = i & 1, changes_voters = i & 2;
-        struct test_three three;
-        test_three_default(&three, 14, NODES);
-        assert_int_equal(world_cluster_enable_features(three.world, 0, "models"), 0);
-        test_publish(&three, CACHE, "other", "text");
-        reload(&three, CACHE);
-        purge(&three);
-        if (changes_voters) {
-            test_change_ask(&three, 0, (size_t[]){1}, 1);
-            test_converge(three.world, ROOMY);
-        }
-        if (has_seen)
-            reload(&three, CACHE);
-        struct world_call *tag =
-            world_tag_start(three.world, CACHE, &three.views[CACHE], "t", REPLICA_TAG_MOVE, 1);
-        assert_int_equal(world_run_until(three.world, is_purging, &three, 15000), !has_seen);
-        assert_int_equal(world_call_wait(three.world, tag), 0);
-        world_run_for(three.world, 15000);
-        end(&three);
-    }
+    test_three_default(&three, 18, NODES);
+    put(&three, 1, WORLD_SECRET, SIZES[2]);
+    commit(&three, 1);
+    struct gossip_peer *peer = world_peer(three.world, CACHE);
+    reload(&three, 0);
+    assert_non_null(world_purge_start(three.world, 0, &three.views[0], WORLD_SECRET));
+    assert_true(world_run_until(three.world, has_awaited_fetches, peer, 15000));
+    assert_int_equal(replica_contents_ingest(peer->table.contents, data_of(SIZES[2]), SIZES[2], &content), 0);
+    end(&three);
 }
 
 static void power_is_lost_at_any_write(void **state)
@@ -793,7 +786,7 @@ int main(void)
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
-        cmocka_unit_test(only_a_tag_that_has_missed_the_purge_repeats_the_pass),
+        cmocka_unit_test(data_that_is_not_synced_yet_goes_too),
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),
         cmocka_unit_test(data_that_another_volume_has_is_reported_until_it_goes),

@@ -3,6 +3,7 @@
 #ifndef SIM_MARKS_H
 #define SIM_MARKS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct world;
@@ -69,6 +70,8 @@ struct world;
     X(BUCKET_RECOVERED, "a lost cluster's volume was recovered from its bucket")                             \
     X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(PURGED, "a committed version was purged")                                                              \
+    X(PURGE_REPEATED, "a purge found more versions after its barrier")                                       \
+    X(PURGE_COMPLETED, "a purge ran to its end")                                                             \
     X(PURGE_CONFIRMED, "a survey confirmed a purge")                                                         \
     X(SLICE_READ, "a view was read before it was on the map")                                                \
     X(SLICE_OF_TAG, "a tag was read from a partial layer")                                                   \
@@ -91,6 +94,8 @@ enum world_mark {
 };
 
 const char *world_mark_text(enum world_mark mark);
+/* Whether a run of so many seeds with the default settings has to reach it. */
+bool world_mark_is_due(enum world_mark mark, uint64_t seeds_n, bool has_bucket);
 /* How often this world has reached it so far. */
 uint64_t world_marked(const struct world *world, enum world_mark mark);
 

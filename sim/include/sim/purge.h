@@ -9,7 +9,14 @@
 #define WORLD_SECRET       "secret"
 #define WORLD_SECRET_BYTES 16
 
-/* Purges a path and all files with the same bytes in the view's volume. NULL: the view is missing, or its map cannot be read. */
+struct world_purge;
+
+/* Purges a path and all files with the same bytes in the view's volume, in as many rounds as it takes. The world owns the result. */
+struct world_purge *world_purge_command_start(struct world *world, size_t node, const struct replica_id *view,
+                                              const char *path);
+/* False: the command was interrupted. */
+bool world_purge_command_wait(struct world *world, const struct world_purge *purge);
+/* Commits only the first round, like a command that is interrupted after it. NULL: the view is missing, or its map cannot be read. */
 struct world_call *world_purge_start(struct world *world, size_t node, const struct replica_id *view,
                                      const char *path);
 /* Runs a survey of the purges that the node knows. The result is borrowed from *ret_survey, which the caller destroys. */

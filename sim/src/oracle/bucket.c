@@ -18,7 +18,10 @@ const struct replica_content_id *oracle_bucket_content_of(const struct replica_o
 
 bool oracle_bucket_is_exempt(const struct world_bucket *bucket, const struct replica_content_id *content)
 {
-    return bucket->is_tampered || hash_table_get(&bucket->oracle->lied, content) != NULL;
+    const bool is_exempt = bucket->is_tampered || hash_table_get(&bucket->oracle->lied, content) != NULL;
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        (void)oracle_excuse(bucket->worlds[i], WORLD_EXCUSE_BUCKET_LIE, is_exempt);
+    return is_exempt;
 }
 
 /* In the bucket */
@@ -306,7 +309,8 @@ static int look_at_committed_op(void *context, const struct replica_op *op)
         check_location(committed, op);
     if (!note_winner(data, &committed->delta->stamp, op) || content == NULL || data->bucket.epoch == 0 ||
         data->is_taken_over || world->options.bucket->is_tampered ||
-        oracle_bucket_is_safe(committed->place, content) || is_recovered_history(committed, op))
+        oracle_bucket_is_safe(committed->place, content) ||
+        oracle_excuse(world, WORLD_EXCUSE_BUCKET_EXPIRED_HISTORY, is_recovered_history(committed, op)))
         return 0;
     if (!oracle_bucket_is_exempt(world->options.bucket, content) || is_honest_put(committed, op))
         world_fail(world, "%.*s is committed, but its data is neither in the bucket nor on a majority",
@@ -353,12 +357,13 @@ static int stop_at_name(void *context, struct replica_path path)
 }
 
 static void check_dropped(struct world *world, size_t node, const struct replica_volume *replica,
-                          const struct replica_content_id *content)
+                          const struct replica_content_id *content, bool had_fault)
 {
     if (replica_map_reference_current_names(replica_volume_map(replica), content, stop_at_name, NULL) != 1)
         return;
-    oracle_mark(world, WORLD_MARK_BUCKET_VOTER_DROPPED);
-    if (!covers(replica, content, replica_catalog_is_verified, NULL))
+    if (covers(replica, content, replica_catalog_is_verified, NULL))
+        oracle_mark(world, WORLD_MARK_BUCKET_VOTER_DROPPED);
+    else if (!oracle_excuse(world, WORLD_EXCUSE_BUCKET_DROPPED_BY_FAULT, had_fault))
         world_fail(world, "node %zu votes, and drops bytes that no verified location covers", node);
 }
 
@@ -370,16 +375,16 @@ static void look_at_backlog(struct world *world, size_t at, size_t volume)
     replica_contents_totals(node->disk.contents, &totals);
     const bool is_same_life = backlog->life == node->life;
     const bool has_changed = !is_same_life || totals.bytes != backlog->bytes;
-    const bool is_excused = !is_same_life || node->disk.lies || storage_has_failed(node) ||
-                            !oracle_is_voter(world, at, volume) ||
-                            oracle_is_deleted(world, at, &world->oracle->volumes[volume].id);
+    const bool had_fault = !is_same_life || node->disk.lies || storage_has_failed(node);
+    const bool must_keep = oracle_is_voter(world, at, volume) &&
+                           !oracle_is_deleted(world, at, &world->oracle->volumes[volume].id);
     backlog->life = node->life;
     backlog->bytes = totals.bytes;
     for (size_t i = backlog->n; i > 0 && has_changed; i--) {
         if (has_bytes(node, &backlog->contents[i - 1]))
             continue;
-        if (!is_excused)
-            check_dropped(world, at, oracle_replica(world, at, volume), &backlog->contents[i - 1]);
+        if (must_keep)
+            check_dropped(world, at, oracle_replica(world, at, volume), &backlog->contents[i - 1], had_fault);
         backlog->contents[i - 1] = backlog->contents[--backlog->n];
     }
 }

@@ -49,10 +49,10 @@ static int check_located(void *context, const struct replica_content_id *content
 {
     const struct place *place = context;
     const struct world_bucket *bucket = place->world->options.bucket;
-    return !oracle_bucket_is_exempt(bucket, content) &&
-           !oracle_bucket_is_located(bucket, place_watched(*place)->data.bucket.address,
+    return !oracle_bucket_is_located(bucket, place_watched(*place)->data.bucket.address,
                                      oracle_replica(place->world, find_voter(*place), place->volume),
-                                     content);
+                                     content) &&
+           !oracle_bucket_is_exempt(bucket, content);
 }
 
 static const char *why_unlocated(struct place place)
@@ -103,7 +103,8 @@ bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume)
     size_t n = 0;
     for (size_t at = 0; at < place.world->options.nodes; at++)
         n += world_node_is_up(place.world, at) && oracle_is_voter(place.world, at, place.volume);
-    return entry != NULL && n == entry->configuration.voters_n;
+    return entry != NULL &&
+           !oracle_excuse(world, WORLD_EXCUSE_BUCKET_VOTER_LOST, n != entry->configuration.voters_n);
 }
 
 struct sum {
@@ -166,7 +167,7 @@ static const char *why_too_large(struct place place)
     snprintf(prefix, sizeof prefix, "%s/" REPLICA_CATALOG_DATA, place_watched(place)->data.bucket.address);
     for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++) {
         const struct body *body = bucket->objects[at].body;
-        if (is_unmovable(place, body))
+        if (oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_UNMOVABLE, is_unmovable(place, body)))
             continue;
         for (size_t i = 0; i < body->extents_n; i++)
             stored += replica_extent_size(&body->extents[i]);
@@ -184,7 +185,7 @@ static void outwait_proposals(struct place place)
 {
     const uint64_t until_ms = world_now(place.world) + GOSSIP_LEASE_MS;
     while (!place.world->failed && world_now(place.world) < until_ms && why_too_large(place) != NULL &&
-           sum_referenced(place).has_need)
+           oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_AWAITED_LEASE, sum_referenced(place).has_need))
         world_run_for(place.world, PAUSE_MS);
 }
 

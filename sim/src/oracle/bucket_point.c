@@ -224,16 +224,15 @@ static bool is_excusably_lost(const struct data_check *check, const struct repli
             return false;
     (void)replica_catalog_is_lost(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
                                   content, &is_lost);
-    return place.world != NULL && is_lost;
+    return place.world != NULL && oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_DATA_LOST, is_lost);
 }
 
 static int check_content(void *context, const struct replica_content_id *content)
 {
     const struct data_check *check = context;
     char path[REPLICA_PATH_MAX + 1] = "";
-    if (oracle_bucket_is_exempt(check->bucket, content) ||
-        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content) ||
-        is_excusably_lost(check, content))
+    if (oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content) ||
+        oracle_bucket_is_exempt(check->bucket, content) || is_excusably_lost(check, content))
         return 0;
     (void)replica_map_reference_any_name(replica_volume_map(check->imported->volume), content, path);
     oracle_bucket_request_fail(check->bucket,
@@ -254,12 +253,13 @@ static int check_history(void *context, const struct replica_op *op)
     const uint64_t *files = hash_table_get(&place_watched(check->place)->data.files, content);
     const struct volume_watched *watched = place_watched(check->place);
     struct hash_table *gaps = &check->bucket->oracle->history_gaps;
-    if (!refers || oracle_bucket_is_exempt(check->bucket, content) ||
-        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content))
+    if (!refers ||
+        oracle_bucket_is_located(check->bucket, check->address, check->imported->volume, content) ||
+        oracle_bucket_is_exempt(check->bucket, content))
         return 0;
     /* A recovered volume cannot have the history that the former volume's point was allowed to lack. */
-    if (files == NULL || *files > 0 || watched->data.is_taken_over ||
-        !oracle_bucket_is_retained(check->place, content))
+    if (files == NULL || watched->data.is_taken_over || !oracle_bucket_is_retained(check->place, content) ||
+        oracle_excuse(check->place.world, WORLD_EXCUSE_BUCKET_HISTORY_GAP, *files > 0))
         (void)hash_table_put(gaps, content);
     else if (watched->data.bucket.epoch == 1 || hash_table_get(gaps, content) == NULL)
         oracle_bucket_request_fail(

@@ -92,7 +92,8 @@ static void count_duplicate(struct world_bucket *bucket, const struct request *r
     if (last_ms != NULL)
         mark_all(bucket, WORLD_MARK_BUCKET_DUPLICATE);
     if (last_ms != NULL && bucket->now_ms < *last_ms + bucket->oracle->unique_ms &&
-        !has_failed_commit(bucket->worlds[0], request->node, *last_ms))
+        !oracle_excuse(bucket->worlds[0], WORLD_EXCUSE_BUCKET_UPLOAD_REPEATED,
+                       has_failed_commit(bucket->worlds[0], request->node, *last_ms)))
         oracle_bucket_request_fail(bucket,
                                    "a node uploads the same object twice, although nothing has failed");
     *(uint64_t *)hash_table_put(&bucket->oracle->uploads, &key) = bucket->now_ms;
@@ -143,8 +144,8 @@ static void check_unneeded(struct place place, const void *context)
     for (size_t i = 0; i < data->locations_n && !data->is_taken_over; i++) {
         const struct replica_content_id *content = &data->locations[i].extent.content;
         if (replica_id_equal(&data->locations[i].object, context) &&
-            !oracle_bucket_is_exempt(place.world->options.bucket, content) &&
-            oracle_bucket_is_retained(place, content) && !oracle_bucket_is_safe(place, content))
+            oracle_bucket_is_retained(place, content) && !oracle_bucket_is_safe(place, content) &&
+            !oracle_bucket_is_exempt(place.world->options.bucket, content))
             oracle_bucket_request_fail(place.world->options.bucket,
                                        "a DELETE removes data that the volume retains, and has nowhere else");
     }

@@ -249,8 +249,10 @@ static void forget_reverted(struct world *world, const struct world_call *commit
         if (edit->kind != CALL_EDIT || !replica_id_equal(&edit->view, &commit->view))
             continue;
         if (edit->edit == EDIT_RENAME ||
-            (edit->edit == EDIT_PUT && replica_kv_memory_is_damaged(disk->log) &&
-             replica_contents_state(disk->contents, &edit->content) < REPLICA_CONTENTS_FILLED))
+            oracle_excuse(world, WORLD_EXCUSE_PUT_ROTTED,
+                          edit->edit == EDIT_PUT && replica_kv_memory_is_damaged(disk->log) &&
+                              replica_contents_state(disk->contents, &edit->content) <
+                                  REPLICA_CONTENTS_FILLED))
             edit->oracle.superseded = true;
     }
 }

@@ -91,7 +91,8 @@ static void check_batch(struct world *world, size_t node, const uint8_t *bytes, 
 void contents_announced(struct world *world, size_t node, const struct gossip_send *send,
                         const uint8_t *bytes)
 {
-    struct replica_contents *contents = world->nodes[node].disk.contents;
+    const struct node *at = &world->nodes[node];
+    struct replica_contents *contents = at->disk.contents;
     struct replica_content_id content;
     struct replica_pack_reader reader;
     size_t fields;
@@ -99,16 +100,16 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
         check_batch(world, node, bytes, send->size);
     if (send->type != SWARM_MAP && send->type != SWARM_HAVE)
         return;
-    /* Messages leave at the end of their step, which may have evicted a chunk, or found it damaged, after it was announced. */
-    if (world->nodes[node].has_step_found_damage ||
-        gossip_cache_status(world->nodes[node].peer).evicted_bytes != world->nodes[node].evicted_before_step)
-        return;
     replica_pack_reader_init(&reader, bytes, send->size);
     replica_pack_read_array(&reader, SWARM_ITEMS_MAX, &fields);
     replica_pack_read_content_id(&reader, &content);
-    if (is_inherited_span(contents, &content) ||
-        (send->type == SWARM_MAP && may_relay(world->nodes[node].peer, &content, reader)))
+    if ((send->type == SWARM_MAP && may_relay(at->peer, &content, reader)) ||
+        ((send->type == SWARM_MAP ? has_mapped : has_news)(contents, &content, &reader) && !reader.failed))
         return;
-    if (!(send->type == SWARM_MAP ? has_mapped : has_news)(contents, &content, &reader) || reader.failed)
+    /* Messages leave at the end of their step, which may have evicted a chunk, or found it damaged, after it was announced. */
+    if (!oracle_excuse(world, WORLD_EXCUSE_ANNOUNCED_THEN_DROPPED,
+                       at->has_step_found_damage ||
+                           gossip_cache_status(at->peer).evicted_bytes != at->evicted_before_step) &&
+        !oracle_excuse(world, WORLD_EXCUSE_ANNOUNCED_SPAN, is_inherited_span(contents, &content)))
         world_fail(world, "node %zu says that it has what it has not verified", node);
 }

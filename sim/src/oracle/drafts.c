@@ -29,9 +29,10 @@ void oracle_drafts_reported(struct world *world, size_t node, const struct repli
     const struct disk *disk = &node_at(world, node)->disk;
     const struct world_call *put = drafts_put_of(node_at(world, node), lost->draft);
     oracle_mark(world, WORLD_MARK_WRITE_REPORTED);
-    if (lost->loss == REPLICA_LOSS_CONTENT || disk->has_failed_sync || disk->lies)
+    if (lost->loss == REPLICA_LOSS_CONTENT ||
+        (put != NULL && put->durability == WORLD_UNSYNCED && lost->loss == REPLICA_LOSS_UNSYNCED))
         return;
-    if (put == NULL || put->durability != WORLD_UNSYNCED || lost->loss != REPLICA_LOSS_UNSYNCED)
+    if (!oracle_excuse(world, WORLD_EXCUSE_DRAFT_ON_FAILED_DISK, disk->has_failed_sync || disk->lies))
         world_fail(world, "node %zu has lost the draft of %.*s, although its disk kept what was synced", node,
                    (int)lost->path.size, lost->path.text);
 }

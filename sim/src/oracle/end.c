@@ -59,7 +59,9 @@ static void look_in_volume(struct world *world, size_t node, size_t volume, stru
     const struct replica_volume *replica = oracle_replica(world, node, volume);
     const struct replica_volume_state *state = replica_volume_state(replica);
     struct replica_path path = {edit_target(find->put), strlen(edit_target(find->put))};
-    if (replica_map_history(replica_volume_map(replica), path, look_at_version, find) == REPLICA_E_CORRUPT)
+    if (oracle_excuse(world, WORLD_EXCUSE_MAP_DAMAGED,
+                      replica_map_history(replica_volume_map(replica), path, look_at_version, find) ==
+                          REPLICA_E_CORRUPT))
         find->found = true; /* nobody has come upon that damage yet */
     const size_t first = *find->delta > DELTAS_BACK ? *find->delta - DELTAS_BACK : 0;
     for (size_t i = 0; i < watched->deltas_n && !find->found && (state->swept_seq > 0 || state->base_seq > 0);
@@ -71,14 +73,11 @@ static void look_in_volume(struct world *world, size_t node, size_t volume, stru
     }
 }
 
-/* Whether all that was ever put into the volume must be found there: not by others than voters, nor by later
- * ones, who may have begun with an image, without history; and who votes for a deleted volume need not hear
- * any more which commits took place. */
+/* Only voters must have all that was ever put into the volume. Those of a deleted volume need not hear of its last commits. */
 static bool has_all_puts(const struct world *world, size_t node, size_t volume)
 {
     const struct volume_watched *watched = &world->oracle->volumes[volume];
-    return oracle_is_voter(world, node, volume) && watched->minting <= 1 &&
-           !oracle_is_deleted(world, node, &watched->id);
+    return oracle_is_voter(world, node, volume) && !oracle_is_deleted(world, node, &watched->id);
 }
 
 static void check_due(struct world *world, size_t node, size_t volume)
@@ -90,7 +89,9 @@ static void check_due(struct world *world, size_t node, size_t volume)
         if (put->volume != volume || !has_all_puts(world, node, volume))
             continue;
         look_in_volume(world, node, put->volume, &find);
-        if (!find.found)
+        /* A later voter may have begun with an image, without history. */
+        if (!find.found && !oracle_excuse(world, WORLD_EXCUSE_HISTORY_OF_LATER_VOTER,
+                                          world->oracle->volumes[volume].minting > 1))
             world_fail(world, "node %zu: edit %llu of %s was acknowledged by a commit, and is nowhere", node,
                        (unsigned long long)put->token, edit_target(put));
     }

@@ -181,7 +181,7 @@ void oracle_group_minted(struct world *world, size_t node, struct delta_seen *de
         world_fail(world, "node %zu stored a group commit whose members changed one path differently", node);
     ledger_read_ops(world, node, delta);
     ledger_each_op(delta, compare_change, &comparison);
-    if (delta->ops != NULL && !attempt->is_incomplete &&
+    if (!oracle_excuse(world, WORLD_EXCUSE_GROUP_UNREAD, delta->ops == NULL || attempt->is_incomplete) &&
         (comparison.expected != attempt->changes.set.n || comparison.others > 0))
         world_fail(world,
                    "node %zu stored a group commit with %zu of its members' %zu changes, and %zu others",
@@ -266,8 +266,11 @@ static void note_end(struct world *world, size_t node, const struct member_seen 
             return;
     if (seen->is_joined) {
         oracle_mark(world, WORLD_MARK_GROUP_ABORTED);
-        if (may_be_forgotten(world, &seen->attempt))
+        if (may_be_forgotten(world, &seen->attempt)) {
+            (void)oracle_excuse(world, WORLD_EXCUSE_GROUP_FORGOTTEN,
+                                ledger_commit(world->oracle, &seen->attempt) != NULL);
             return;
+        }
     }
     ledger_refuse(world, node, &seen->attempt);
 }

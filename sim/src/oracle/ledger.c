@@ -122,7 +122,8 @@ static void name_again(struct world *world, size_t node, struct delta_seen **fir
         before->twin = seen;
         return;
     }
-    if (!before->lost && !went_with_its_sequencer(world, before))
+    if (!before->lost &&
+        !oracle_excuse(world, WORLD_EXCUSE_DOT_DIED_UNSEEN, went_with_its_sequencer(world, before)))
         world_fail(world, "node %zu stored a second dot of a conditional commit", node);
     before->lost = true;
     seen->twin = before;
@@ -144,7 +145,7 @@ static void name_commit(struct world *world, size_t node, struct delta_seen *see
     }
     /* A recovery mints a catalog commit in two parts if an archive has its additions before its other ops. */
     const bool is_split = seen->is_catalog && world->oracle->volumes[seen->volume].data.bucket.epoch > 1;
-    if (!is_same(*first, seen) && !is_split)
+    if (!is_same(*first, seen) && !oracle_excuse(world, WORLD_EXCUSE_CATALOG_SPLIT, is_split))
         world_fail(world, "node %zu stored a commit id that has another stamp or other ops elsewhere", node);
     seen->twin = (*first)->twin;
     (*first)->twin = seen;
@@ -246,7 +247,9 @@ void ledger_refuse(struct world *world, size_t node, const struct replica_id *co
     uint64_t *refused = hash_table_put(&world->oracle->refused, commit);
     *refused = 1;
     for (struct delta_seen *seen = ledger_commit(world->oracle, commit); seen != NULL; seen = seen->twin) {
-        if (!seen->lost && !went_with_its_coordinator(world, seen) && !went_with_its_sequencer(world, seen))
+        if (!seen->lost &&
+            !oracle_excuse(world, WORLD_EXCUSE_DOT_DIED_UNSEEN,
+                           went_with_its_coordinator(world, seen) || went_with_its_sequencer(world, seen)))
             world_fail(world, "node %zu gives up a commit, and thaws its drafts, that has a dot", node);
         seen->lost = true;
     }

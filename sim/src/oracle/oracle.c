@@ -28,6 +28,7 @@ struct oracle *oracle_new(size_t nodes)
         (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(struct replica_vector)};
     oracle->floors = oracle->causes;
     oracle->parts = (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = REPLICA_ID_SIZE};
+    oracle->absentees = oracle->refused;
     oracle_control_init(oracle);
     oracle_group_init(oracle);
     return oracle;
@@ -50,6 +51,7 @@ void oracle_destroy(struct oracle **ref)
     hash_table_close(&oracle->causes);
     hash_table_close(&oracle->floors);
     hash_table_close(&oracle->parts);
+    hash_table_close(&oracle->absentees);
     oracle_control_close(oracle);
     oracle_group_close(oracle);
     free(oracle->acknowledged);

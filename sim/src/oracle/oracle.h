@@ -44,6 +44,10 @@ size_t oracle_index(const struct world *world, const struct replica_id *volume);
 void oracle_purge_watch(struct world *world, size_t node, const struct replica_id *volume);
 void oracle_purge_surveyed(struct world *world, size_t node, const struct replica_id *volume,
                            const struct gossip_survey_result *result);
+void oracle_purge_passed_barrier(struct world *world, size_t node);
+/* A purge has found nothing more. first: the commit of its first round. */
+void oracle_purge_completed(struct world *world, size_t node, const struct replica_id *volume,
+                            const struct world_call *first);
 void oracle_after_step(struct world *world, size_t node);
 /* A message leaves its node: what was marked durable is. */
 void oracle_sent(struct world *world, size_t node, const struct gossip_send *send, const uint8_t *bytes);
@@ -78,7 +82,8 @@ void oracle_bucket_destroy(struct oracle_bucket **oracle);
 void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
                                    const struct body *body);
 void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size);
-/* Whether a content is exempt from the promises, because a liar has uploaded it or a test has changed the bucket. */
+/* Whether a content is exempt from the promises, because a liar has uploaded it or a test has changed the bucket.
+ * That counts as an excuse, so ask last. */
 bool oracle_bucket_is_exempt(const struct world_bucket *bucket, const struct replica_content_id *content);
 /* `recovered` has a state that the volume had in the world `origin`, with all that a FLUSH has confirmed there. */
 void oracle_bucket_point_compare(struct world *origin, const struct replica_id *volume,

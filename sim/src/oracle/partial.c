@@ -132,7 +132,7 @@ static void check_path(struct sight *sight, struct replica_path path)
     if (rv == REPLICA_E_UNAVAILABLE &&
         !gossip_partial_has_names(world_peer(sight->world, sight->node), sight->view))
         oracle_mark(sight->world, WORLD_MARK_SLICE_MISSING);
-    else if (!is_right && rv != REPLICA_E_CORRUPT)
+    else if (!is_right && !oracle_excuse(sight->world, WORLD_EXCUSE_MAP_DAMAGED, rv == REPLICA_E_CORRUPT))
         world_fail(sight->world, "node %zu shows /%.*s differently than its snapshot has it (code %d)",
                    sight->node, (int)path.size, path.text, rv);
     else if (replica_view_is_partial(sight->options))
@@ -198,7 +198,9 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
     const struct replica_view_info *info = sight.view == NULL ? NULL : replica_view_info(sight.view);
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
         oracle_is_deleted(world, node, &info->options.volume) ||
-        has_lost_snapshot(world, node, &info->options) || is_refused_after_reload(world, node, sight.view))
+        oracle_excuse(world, WORLD_EXCUSE_SNAPSHOT_LOST,
+                      has_lost_snapshot(world, node, &info->options) ||
+                          is_refused_after_reload(world, node, sight.view)))
         return;
     if (gossip_peer_behind(world_peer(world, node), &info->options.volume) > 0)
         return; /* The shell serves no reads until the replay after a restart has ended. */

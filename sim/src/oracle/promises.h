@@ -16,11 +16,13 @@
  *   control.c    Raft's safety, one configuration per epoch, one cluster
  *   rest.c       once all faults are over, everybody comes to rest, and stays so
  *   end.c        what must hold then: everybody agrees, and nothing that was acknowledged is lost
- *   marks.c      interesting states that were reached */
+ *   marks.c      interesting states that were reached
+ *   excuses.c    what was accepted because of a fault */
 #ifndef SIM_SRC_ORACLE_PROMISES_H
 #define SIM_SRC_ORACLE_PROMISES_H
 
 #include "oracle/hash_table.h"
+#include "sim/excuses.h"
 #include "sim/marks.h"
 #include "world/inside.h"
 
@@ -97,6 +99,7 @@ struct volume_watched {
     enum gossip_phase phase;            /* the newest that any node has heard of */
     struct gossip_configuration newest; /* the same, in full; epoch 0: none yet */
     struct data_watched data;
+    uint64_t purged_hlc; /* of the first commit of the newest purge that has run to its end */
 };
 
 /* A commit that returned success. */
@@ -125,6 +128,7 @@ struct purge_watched {
 
 struct oracle {
     struct purge_watched purge;
+    struct hash_table absentees; /* store → 1: it counted as offline at the barrier of a purge */
     bool history_lost; /* world_expect_lost_history */
     size_t nodes_n;
     struct volume_watched volumes[VOLUMES_WATCHED];
@@ -153,6 +157,7 @@ struct oracle {
     struct hash_table configurations; /* (volume, epoch, phase) → hash of the voters */
     struct oracle_groups *groups;
     uint64_t marks[WORLD_MARKS];
+    uint64_t excuses[WORLD_EXCUSES];
 };
 
 /* oracle.c */
@@ -291,5 +296,8 @@ void rest_reach(struct world *world, uint64_t ms);
 
 /* marks.c */
 void oracle_mark(struct world *world, enum world_mark mark);
+
+/* excuses.c. Call it only when the oracle would otherwise fail or skip a check. Returns `applies`, and counts it. */
+bool oracle_excuse(const struct world *world, enum world_excuse excuse, bool applies);
 
 #endif

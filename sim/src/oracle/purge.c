@@ -1,7 +1,11 @@
-/* Once all is at rest, every node finishes the purges, and has none of the data that they cover. The oracle works that out from
- * the ledger, and uses no digests. And at any time, a purge that a survey confirms has left no copy on a disk that was not forgotten. */
+/* The guarantee of purges, from the ledger and the disks alone. The oracle uses no digests, and ignores what nodes report of copies.
+ *
+ * - When a survey confirms a purge, no disk has the data of a purged version, unless it is forgotten or a backup.
+ * - Once all is at rest, every node has finished the purges, and neither a node nor the bucket has that data. One run suffices for
+ *   that, whatever tags have raced with it. */
 #include "oracle/promises.h"
 
+#include "gossip/answer.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/purge.h"
 #include "replica/purge.h"
@@ -27,7 +31,11 @@ struct purged {
     uint64_t hlc; /* of the newest purge */
     const struct world_call *put;
     const char *bucket_reason;
-    bool is_covered, stays; /* Some version of the put is purged; some is not. */
+    /* What the ledger says about that put */
+    const struct delta_seen *first; /* the earliest commit that has it at the purged path */
+    bool is_written_again;          /* Another such commit is stamped after the newest purge. */
+    const struct delta_seen
+        *copy; /* a commit that has put it into a tag, from which no purge has removed it */
 };
 
 static void each_applied_op(struct purged *purged, int (*visit)(void *context, const struct replica_op *op))
@@ -50,7 +58,25 @@ static int note_purge(void *context, const struct replica_op *op)
     return 0;
 }
 
-/* A tag that the purge's writer has not seen keeps its copy. */
+static int has_target(void *context, const struct replica_op *op)
+{
+    return replica_op_compare(context, op) == 0;
+}
+
+/* Whether the op of the current delta was replaced no later than by the newest purge. */
+static bool is_replaced(const struct purged *purged, struct replica_op op)
+{
+    const struct volume_watched *watched = &purged->world->oracle->volumes[purged->volume];
+    for (size_t i = 0; i < watched->deltas_n; i++) {
+        const struct delta_seen *other = watched->deltas[i];
+        if (!other->lost && other->ops != NULL && other->stamp.hlc <= purged->hlc &&
+            replica_stamp_compare(&other->stamp, &purged->delta->stamp) > 0 &&
+            replica_ops_each(other->ops, other->ops_size, has_target, &op) == 1)
+            return true;
+    }
+    return false;
+}
+
 static int note_version(void *context, const struct replica_op *op)
 {
     struct purged *purged = context;
@@ -61,10 +87,13 @@ static int note_version(void *context, const struct replica_op *op)
         replica_merkle_content(op->entry.blob.data, op->entry.blob.size, &content);
     if (!replica_content_id_equal(&content, &purged->put->content))
         return 0;
-    if (op->path.size == strlen(WORLD_SECRET) && purged->delta->stamp.hlc < purged->hlc)
-        purged->is_covered = true;
-    else
-        purged->stays = true;
+    if (op->path.size != strlen(WORLD_SECRET)) {
+        purged->copy = is_replaced(purged, *op) ? purged->copy : purged->delta;
+        return 0;
+    }
+    purged->is_written_again |= purged->delta->stamp.hlc > purged->hlc;
+    if (purged->first == NULL || purged->delta->stamp.hlc < purged->first->stamp.hlc)
+        purged->first = purged->delta;
     return 0;
 }
 
@@ -120,25 +149,58 @@ static bool is_purged_put(struct purged *purged, const struct world_call *put)
         strcmp(put->path, WORLD_SECRET) != 0)
         return false;
     purged->put = put;
-    purged->is_covered = purged->stays = false;
+    purged->first = purged->copy = NULL;
+    purged->is_written_again = false;
     each_applied_op(purged, note_version);
-    return purged->is_covered && !purged->stays;
+    return purged->first != NULL && purged->first->stamp.hlc < purged->hlc;
 }
 
-static bool has_unreported_put(const struct purged *purged)
+static bool has_put(const struct purged *purged, size_t node)
 {
-    return world_purge_finds(purged->world, purged->node, purged->put->bytes, purged->put->size) &&
-           replica_purge_state(oracle_replica(purged->world, purged->node, purged->volume))->copies_n == 0;
+    return world_purge_finds(purged->world, node, purged->put->bytes, purged->put->size);
 }
 
-/* An older copy of the writer's disk can have the file as a new one, and propose it after the purge like any later write. If that
- * commit does not happen, its data stays until the proposal's lease ends. */
-static void outwait_repeated_put(const struct purged *purged)
+/* An older copy of the writer's disk can have the file as a new one, and commit it after the purge like any later write. A test can
+ * also write the same bytes twice. */
+static bool may_write_again(const struct purged *purged)
 {
-    const uint64_t until_ms = world_now(purged->world) + GOSSIP_LEASE_MS;
-    while (node_at(purged->world, purged->put->node)->has_lost_store && !purged->world->failed &&
-           world_now(purged->world) < until_ms && has_unreported_put(purged))
-        world_run_for(purged->world, SURVEY_PAUSE_MS);
+    const struct world *world = purged->world;
+    for (size_t i = 0; i < world->calls_n; i++)
+        if (world->calls[i] != purged->put && world->calls[i]->kind == CALL_EDIT &&
+            replica_content_id_equal(&world->calls[i]->content, &purged->put->content))
+            return true;
+    return node_at(world, purged->put->node)->has_lost_store;
+}
+
+/* Whether the volume has the put's data for a reason that the guarantee allows. */
+static bool may_stay(const struct purged *purged)
+{
+    const struct world *world = purged->world;
+    if (oracle_excuse(world, WORLD_EXCUSE_PURGE_WRITTEN_AGAIN,
+                      purged->is_written_again && may_write_again(purged)))
+        return true;
+    return purged->copy != NULL &&
+           (oracle_excuse(world, WORLD_EXCUSE_PURGE_INTERRUPTED,
+                          world->oracle->volumes[purged->volume].purged_hlc < purged->first->stamp.hlc) ||
+            oracle_excuse(world, WORLD_EXCUSE_PURGE_VOTER_AWAY,
+                          hash_table_get(&world->oracle->absentees, &purged->copy->dot.actor.store) != NULL));
+}
+
+/* If the commit of such a new file does not happen, its data stays until the proposal's lease ends. The writer keeps the file. */
+static void check_put(const struct purged *purged)
+{
+    struct world *world = purged->world;
+    const uint64_t until_ms = world_now(world) + GOSSIP_LEASE_MS;
+    while (!world->failed && has_put(purged, purged->node) &&
+           oracle_excuse(world, WORLD_EXCUSE_PURGE_WRITTEN_AGAIN, may_write_again(purged)) &&
+           world_now(world) < until_ms) {
+        if (node_at(world, purged->node)->has_lost_store)
+            return;
+        world_run_for(world, SURVEY_PAUSE_MS);
+    }
+    if (has_put(purged, purged->node))
+        world_fail(world, "node %zu has finished all purges, but has the data of edit %llu%s", purged->node,
+                   (unsigned long long)purged->put->token, purged->copy != NULL ? " in a tag" : "");
 }
 
 static void check_purged(struct purged *purged)
@@ -150,14 +212,11 @@ static void check_purged(struct purged *purged)
         world_fail(world, "the bucket is not wiped: %s", purged->bucket_reason);
     for (size_t i = 0; i < world->calls_n && !world->failed; i++) {
         const struct world_call *put = world->calls[i];
-        if (!is_purged_put(purged, put))
+        if (!is_purged_put(purged, put) || may_stay(purged))
             continue;
         oracle_mark(world, WORLD_MARK_PURGED);
         check_bucket(purged);
-        outwait_repeated_put(purged);
-        if (has_unreported_put(purged))
-            world_fail(world, "node %zu confirms a purge, but has the data of edit %llu", purged->node,
-                       (unsigned long long)put->token);
+        check_put(purged);
     }
 }
 
@@ -171,16 +230,41 @@ void oracle_purge_end(struct world *world, size_t node)
     }
 }
 
+/* Commands */
+
+void oracle_purge_passed_barrier(struct world *world, size_t node)
+{
+    for (size_t at = 0; at < world->options.nodes; at++)
+        if (!gossip_member_is_alive(gossip_peer_member(world_peer(world, node)),
+                                    &world->nodes[at].disk.store) &&
+            at != node)
+            (void)hash_table_put(&world->oracle->absentees, &world->nodes[at].disk.store);
+}
+
+void oracle_purge_completed(struct world *world, size_t node, const struct replica_id *volume,
+                            const struct world_call *first)
+{
+    const size_t index = oracle_index(world, volume);
+    const struct replica_dot dot =
+        GOSSIP_ANSWER(struct gossip_committed, first->answer.data, first->answer.size).token.dot;
+    if (index == SIZE_MAX || world->oracle->history_lost)
+        return;
+    const struct delta_seen *delta = ledger_find(world->oracle, index, &dot);
+    oracle_mark(world, WORLD_MARK_PURGE_COMPLETED);
+    if (delta == NULL)
+        world_fail(world, "node %zu completes a purge that nobody has stored", node);
+    else if (delta->stamp.hlc > world->oracle->volumes[index].purged_hlc)
+        world->oracle->volumes[index].purged_hlc = delta->stamp.hlc;
+}
+
 /* Surveys */
 
-/* A node that has confirmed can still get a late commit, which it then erases, so its disk is checked at the end. A disk that was
- * rolled back or copied is a backup, which no purge reaches. */
-static bool is_accountable(const struct node *node, const struct gossip_survey_result *result)
+static bool has_confirmed_wrongly(const struct purged *purged, size_t at)
 {
-    for (size_t i = 0; i < result->n; i++)
-        if (replica_id_equal(&result->nodes[i].reader.store, &node->disk.store))
-            return false;
-    return !node->is_forgotten && !node->has_lost_store;
+    const struct world *world = purged->world;
+    return !world->nodes[at].is_forgotten && has_put(purged, at) &&
+           !oracle_excuse(world, WORLD_EXCUSE_PURGE_BACKUP, world->nodes[at].has_lost_store) &&
+           !oracle_excuse(world, WORLD_EXCUSE_PURGE_WRITTEN_AGAIN, may_write_again(purged));
 }
 
 void oracle_purge_surveyed(struct world *world, size_t node, const struct replica_id *volume,
@@ -196,8 +280,7 @@ void oracle_purge_surveyed(struct world *world, size_t node, const struct replic
         if (!is_purged_put(&purged, put))
             continue;
         for (size_t at = 0; at < world->options.nodes && !world->failed; at++)
-            if (is_accountable(&world->nodes[at], result) &&
-                world_purge_finds(world, at, put->bytes, put->size))
+            if (has_confirmed_wrongly(&purged, at))
                 world_fail(world, "a purge is confirmed, but node %zu has the data of edit %llu", at,
                            (unsigned long long)put->token);
     }

@@ -30,6 +30,29 @@ static bool covers_causes(const struct replica_vector *vector, const struct delt
     return replica_vector_covers(vector, &named);
 }
 
+/* Whether the node has stored each delta that the vector stands for, apart from those that a change of voters has cut off. The
+ * ledger says which deltas a vector's `since` stands for. */
+static bool has_stored(const struct world *world, size_t volume, const struct replica_vector *stored,
+                       const struct replica_vector *vector)
+{
+    const struct volume_watched *watched = &world->oracle->volumes[volume];
+    for (size_t i = 0; i < vector->n; i++) {
+        struct replica_dot dot = {vector->entries[i].actor, vector->entries[i].seq};
+        for (; dot.seq > replica_vector_get(stored, &dot.actor); dot.seq--) {
+            const struct delta_seen *delta = ledger_find(world->oracle, volume, &dot);
+            if (delta == NULL || !delta->lost || dot.actor.epoch >= watched->minting)
+                return false;
+        }
+    }
+    for (size_t i = 0; vector->since > stored->since && i < watched->deltas_n; i++) {
+        const struct delta_seen *delta = watched->deltas[i];
+        if (!delta->lost && delta->dot.actor.epoch < vector->since &&
+            !replica_vector_covers_dot(stored, &delta->dot))
+            return false;
+    }
+    return true;
+}
+
 /* Held */
 
 struct check_bytes {
@@ -85,13 +108,6 @@ static bool is_held_twice(const struct check_bytes *check)
     return n > 1;
 }
 
-/* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
-static bool lacks_bytes(const struct disk *disk, const struct replica_content_id *content)
-{
-    return replica_contents_state(disk->contents, content) < REPLICA_CONTENTS_FILLED &&
-           !replica_kv_memory_is_damaged(disk->log);
-}
-
 static int check_bytes(void *context, const struct replica_op *op)
 {
     const struct check_bytes *check = context;
@@ -99,11 +115,16 @@ static int check_bytes(void *context, const struct replica_op *op)
     if (content == NULL)
         return 0;
     oracle_bucket_held(check->world, check->node, check->volume, content);
-    if (replica_contents_is_damaged(check->world->nodes[check->node].disk.contents, content) &&
-        is_held_twice(check))
+    const struct disk *disk = &check->world->nodes[check->node].disk;
+    if (replica_contents_state(disk->contents, content) >= REPLICA_CONTENTS_FILLED ||
+        is_replaced(check, op) || is_replaced_by_replay(check, *op) ||
+        oracle_bucket_covers(check->replica, content))
         return 0;
-    if (lacks_bytes(&check->world->nodes[check->node].disk, content) && !is_replaced(check, op) &&
-        !is_replaced_by_replay(check, *op) && !oracle_bucket_covers(check->replica, content))
+    /* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
+    if (!oracle_excuse(check->world, WORLD_EXCUSE_HELD_TWICE,
+                       replica_contents_is_damaged(disk->contents, content) && is_held_twice(check)) &&
+        !oracle_excuse(check->world, WORLD_EXCUSE_HELD_ON_DAMAGED_DISK,
+                       replica_kv_memory_is_damaged(disk->log)))
         world_fail(check->world, "node %zu holds a delta, but not the bytes of %.*s", check->node,
                    (int)op->path.size, op->path.text);
     return 0;
@@ -124,7 +145,7 @@ static void check_held(struct world *world, size_t node, size_t volume, const st
         world_fail(world, "node %zu holds a delta without what it depends on", node);
     ledger_read_ops(world, node, delta);
     if (delta->ops == NULL && !replica_vector_covers_dot(&state->applied, dot) &&
-        !world->nodes[node].disk.lies)
+        !oracle_excuse(world, WORLD_EXCUSE_HELD_ON_DAMAGED_DISK, world->nodes[node].disk.lies))
         world_fail(world, "node %zu holds a delta without its op list", node);
     /* One that has its place but is not applied: the map is behind, after a start, and does not show yet what
      * replaced it. */
@@ -211,8 +232,10 @@ static void begin_life(struct world *world, size_t node, size_t volume,
         *seen = (struct replica_seen){.identity = world->nodes[node].identity, .backlog = seen->backlog};
     seen->life = world->nodes[node].life;
     take_promise(world, node, volume, seen);
-    if (!replica_volume_has_stored(oracle_replica(world, node, volume), &seen->promised))
+    if (!has_stored(world, volume, &state->stored, &seen->promised))
         world_fail(world, "node %zu has lost what it had told others that it holds", node);
+    else if (!replica_volume_has_stored(oracle_replica(world, node, volume), &seen->promised))
+        world_fail(world, "node %zu takes deltas for lost that it has stored", node);
     if (!replica_vector_covers(&state->stored, &seen->stored))
         oracle_mark(world, WORLD_MARK_STORED_LESS);
     meet(&seen->stored, &state->stored);
@@ -272,8 +295,10 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
             oracle_mark(world, WORLD_MARK_DELTA_WAITS);
     }
     if (!replica_vector_equal(&state->held, &seen->held)) {
-        if (!replica_volume_has_stored(replica, &state->held))
+        if (!has_stored(world, volume, &state->stored, &state->held))
             world_fail(world, "node %zu holds what it has not stored", node);
+        else if (!replica_volume_has_stored(replica, &state->held))
+            world_fail(world, "node %zu takes deltas for lost that it holds", node);
         each_new(world, node, volume, &state->held, &seen->held, check_held);
         seen->held = state->held;
     }

@@ -5,6 +5,7 @@
 
 #include "peer/peer.h"
 #include "volume/quorum/quorum_group.h"
+#include "volume/quorum/quorum_purge.h"
 #include "world/locks.h"
 
 #include <stdio.h>
@@ -35,6 +36,7 @@ struct quiet {
     const char *why;
     size_t node;
     bool awaits_groups; /* Later, a delayed message may open a group that never starts. */
+    bool skips_purged;  /* Commits with purged data may stay in flight. */
     const struct replica_vector *first[VOLUMES_WATCHED]; /* of the first node that has it */
 };
 
@@ -104,7 +106,7 @@ bool rest_is_orphan(const struct world *world, size_t volume, const struct repli
             return false;
     if (delta != NULL)
         ledger_each_op(delta, note_missing_data, &orphan);
-    return orphan.lacks_data;
+    return oracle_excuse(world, WORLD_EXCUSE_ORPHAN, orphan.lacks_data);
 }
 
 static bool has_committed_all(const struct world *world, size_t volume,
@@ -155,12 +157,14 @@ static bool volume_is_quiet(struct quiet *quiet, size_t node, size_t volume)
     return !attached || oracle_is_deleted(quiet->world, node, id) || replica_is_quiet(quiet, node, volume);
 }
 
-static bool views_are_quiet(const struct world *world, size_t node)
+static bool views_are_quiet(const struct quiet *quiet, size_t node)
 {
+    const struct world *world = quiet->world;
     struct replica_views *views = gossip_peer_views(world->nodes[node].peer);
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        if (info->commit != REPLICA_COMMIT_NONE && !oracle_is_deleted(world, node, &info->options.volume))
+        if (info->commit != REPLICA_COMMIT_NONE && !(info->has_purged_commit && quiet->skips_purged) &&
+            !oracle_is_deleted(world, node, &info->options.volume))
             return false;
     }
     return true;
@@ -188,7 +192,10 @@ static bool node_is_quiet(struct quiet *quiet, size_t node)
     if (rest_counts_all(world) && !has_cluster(world->nodes[node].peer))
         return false;
     quiet->why = "a commit is in flight";
-    if (!views_are_quiet(world, node))
+    if (!views_are_quiet(quiet, node))
+        return false;
+    quiet->why = "a purge is in progress";
+    if (purge_command_is_running(world, node))
         return false;
     quiet->why = "a group commit is in progress";
     if (quiet->awaits_groups && !groups_are_quiet(world, node))
@@ -335,10 +342,28 @@ static bool awaits_floor(const struct world *world, size_t node)
     return false;
 }
 
+static bool has_purged_commit(const struct world *world, size_t node)
+{
+    const struct gossip_peer *peer = world->nodes[node].peer;
+    for (size_t i = 0; peer != NULL && i < peer->quorum.commits_n; i++)
+        if (quorum_purge_has_overtaken(&peer->quorum, peer->quorum.commits[i]))
+            return true;
+    return false;
+}
+
+/* A stamped commit with purged data expires only once all voters have promised that, and a stamp from a clock that is ahead gets no
+ * early promise. */
 static bool run_until_quiet(struct world *world, struct quiet *quiet, uint64_t ms)
 {
-    return world_run_until(world, is_quiet, quiet, ms) ||
-           (awaits_floor(world, quiet->node) && world_run_until(world, is_quiet, quiet, FLOOR_MS + ms));
+    if (world_run_until(world, is_quiet, quiet, ms))
+        return true;
+    const bool is_purged = has_purged_commit(world, quiet->node);
+    if (oracle_excuse(world, WORLD_EXCUSE_AWAITED_VOTER, is_purged && !rest_counts_all(world))) {
+        quiet->skips_purged = true;
+        return world_run_until(world, is_quiet, quiet, ms);
+    }
+    return oracle_excuse(world, WORLD_EXCUSE_AWAITED_FLOOR, is_purged || awaits_floor(world, quiet->node)) &&
+           world_run_until(world, is_quiet, quiet, FLOOR_MS + ms);
 }
 
 /* Voters may still change by themselves, once candidates have been there for a while, and what nobody had

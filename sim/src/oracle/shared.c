@@ -49,7 +49,9 @@ static int check_owner(void *context, const struct replica_op *op)
     struct world *world = context;
     const uint32_t token = op->tombstone ? 0 : op->entry.uid;
     const struct world_call *call = token > 0 && token <= world->calls_n ? world->calls[token - 1] : NULL;
-    if (call != NULL && has_failed(call) && !node_at(world, call->node)->has_lost_store)
+    if (call != NULL && has_failed(call) &&
+        !oracle_excuse(world, WORLD_EXCUSE_FAILED_CHANGE_FROM_BACKUP,
+                       node_at(world, call->node)->has_lost_store))
         world_fail(world, "node %zu: the creation of %s has failed with %s, but was committed", call->node,
                    call->path, replica_error_symbol(call->code));
     return 0;

@@ -60,7 +60,7 @@ static int look_at_op(void *context, const struct replica_op *op)
         return 0;
     replica_version_init(&version);
     rv = replica_map_get(look->map, &name, look->apply_seq, &version);
-    if (rv == REPLICA_E_CORRUPT) { /* a damaged disk: its node will come upon it, too */
+    if (oracle_excuse(look->world, WORLD_EXCUSE_MAP_DAMAGED, rv == REPLICA_E_CORRUPT)) {
         replica_version_close(&version);
         return 1;
     }

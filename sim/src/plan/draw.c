@@ -40,7 +40,8 @@ enum stream {
     STREAM_NEWCOMERS = 330,
     STREAM_LOG = 335,
     STREAM_LOCKS = 340,
-    STREAM_TAGS = 350
+    STREAM_TAGS = 350,
+    STREAM_RARE = 360
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -241,6 +242,8 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_TAGS);
     if (chance(&drawing, TAGS_PERCENT) || ret_plan->settings[SETTING_SHARED_TAGS] != 0)
         draw_tags(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_RARE);
+    draw_rare(&drawing);
     gossip_random_init(&drawing.random, seed, STREAM_NEWCOMERS);
     if (size->nodes == 0 && (size->fixed & (1u << SETTING_NODES | 1u << SETTING_NEWCOMERS)) == 0 &&
         chance(&drawing, NEWCOMERS_PERCENT))

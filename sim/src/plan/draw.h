@@ -72,6 +72,7 @@ void draw_images(struct drawing *drawing);
 void draw_locks(struct drawing *drawing);
 void draw_newcomers(struct drawing *drawing);
 void draw_bucket(struct drawing *drawing);
+void draw_rare(struct drawing *drawing);
 void draw_retention_purges(struct drawing *drawing);
 void draw_retention_kept(struct drawing *drawing);
 

@@ -1,11 +1,28 @@
 /* Purges, and files that stay open while their history expires. */
 #include "plan/draw.h"
 
+/* A node tags the secret while it is being purged, and may fail in the middle of that. */
+static void draw_racing_tag(struct drawing *drawing, int64_t purge_ms)
+{
+    struct plan_step step = {.at_ms = purge_ms - draw(drawing, 0, purge_ms < SOON_MS ? purge_ms : SOON_MS),
+                             .kind = STEP_RELOAD};
+    step.values[FIELD_NODE] = draw(drawing, 0, drawing->plan->settings[SETTING_NODES] - 1);
+    plan_add(drawing->plan, &step);
+    step.kind = STEP_TAG;
+    step.at_ms += draw(drawing, SOON_MS / 4, SOON_MS);
+    step.values[FIELD_NAME] = draw(drawing, 0, PLAN_VOLUMES_MAX - 1);
+    plan_add(drawing->plan, &step);
+    if (chance(drawing, 25))
+        draw_faults_add(drawing, chance(drawing, 50) ? STEP_KILL : STEP_PAUSE,
+                        step.at_ms + draw(drawing, 0, SOON_MS / 2));
+}
+
 /* Versions of the secret are committed at any time, some just before a purge. A purge needs a view without changes. */
 void draw_retention_purges(struct drawing *drawing)
 {
     static const int64_t sizes[] = {100, LARGE_BYTES / 10, LARGE_BYTES};
     const int64_t *settings = drawing->plan->settings;
+    drawing->plan->settings[SETTING_PURGE_ROUNDS] = chance(drawing, 90);
     for (int64_t n = draw(drawing, 3, 10); n > 0; n--) {
         struct plan_step step = {.at_ms = draw_moment(drawing), .kind = STEP_SECRET};
         step.values[FIELD_NODE] = draw(drawing, 0, settings[SETTING_NODES] - 1);
@@ -21,6 +38,8 @@ void draw_retention_purges(struct drawing *drawing)
         step.kind = STEP_PURGE;
         step.at_ms += draw(drawing, 0, chance(drawing, 50) ? GAP_MS : PAUSE_MS);
         plan_add(drawing->plan, &step);
+        for (int64_t tags = draw(drawing, 0, 2); tags > 0; tags--)
+            draw_racing_tag(drawing, step.at_ms);
     }
 }
 

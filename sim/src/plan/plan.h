@@ -59,6 +59,8 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
       "the last nodes begin without views, and read in small slices")                                        \
     X(LOCKS, "locks", 0, 100, 15, "per cent of the seeds whose plans have programs that take file locks")    \
     X(SHARED_TAGS, "shared-tags", 0, 1, 0, "volumes have shared tags")                                       \
+    X(PURGE_ROUNDS, "purge-rounds", 0, 1, 0,                                                                 \
+      "a purge goes on after its first commit, until nothing is left")                                       \
     X(FAULTS, "faults", 0, 1, 1, "a seed's plan keeps the faults that were drawn for it")                    \
     X(BUCKET, "bucket", 0, 1, 0, "there is an object store; the settings below need it")                     \
     X(ATTACHED, "attached", 0, 1, 1, "volumes have a bucket from the beginning")                             \

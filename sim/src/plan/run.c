@@ -253,6 +253,8 @@ static void sum_up(const struct world *world, struct plan_result *ret_result)
                                        .acknowledged = world_acknowledged(world)};
     for (int i = 0; i < WORLD_MARKS; i++)
         ret_result->marks[i] = world_marked(world, (enum world_mark)i);
+    for (int i = 0; i < WORLD_EXCUSES; i++)
+        ret_result->excuses[i] = world_excused(world, (enum world_excuse)i);
     if (failure != NULL)
         snprintf(ret_result->failure, sizeof ret_result->failure, "%s", failure);
 }

@@ -7,6 +7,7 @@
 
 #include "plan/record.h"
 
+#include "sim/excuses.h"
 #include "sim/marks.h"
 
 #define PLAN_FAILURE_MAX 512
@@ -18,6 +19,7 @@ struct plan_result {
     uint64_t ended_ms;              /* virtual */
     uint64_t acknowledged;          /* commits */
     uint64_t marks[WORLD_MARKS];
+    uint64_t excuses[WORLD_EXCUSES];
 };
 
 /* Who wants to see more than the result. */

@@ -339,7 +339,10 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
                               at + 1);
         break;
     case STEP_PURGE:
-        (void)world_purge_start(run->world, node, view, WORLD_SECRET);
+        if (run->plan->settings[SETTING_PURGE_ROUNDS] != 0)
+            (void)world_purge_command_start(run->world, node, view, WORLD_SECRET);
+        else
+            (void)world_purge_start(run->world, node, view, WORLD_SECRET);
         break;
     case STEP_FLUSH:
     case STEP_COLLECT:

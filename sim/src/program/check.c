@@ -60,6 +60,9 @@ static void count(struct check *check, uint64_t seed, const struct plan_result *
     check->hashes[seed - check->seeds.first] = result->hash;
     for (int i = 0; i < WORLD_MARKS; i++)
         check->marks[i] += result->marks[i] > 0;
+    for (int i = 0; i < WORLD_EXCUSES; i++)
+        if (result->excuses[i] > 0 && (check->excuses[i]++ == 0 || seed < check->excused_seeds[i]))
+            check->excused_seeds[i] = seed;
     if (result->failure[0] != '\0')
         add_failure(check, seed, result->failure);
 }
@@ -96,10 +99,46 @@ static void print_summary(const struct check *check, double seconds)
     puts("seeds that reached");
     for (int i = 0; i < WORLD_MARKS; i++)
         printf("%8" PRIu64 "  %s\n", check->marks[i], world_mark_text((enum world_mark)i));
+    puts("seeds that needed an excuse");
+    for (int i = 0; i < WORLD_EXCUSES; i++)
+        if (check->excuses[i] > 0)
+            printf("%8" PRIu64 "  %s (first: seed %" PRIu64 ")\n", check->excuses[i],
+                   world_excuse_text((enum world_excuse)i), check->excused_seeds[i]);
     printf("%" PRIu64 " seeds, %" PRIu64 " steps of nodes, %" PRIu64
            " commits acknowledged, %.1f s, %.1f seeds/s\n%zu failed\n",
            check->done, check->steps_run, check->acknowledged, seconds, (double)check->done / seconds,
            check->failures_n);
+}
+
+static bool judge_excuses(const struct check *check)
+{
+    bool is_sound = true;
+    for (enum world_excuse excuse = 0; excuse < WORLD_EXCUSES; excuse++) {
+        const uint64_t limit = world_excuse_limit(excuse, check->done);
+        if (check->excuses[excuse] > limit)
+            printf("excused in %" PRIu64 " seeds, where the limit is %" PRIu64 ": %s\n",
+                   check->excuses[excuse], limit, world_excuse_text(excuse));
+        is_sound &= check->excuses[excuse] <= limit;
+    }
+    return is_sound;
+}
+
+static bool judge_marks(const struct check *check)
+{
+    const bool has_bucket = check->size.settings[SETTING_BUCKET] != 0;
+    bool is_covered = true;
+    for (enum world_mark mark = 0; mark < WORLD_MARKS; mark++)
+        if (check->marks[mark] == 0 && world_mark_is_due(mark, check->done, has_bucket)) {
+            printf("never reached: %s\n", world_mark_text(mark));
+            is_covered = false;
+        }
+    return is_covered;
+}
+
+/* Other settings make faults and states more or less likely, so the limits do not hold for them. */
+static bool has_usual_mix(const struct plan_size *size)
+{
+    return size->ops == 0 && size->nodes == 0 && (size->fixed & ~(1u << SETTING_BUCKET)) == 0;
 }
 
 static void write_hashes(const struct check *check, const char *name)
@@ -148,11 +187,13 @@ int verb_check(int argc, char **argv)
     run_all(&check);
     seconds = clock_real_s() - check.began_s;
     print_summary(&check, seconds);
+    const bool excuses_are_rare = !has_usual_mix(&check.size) || judge_excuses(&check);
+    const bool is_covered = !has_usual_mix(&check.size) || judge_marks(&check);
     if (hashes != NULL)
         write_hashes(&check, hashes);
     if (page != NULL)
         check_page(&check, seconds, page);
     free(check.hashes);
     free(check.failures);
-    return check.failures_n == 0 ? 0 : EXIT_VIOLATED;
+    return check.failures_n == 0 && excuses_are_rare && is_covered ? 0 : EXIT_VIOLATED;
 }

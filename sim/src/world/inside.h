@@ -10,6 +10,7 @@
  *   range.c    reads of ranges of contents
  *   open.c     files that stay open
  *   locks.c    programs that take file locks
+ *   purge*.c   purges, and the command that drives their rounds
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
@@ -65,6 +66,7 @@ enum event_kind {
     EVENT_LEFT,
     EVENT_RENEW,
     EVENT_LOCKS, /* programs that use locks continue */
+    EVENT_PURGE, /* purge commands continue */
     EVENT_BUCKET /* the next stage of an order */
 };
 
@@ -313,6 +315,7 @@ struct world {
     size_t calls_n, calls_capacity;
     struct oracle *oracle;
     struct world_locks *locks; /* NULL: no program has used any */
+    struct world_purge *purges; /* a list of all commands */
     uint64_t hash;
     bool failed;
     char failure[FAILURE_MAX];
@@ -458,5 +461,19 @@ void early_hash(struct node *node, size_t written); /* Does the work of the hash
 void early_send(struct world *world, size_t at, const struct replica_id *view_id);
 /* Gives a draft these bytes with as few writes as possible, and syncs it. */
 int early_rewrite(struct replica_draft *draft, const uint8_t *bytes, size_t size);
+
+/* purge.c */
+struct replica_purge_plan;
+/* Commits what the plan finds. *ret_call stays as it is if that is nothing. */
+int purge_commit(struct world *world, size_t node, struct replica_view *view,
+                 const struct replica_purge_plan *plan, struct world_call **ret_call);
+/* The first round, or NULL. The caller destroys *ret_plan in either case. */
+struct world_call *purge_begin(struct world *world, size_t node, const struct replica_id *view,
+                               const char *path, struct replica_purge_plan **ret_plan);
+
+/* purge_command.c */
+void purge_command_event(struct world *world, const struct event *event);
+bool purge_command_is_running(const struct world *world, size_t node);
+void purge_command_close(struct world *world);
 
 #endif

@@ -21,32 +21,53 @@ static void ignore_sharer(void *context, const struct replica_purge_sharer *shar
     (void)sharer;
 }
 
-struct world_call *world_purge_start(struct world *world, size_t node, const struct replica_id *view,
-                                     const char *path)
+int purge_commit(struct world *world, size_t node, struct replica_view *view,
+                 const struct replica_purge_plan *plan, struct world_call **ret_call)
 {
-    struct replica_view *found = world_view_find(world, node, view);
+    const struct replica_view_options options = replica_view_info(view)->options;
     struct replica_op_list ops = {.op_count = 0};
     struct replica_buffer conditions = {0};
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT,
-                                                .view = *view,
+                                                .view = options.id,
                                                 .ops = &ops,
                                                 .conditions = &conditions,
                                                 .timeout_ms = world->options.commit_timeout_ms};
-    struct replica_purge_plan *plan = NULL;
-    struct world_call *call = NULL;
     struct replica_id id = {{0}};
     replica_u64_encode(world->calls_n, id.bytes);
-    world_trace(world, "node %zu purges %s", node, path);
-    if (found != NULL && !world_lean_want_trees(world, node, &replica_view_info(found)->options.volume) &&
-        replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, true, &plan) == 0 &&
-        replica_purge_plan_build(plan, found, &id, ignore_sharer, NULL, &ops) == 0 &&
-        replica_op_list_finish(&ops) == 0 && replica_purge_plan_add_conditions(found, &ops, &conditions) == 0)
-        call = world_call_request(world, node, &request);
-    if (call != NULL)
-        oracle_purge_watch(world, node, &replica_view_info(found)->options.volume);
-    replica_purge_plan_destroy(&plan);
+    int rv = world_lean_want_trees(world, node, &options.volume)
+                 ? REPLICA_E_BUSY
+                 : replica_purge_plan_build(plan, view, &id, ignore_sharer, NULL, &ops);
+    if (rv == 0)
+        rv = replica_op_list_finish(&ops);
+    if (rv == 0)
+        rv = replica_purge_plan_add_conditions(view, &ops, &conditions);
+    if (rv == 0 && ops.op_count > 0) {
+        *ret_call = world_call_request(world, node, &request);
+        oracle_purge_watch(world, node, &options.volume);
+    }
     replica_op_list_close(&ops);
     replica_buffer_close(&conditions);
+    return rv;
+}
+
+struct world_call *purge_begin(struct world *world, size_t node, const struct replica_id *view,
+                               const char *path, struct replica_purge_plan **ret_plan)
+{
+    struct replica_view *found = world_view_find(world, node, view);
+    struct world_call *call = NULL;
+    world_trace(world, "node %zu purges %s", node, path);
+    if (found != NULL &&
+        replica_purge_plan_new(found, (struct replica_path){path, strlen(path)}, true, ret_plan) == 0)
+        (void)purge_commit(world, node, found, *ret_plan, &call);
+    return call;
+}
+
+struct world_call *world_purge_start(struct world *world, size_t node, const struct replica_id *view,
+                                     const char *path)
+{
+    struct replica_purge_plan *plan = NULL;
+    struct world_call *call = purge_begin(world, node, view, path, &plan);
+    replica_purge_plan_destroy(&plan);
     return call;
 }
 

@@ -462,7 +462,7 @@ void shell_event(struct world *world, const struct event *event)
         [EVENT_DAMAGED] = damaged,   [EVENT_SPACE] = space_event,
         [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,
         [EVENT_FLUSH] = flush,       [EVENT_BUCKET] = transfer_event,
-        [EVENT_LOCKS] = locks_event,
+        [EVENT_LOCKS] = locks_event, [EVENT_PURGE] = purge_command_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

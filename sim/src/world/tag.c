@@ -1,6 +1,7 @@
 /* Tags of a view's tree. */
 #include "world/inside.h"
 
+#include "gossip/purge.h"
 #include "oracle/promises.h"
 #include "replica/error.h"
 #include "replica/tag_edit.h"
@@ -76,6 +77,7 @@ struct world_call *world_tag_start(struct world *world, size_t node, const struc
         return NULL;
     while (rv == REPLICA_E_AGAIN)
         rv = replica_tag_edit_step(edit, ENTRIES_AT_ONCE, &ops);
+    ops.purges_n = gossip_purge_count_in_view(world_peer(world, node), view);
     if (rv == 0)
         rv = replica_tag_edit_add_conditions(edit, &conditions);
     replica_tag_edit_destroy(&edit);

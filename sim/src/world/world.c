@@ -154,6 +154,7 @@ void world_destroy(struct world **ref)
     free(world->calls);
     oracle_destroy(&world->oracle);
     locks_close(world);
+    purge_command_close(world);
     gossip_update_close(&world->update);
     gossip_directory_destroy(&world->directory);
     free(world);

@@ -1,6 +1,8 @@
 /* Images carry a volume's state to an empty replica. */
 #include "image_fixture.h"
 
+#include "replica/purge_pass.h"
+
 static void begin(struct store *taker, const struct replica_image *image,
                   struct replica_image_progress *progress)
 {
@@ -148,6 +150,49 @@ static void a_taker_stands_where_the_giver_stood(void **state)
                         replica_volume_state(giver.volume)->totals.state_hash, 32);
     store_close(&giver);
     store_close(&taker);
+}
+
+static void obey_purge(struct store *store)
+{
+    struct replica_purge_pass *pass;
+    assert_int_equal(replica_purge_pass_new(store->volume, &pass), 0);
+    assert_int_equal(replica_purge_pass_load(pass), 0);
+    replica_purge_pass_adopt(pass, &store->log);
+    replica_purge_pass_finish(pass, &store->log);
+    replica_purge_pass_destroy(&pass);
+    replica_purge_note_wiped(store->volume, &store->log);
+    store_flush(store);
+}
+
+/* A delta that is stamped before a purge may have brought purged data, which no version names after the image. */
+static void skipping_a_delta_from_before_a_purge_needs_a_wipe(void **state)
+{
+    (void)state;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        struct store giver, taker;
+        struct replica_image image;
+        struct replica_image_progress progress;
+        struct replica_buffer record = {0};
+        size_t parts;
+        store_open(&giver);
+        store_open(&taker);
+        commit(&giver, REPLICA_PURGE_RECORDS, 0, 1, false);
+        commit(&taker, REPLICA_PURGE_RECORDS, 0, 1, false);
+        obey_purge(&taker);
+        giver.back = is_late ? 10 : 0;
+        commit(&giver, "a", 0, 1, false);
+        assert_int_equal(
+            replica_volume_read(giver.volume, &(struct replica_dot){support_actor(1, 1), 2}, &record), 0);
+        assert_int_equal(replica_volume_store(taker.volume, record.data, record.size, &taker.log), 0);
+        store_flush(&taker);
+        replica_image_give_description(giver.volume, &image);
+        take(&giver, &taker, &image, SIZE_MAX, &progress, &parts);
+        assert_int_equal(replica_image_adopt(taker.volume, &image, &progress, &taker.log), 0);
+        assert_int_equal(replica_purge_state(taker.volume)->needs_wipe, is_late);
+        replica_buffer_close(&record);
+        store_close(&giver);
+        store_close(&taker);
+    }
 }
 
 static void a_lost_part_is_noticed_and_all_begins_again(void **state)
@@ -619,6 +664,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_taker_stands_where_the_giver_stood),
+        cmocka_unit_test(skipping_a_delta_from_before_a_purge_needs_a_wipe),
         cmocka_unit_test(a_lost_part_is_noticed_and_all_begins_again),
         cmocka_unit_test(parts_from_strangers_are_checked),
         cmocka_unit_test(link_objects_come_with_their_names),

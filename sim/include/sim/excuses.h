@@ -1,0 +1,59 @@
+/* excuses: the cases in which an oracle accepts what it would otherwise report, because a fault explains it.
+ *
+ * An excuse that applies often hides defects. So the oracles count each one, and remora-sim check fails if more seeds need it
+ * than its limit allows. */
+#ifndef SIM_EXCUSES_H
+#define SIM_EXCUSES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct world;
+
+/* X(symbol, its limit in percent of the seeds, what was accepted) */
+#define WORLD_EXCUSE_TABLE(X)                                                                                \
+    X(HELD_TWICE, 1, "a voter held the second dot of a commit whose data was damaged")                       \
+    X(HELD_ON_DAMAGED_DISK, 1, "a voter with a damaged disk held a delta without its data or op list")       \
+    X(DOT_DIED_UNSEEN, 8, "a commit was given up or decided again after its only dot was lost")              \
+    X(CATALOG_SPLIT, 1, "a recovery minted a catalog commit in two parts")                                   \
+    X(PUT_ROTTED, 1, "a put was reverted because its data was damaged on the writer's disk")                 \
+    X(MAP_DAMAGED, 1, "a check could not read a damaged map")                                                \
+    X(HISTORY_OF_LATER_VOTER, 1, "a voter that joined later lacked an acknowledged put")                     \
+    X(ANNOUNCED_THEN_DROPPED, 1, "a node announced data that the same step evicted or found damaged")        \
+    X(ANNOUNCED_SPAN, 1, "a node announced chunks of a span that an heir had discarded")                     \
+    X(ORPHAN, 1, "a delta stayed uncommitted because its coordinator and its data were lost")                \
+    X(AWAITED_FLOOR, 1, "a stamped commit without data needed hours to expire")                              \
+    X(AWAITED_VOTER, 1, "a stamped commit with purged data could not expire while a voter was away")         \
+    X(DRAFT_ON_FAILED_DISK, 1, "a failed disk lost a synced draft")                                          \
+    X(GROUP_FORGOTTEN, 1, "a member left a minted group commit whose verdict was forgotten")                 \
+    X(GROUP_UNREAD, 1, "the op list of a group commit or of a part could not be compared")                   \
+    X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
+    X(SNAPSHOT_LOST, 1, "a view was not compared, because its map was lost or its reload had failed")        \
+    X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
+    X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \
+    X(BUCKET_EXPIRED_HISTORY, 1, "a recovery replayed a version whose data had expired")                     \
+    X(BUCKET_DROPPED_BY_FAULT, 1, "a voter lost unverified data at a restart or by a fault")                 \
+    X(BUCKET_UPLOAD_REPEATED, 1, "an object was uploaded twice after a commit had timed out")                \
+    X(BUCKET_DATA_LOST, 1, "a recovery point lacked data that all voters had lost")                          \
+    X(BUCKET_HISTORY_GAP, 1, "a recovery point lacked a version that may have expired")                      \
+    X(BUCKET_VOTER_LOST, 4, "a bucket was not checked for garbage, because a voter was lost")                \
+    X(BUCKET_AWAITED_LEASE, 4, "garbage stayed in a bucket until a proposal's lease ended")                  \
+    X(PURGE_INTERRUPTED, 1, "a purge that did not run to its end left a copy in a tag")                      \
+    X(PURGE_VOTER_AWAY, 1, "a voter that was offline during a purge had minted a copy")                      \
+    X(PURGE_WRITTEN_AGAIN, 1, "an older copy of a disk wrote a purged file again")                           \
+    X(PURGE_BACKUP, 1, "a disk that was rolled back or copied had purged data at a confirmation")
+
+enum world_excuse {
+#define X(symbol, percent, text) WORLD_EXCUSE_##symbol,
+    WORLD_EXCUSE_TABLE(X)
+#undef X
+        WORLD_EXCUSES
+};
+
+const char *world_excuse_text(enum world_excuse excuse);
+/* How often this world has needed it so far. */
+uint64_t world_excused(const struct world *world, enum world_excuse excuse);
+/* How many of that many seeds may need it. The result allows for chance in a short run. */
+uint64_t world_excuse_limit(enum world_excuse excuse, uint64_t seeds_n);
+
+#endif

@@ -1,5 +1,7 @@
 """Settings and features of volumes."""
+import contextlib
 import json
+import os
 import unittest
 
 import remora
@@ -17,12 +19,30 @@ def settings(node, name):
     return tuple(volume(node, name).get(key) for key in ("features", "history_ms", "free_history"))
 
 
+class Retention(unittest.TestCase):
+    def test_info_on_a_cache_states_the_retention_of_the_voters(self):
+        with remora.Cluster(1) as cluster:
+            cache = cluster.add("cache", "--history", "3").start()
+            cache.cli("volume", "create", "v")
+            founding = cluster[1].arguments
+            for flags, text in (((), "1d; 7d while the history is within 10% of the size"),
+                                (("--history-share", "10"), "1h; 7d while the history is within 10% of the size"),
+                                (("--history", "30"), "1h; 30d while the history is within 10% of the size"), (("--history", "0"), "0")):
+                cluster[1].stop()
+                cluster[1].arguments = [*founding, *flags]
+                cluster[1].start()
+                remora.wait_for(text, lambda: f"retention     default: {text}\n" in cache.cli("volume", "info", "v").stdout.decode())
+            cache.cli("volume", "set", "v", "--history", "2d")
+            self.assertEqual(json.loads(cache.cli("volume", "info", "v", "--json").stdout)["retention"],
+                             {"min_ms": 2 * DAY_MS, "bounded_ms": None, "bounded_size": None, "max_ms": 2 * DAY_MS, "share": None})
+
+
 class Alone(remora.AloneTest):
     def test_settings_change_one_by_one_and_survive_a_restart(self):
         node = self.node
         node.cli("volume", "create", "v")
         self.assertEqual(settings(node, "v"), ([], None, True))
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default\nfree history +on\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +none\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default: 1d; 7d while the history is within 10% of the size\nfree history +on\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +none\n")
         self.assertIn(b"keeps history for 36 hours", node.cli("volume", "set", "v", "--history", "36h").stderr)
         self.assertEqual(settings(node, "v"), (["versions"], DAY_MS * 3 // 2, True))
         node.cli("volume", "set", "v", "--free-history", "off")
@@ -33,6 +53,32 @@ class Alone(remora.AloneTest):
             node.cli("volume", "set", "v", "--history", text)
             self.assertEqual(settings(node, "v"), (["versions"], history_ms, False))
         self.assertIn(b"features=versions", node.cli("cluster", "members").stdout)
+
+    @unittest.skipIf(remora.SLOW > 1, "libfaketime cannot be loaded before a sanitizer")
+    def test_a_deleted_file_can_be_restored_for_a_day(self):
+        node = self.node
+
+        def await_expiry(name, *hours):
+            """A version ages from when the node first notes it, which a short run may miss. Each restart is another chance."""
+            for hour in hours:
+                node.stop()
+                node.environment = remora.faketime(hour * 3600)
+                node.start().wait_cluster()
+                with contextlib.suppress(AssertionError):
+                    return remora.wait_for(name, lambda: not is_listed(name), 1.5 if hour < hours[-1] else remora.READY_S)
+            self.fail(f"the history of {name} has not expired")
+
+        def is_listed(name):
+            return node.cli("cat", f"{name}@{commits[name]}", "/checkpoint", check=None).returncode == 0
+
+        commits = {}
+        for name, frees in (("safe", "on"), ("control", "off")):
+            node.cli("volume", "create", name, "--free-history", frees)
+            commits[name] = json.loads(node.cli("put", name, "-", "/checkpoint", "--json", input=os.urandom(100_000)).stdout)["commit"]
+            node.cli("rm", name, "/checkpoint")
+        await_expiry("control", 1, 17, 19, 21, 23)
+        self.assertTrue(is_listed("safe"))
+        await_expiry("safe", 26, 51, 76)
 
     def test_settings_at_creation_apply_only_to_a_new_volume(self):
         self.node.cli("volume", "create", "v", "--history", "1d", "--free-history", "off")

@@ -1,5 +1,5 @@
 /* Retention per volume, and voters that free history when they are full. */
-#include "world_support.h"
+#include "bucket_support.h"
 
 #include "peer/peer.h"
 #include "replica/history.h"
@@ -552,6 +552,63 @@ static void the_retention_of_a_volume_replaces_that_of_the_nodes(void **state)
     end(&three);
 }
 
+#define SAFE_MS 100000 /* in place of the day */
+
+/* context: the history that a bucket keeps for SAFE_MS, in bytes. */
+static void keep_safe(void *context, size_t node, struct gossip_peer_options *options)
+{
+    test_bucket_configure(NULL, node, options);
+    options->replication.history_min_ms = SAFE_MS / 10;
+    options->replication.history_safe_ms = SAFE_MS;
+    options->replication.bucket_history_bytes = *(const uint64_t *)context;
+}
+
+/* Returns how many of the oldest checkpoints have expired shortly before SAFE_MS. The volume has KEEP checkpoints, and its history
+ * `replaced` more, each of which was noted at a time of its own. */
+static unsigned count_expired_early(bool frees, bool has_bucket, uint64_t bucket_bytes, unsigned replaced)
+{
+    struct world_options options;
+    struct test_bucket test;
+    unsigned expired = 0;
+    world_options_default(&options);
+    options.nodes = NODES;
+    options.configure = keep_safe;
+    options.context = &bucket_bytes;
+    test_bucket_begin_without(&test, &options);
+    if (has_bucket)
+        test_bucket_attach(test.three.world, "models", TEST_BUCKET);
+    set_volume(&test.three, (struct gossip_settings){.has_frees_history = true, .frees_history = frees});
+    rotate(&test.three, 0, KEEP);
+    const uint64_t began_ms = world_now(test.three.world);
+    for (unsigned step = KEEP; step < KEEP + replaced; step++) {
+        rotate(&test.three, step, step + 1);
+        world_run_for(test.three.world, SAFE_MS / 25);
+    }
+    for (size_t node = 0; node < NODES; node++)
+        reload(&test.three, node); /* The share spares what a view shows. */
+    world_run_for(test.three.world, began_ms + SAFE_MS * 9 / 10 - world_now(test.three.world));
+    while (expired < replaced && !lists(&test.three, 0, expired))
+        expired++;
+    world_run_for(test.three.world, SAFE_MS);
+    assert_false(lists(&test.three, 0, replaced - 1));
+    test_bucket_end(&test);
+    return expired;
+}
+
+static void a_volume_that_frees_history_keeps_every_version_for_the_safe_period(void **state)
+{
+    (void)state;
+    assert_int_equal(count_expired_early(true, false, 0, 4 * KEEP), 0);
+    assert_int_equal(count_expired_early(false, false, 0, 4 * KEEP), 4 * KEEP);
+}
+
+static void a_bucket_bounds_the_history_of_the_safe_period(void **state)
+{
+    (void)state;
+    assert_int_equal(count_expired_early(true, true, 0, 4 * KEEP), KEEP); /* Three times the volume stay. */
+    assert_int_equal(count_expired_early(true, true, 21 * SIZE / 2, 4 * KEEP), 4 * KEEP - 10);
+}
+
 static void expired_data_is_deleted_as_soon_as_space_is_needed(void **state)
 {
     struct test_three three;
@@ -628,6 +685,8 @@ int main(void)
         cmocka_unit_test(voters_lose_power_while_they_free_history),
         cmocka_unit_test(every_node_lists_exactly_what_the_voters_have),
         cmocka_unit_test(the_retention_of_a_volume_replaces_that_of_the_nodes),
+        cmocka_unit_test(a_volume_that_frees_history_keeps_every_version_for_the_safe_period),
+        cmocka_unit_test(a_bucket_bounds_the_history_of_the_safe_period),
         cmocka_unit_test(expired_data_is_deleted_as_soon_as_space_is_needed),
         cmocka_unit_test(a_poll_costs_one_message_per_node),
     };

@@ -27,6 +27,10 @@ struct gossip_replication_options {
      * Known commit ids outlive the floor by history_ms. A volume's own history_ms replaces all three. */
     uint64_t history_ms, history_min_ms;
     uint32_t history_percent;
+    /* In a volume that frees history under pressure, the share applies only to versions older than history_safe_ms (a day;
+     * 0: off). A bucket never runs short, so there that holds only while the history is within bucket_history_bytes
+     * (100 GiB) or three times the volume. */
+    uint64_t history_safe_ms, bucket_history_bytes;
     uint32_t bundle_bytes; /* Metadata from about this size on travels through the swarm; one chunk. */
 };
 void gossip_replication_options_default(struct gossip_replication_options *options);

@@ -40,6 +40,15 @@ struct gossip_space_holders {
 void gossip_space_hide_others(struct gossip_space_holders *holders, const struct replica_id *volume);
 void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_holders *holders);
 
+/* How long a node keeps the old versions of a volume, unless it runs out of space. min_ms <= bounded_ms <= max_ms. */
+struct gossip_space_retention {
+    uint64_t min_ms;     /* whatever the size of the history */
+    uint64_t bounded_ms; /* while the history is within bounded_bytes */
+    uint64_t bounded_bytes;
+    uint64_t max_ms; /* while the history is within this percentage of the volume's size */
+    uint32_t percent;
+};
+
 /* The answer to GOSSIP_PEER_FREE_HISTORY is an array of these structs, which may be unaligned. */
 struct gossip_space_voter {
     struct replica_id store;
@@ -47,6 +56,8 @@ struct gossip_space_voter {
     uint64_t bytes; /* that it has freed */
     struct gossip_space_holders holders;
     uint64_t progress; /* It changes for as long as the voter copies the volume; 0: unknown. */
+    bool has_retention; /* A voter of release 0.3 does not report it. */
+    struct gossip_space_retention retention;
 };
 
 struct gossip_space_status {

@@ -11,6 +11,7 @@
 #include "volume/quorum/quorum_cut.h"
 #include "volume/quorum/quorum_voter.h"
 #include "volume/replication/image.h"
+#include "volume/replication/trim.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +41,8 @@ struct history_answer {
     uint64_t freed;
     struct gossip_space_holders holders;
     uint64_t progress; /* as in gossip_space_voter */
+    bool has_retention;
+    struct gossip_space_retention retention;
 };
 
 struct history_request {
@@ -65,6 +68,17 @@ static void code_question(struct replica_codec *c, struct history_question *ques
     replica_codec_end(c);
 }
 
+static void code_retention(struct replica_codec *c, struct gossip_space_retention *retention)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &retention->max_ms, UINT64_MAX);
+    replica_codec_uint(c, &retention->percent, UINT32_MAX);
+    replica_codec_uint(c, &retention->bounded_ms, retention->max_ms);
+    replica_codec_uint(c, &retention->bounded_bytes, UINT64_MAX);
+    replica_codec_uint(c, &retention->min_ms, retention->bounded_ms);
+    replica_codec_end(c);
+}
+
 static void code_answer(struct replica_codec *c, struct history_answer *answer)
 {
     replica_codec_begin(c);
@@ -76,8 +90,13 @@ static void code_answer(struct replica_codec *c, struct history_answer *answer)
     replica_codec_uint(c, &answer->horizon.history_bytes, UINT64_MAX);
     replica_codec_uint(c, &answer->freed, UINT64_MAX / GOSSIP_SEATS_MAX);
     gossip_space_code_holders(c, &answer->holders);
-    if (replica_codec_has_more(c, answer->progress != 0))
+    if (replica_codec_has_more(c, true))
         replica_codec_uint(c, &answer->progress, UINT64_MAX);
+    if (replica_codec_has_more(c, true)) {
+        code_retention(c, &answer->retention);
+        if (replica_codec_is_decoding(c))
+            answer->has_retention = true;
+    }
     replica_codec_end(c);
 }
 
@@ -110,7 +129,8 @@ static void send_answer(const struct gossip_retention *retention, const struct h
                                           .horizon = replica_volume_horizon_own(attached->volume),
                                           .freed = job->freed,
                                           .holders = job->holders,
-                                          .progress = progress_of(retention, attached, job)};
+                                          .progress = progress_of(retention, attached, job),
+                                          .retention = trim_retention(retention->replication, attached)};
     GOSSIP_RPC_SEND(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, code_answer, &answer,
                     job->freed > 0);
 }
@@ -287,8 +307,9 @@ static void answer_caller(const struct history_request *request, struct gossip_u
     struct replica_buffer payload = {0};
     for (size_t i = 0; i < request->seats.n; i++) {
         const struct history_answer *answer = answer_of(request, i);
-        const struct gossip_space_voter voter = {request->seats.stores[i], answer->is_final, answer->freed,
-                                                 answer->holders, answer->progress};
+        const struct gossip_space_voter voter = {
+            request->seats.stores[i], answer->is_final,      answer->freed,    answer->holders,
+            answer->progress,         answer->has_retention, answer->retention};
         replica_buffer_append(&payload, &voter, sizeof voter);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);

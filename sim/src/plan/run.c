@@ -171,6 +171,7 @@ void plan_run_configure(void *context, size_t node, struct gossip_peer_options *
     if (settings[SETTING_HISTORY] != 0) {
         options->replication.history_ms = (uint64_t)settings[SETTING_HISTORY];
         options->replication.history_min_ms = options->replication.history_ms / 4;
+        options->replication.history_safe_ms = options->replication.history_ms / 2;
     }
 }
 

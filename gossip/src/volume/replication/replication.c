@@ -28,6 +28,8 @@ void gossip_replication_options_default(struct gossip_replication_options *optio
     options->history_ms = (uint64_t)7 * 24 * 3600 * 1000;
     options->history_min_ms = 3600 * 1000;
     options->history_percent = 10;
+    options->history_safe_ms = (uint64_t)24 * 3600 * 1000;
+    options->bucket_history_bytes = (uint64_t)100 << 30;
     options->bundle_bytes = 1 << 20;
 }
 

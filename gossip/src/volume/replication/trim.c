@@ -8,6 +8,7 @@
 #include "replica/error.h"
 #include "replica/history.h"
 #include "replica/hlc.h"
+#include "replica/number.h"
 #include "volume/replication/floor.h"
 #include "volume/replication/image.h"
 #include "volume/replication/lean.h"
@@ -17,55 +18,69 @@
 /* Times as long as another's log is that of a volume's only voter: 1 GiB, some million commits */
 #define ALONE_LONGER  16
 #define SWEEP_STEP_MS 20 /* between pieces of a sweep, so that commits are applied in between */
-#define NO_SHARE      UINT32_MAX
+#define BUCKET_TIMES  3  /* A bucket keeps a day's history up to so many times the volume's size. */
 #define NO_HISTORY_MS 60000 /* what a version has even so: readers may have begun */
 
 /* History */
 
-/* The node's settings, unless the volume has its own retention. That one is not limited to a share of the volume's size. */
-static struct gossip_replication_options retention_of(const struct gossip_replication *replication,
-                                                      const struct attached_volume *attached)
+struct gossip_space_retention trim_retention(const struct gossip_replication *replication,
+                                             const struct attached_volume *attached)
 {
     const struct gossip_volume *volume = gossip_control_volume(replication->control, &attached->id);
-    struct gossip_replication_options options = replication->options;
-    if (volume != NULL && volume->history_ms != GOSSIP_HISTORY_DEFAULT) {
-        options.history_ms = volume->history_ms;
-        options.history_percent = NO_SHARE;
-    }
-    return options;
+    const struct gossip_replication_options *options = &replication->options;
+    struct gossip_space_retention retention = {.max_ms = options->history_ms,
+                                               .percent = options->history_percent};
+    if (volume != NULL && volume->history_ms != GOSSIP_HISTORY_DEFAULT)
+        return (struct gossip_space_retention){
+            .min_ms = volume->history_ms, .bounded_ms = volume->history_ms, .max_ms = volume->history_ms};
+    retention.min_ms = retention.bounded_ms = replica_min(options->history_min_ms, retention.max_ms);
+    if (volume == NULL || !volume->frees_history || options->history_safe_ms <= retention.min_ms)
+        return retention;
+    retention.bounded_ms = replica_min(options->history_safe_ms, retention.max_ms);
+    if (volume->bucket.address[0] == '\0')
+        retention.min_ms = retention.bounded_ms;
+    else
+        retention.bounded_bytes =
+            replica_max(options->bucket_history_bytes,
+                        BUCKET_TIMES * replica_volume_state(attached->volume)->totals.bytes);
+    return retention;
 }
 
 /* Between two times that are noted. Who wants no history is rid of it by the minute. */
-static uint64_t times_apart(const struct gossip_replication_options *options)
+static uint64_t times_apart(const struct gossip_replication_options *options, uint64_t history_ms)
 {
-    return options->history_ms < options->history_min_ms ? NO_HISTORY_MS : options->history_min_ms / 4;
+    return history_ms < options->history_min_ms ? NO_HISTORY_MS : options->history_min_ms / 4;
+}
+
+static uint64_t reached_before(const struct attached_volume *attached, struct gossip_time time,
+                               uint64_t age_ms)
+{
+    return time.wall_ms > age_ms ? replica_volume_history_reached(attached->volume, time.wall_ms - age_ms)
+                                 : 0;
 }
 
 /* Places before this one are past: nobody needs them whole, nor what only they name. One that is over its
  * share loses its oldest first, but nothing that a view here shows. */
-static uint64_t find_past(const struct gossip_replication_options *options,
+static uint64_t find_past(const struct gossip_space_retention *retention,
                           const struct attached_volume *attached, uint64_t views_seq, struct gossip_time time)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    uint64_t by_age =
-        time.wall_ms > options->history_ms
-            ? replica_volume_history_reached(attached->volume, time.wall_ms - options->history_ms)
-            : 0;
-    uint64_t by_size, next = replica_volume_history_next_time(attached->volume, state->swept_seq);
-    if (time.wall_ms <= options->history_min_ms || options->history_percent == NO_SHARE ||
-        state->totals.history_bytes <= state->totals.bytes / 100 * options->history_percent)
+    const uint64_t bytes = state->totals.history_bytes,
+                   by_age = reached_before(attached, time, retention->max_ms);
+    uint64_t by_size;
+    if (bytes <= state->totals.bytes / 100 * retention->percent)
         return by_age;
-    by_size = replica_volume_history_reached(attached->volume, time.wall_ms - options->history_min_ms);
-    by_size = next < by_size ? next : by_size;
-    by_size = views_seq < by_size ? views_seq : by_size;
-    return by_size > by_age ? by_size : by_age;
+    by_size = reached_before(attached, time,
+                             bytes <= retention->bounded_bytes ? retention->bounded_ms : retention->min_ms);
+    by_size = replica_min(by_size, replica_volume_history_next_time(attached->volume, state->swept_seq));
+    return replica_max(replica_min(by_size, views_seq), by_age);
 }
 
 static int sweep_some(struct gossip_replication *replication, struct attached_volume *attached,
                       uint64_t past_seq, uint64_t views_seq, const struct gossip_replication_event *event,
                       struct gossip_update *update)
 {
-    const uint64_t ids_span = replica_hlc_from_ms(retention_of(replication, attached).history_ms);
+    const uint64_t ids_span = replica_hlc_from_ms(trim_retention(replication, attached).max_ms);
     struct attached_trim *trim = &attached->trim;
     int rv;
     if (event->time.now_ms >= trim->giving_until_ms && !trim->is_archiving &&
@@ -125,7 +140,7 @@ static int truncate_some(struct gossip_replication *replication, struct attached
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update)
 {
-    const struct gossip_replication_options retention = retention_of(replication, attached);
+    const struct gossip_space_retention retention = trim_retention(replication, attached);
     uint64_t views_seq, past_seq;
     int rv;
     if (replication_configuration(replication, attached) ==
@@ -134,8 +149,8 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
         update->reads >= GOSSIP_STEP_READS_MAX)
         return 0;
     floor_promise(replication, attached, event->time, update);
-    replica_volume_history_note_time(attached->volume, event->time.wall_ms, times_apart(&retention),
-                                     &update->log);
+    replica_volume_history_note_time(attached->volume, event->time.wall_ms,
+                                     times_apart(&replication->options, retention.max_ms), &update->log);
     views_seq = replica_view_table_oldest_seq(replication->views, &attached->id);
     past_seq = attached->trim.is_archiving ? 0 : find_past(&retention, attached, views_seq, event->time);
     rv = truncate_some(replication, attached, past_seq, update);

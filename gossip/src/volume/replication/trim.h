@@ -3,7 +3,12 @@
 #ifndef GOSSIP_SRC_TRIM_H
 #define GOSSIP_SRC_TRIM_H
 
+#include "gossip/space.h"
 #include "volume/replication/replication.h"
+
+/* The volume's own retention, which ignores the size of the history, or else the one that follows from the options. */
+struct gossip_space_retention trim_retention(const struct gossip_replication *replication,
+                                             const struct attached_volume *attached);
 
 /* A bounded piece in each tick. Errors: IO, CORRUPT, NOMEM. */
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,

@@ -110,6 +110,8 @@ static int make_peer(struct node *node, char **ret_message)
     options.control.give_up_ms = options.control.replace_ms / 2; /* so that others can be tried before long */
     options.replication.history_ms = (uint64_t)node->config->history_days * 24 * 3600 * 1000;
     options.replication.history_percent = node->config->history_percent;
+    if (node->config->history_given)
+        options.replication.history_safe_ms = 0;
     if (options.replication.log_bytes > node_store_log_size(node->store))
         options.replication.log_bytes = node_store_log_size(node->store);
     options.bucket = node->config->bucket;

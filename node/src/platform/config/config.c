@@ -253,7 +253,7 @@ static const struct setting SETTINGS[] = {
      "how long overwritten and deleted versions are kept (default 7)"},
     {"history-share", PERCENT, AT(history_percent), 0, HISTORY_PERCENT_MAX, "PERCENT",
      "maximum size of a volume's history, relative to the volume; above it, the oldest versions expire early "
-     "(default 10)"},
+     "(default 10, and only after a day unless this or --history is set)"},
     {"default-bucket", BUCKET, AT(default_bucket), 0, 0, "URL",
      "give each volume that is created through this node its own prefix below s3://BUCKET/PREFIX (default: "
      "none)"},

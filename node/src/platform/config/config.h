@@ -55,6 +55,7 @@ struct node_config {
     uint64_t upload_limit, download_limit; /* bytes of contents a second, to and from other nodes; 0: none */
     uint64_t scrub; /* bytes of contents read through in a second, to find damage; 0: never */
     uint32_t history_days, history_percent; /* that superseded versions are kept; 7, and 10 of the volume */
+    bool history_given;                     /* Either was set, so the default's safe day does not apply. */
     uint32_t expect;                        /* 0: not given */
     uint32_t replace_after_s;
     uint32_t shutdown_timeout_s;

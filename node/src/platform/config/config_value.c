@@ -417,5 +417,7 @@ int node_config_value_apply(struct node_config *config, const struct setting *se
         node_text_replace_spaces(copy);
     code = set_value(config, setting, is_literal ? copy : node_text_unquote(copy), ret_message);
     free(copy);
+    if (code == 0 && (strcmp(setting->name, "history") == 0 || strcmp(setting->name, "history-share") == 0))
+        config->history_given = true;
     return code;
 }

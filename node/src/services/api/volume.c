@@ -378,6 +378,34 @@ static bool knows_damage(struct api_call *call, const struct replica_volume *rep
     return lost > 0 || replica_contents_damaged_next(api_contents(call), NULL, &content) == 0;
 }
 
+/* Any voter can serve a version, so the longest retention that one reports applies. */
+static void choose_retention(const struct api_call *call, struct gossip_space_voter *longest)
+{
+    struct gossip_space_voter voter;
+    for (size_t at = 0; call->code == 0 && at + sizeof voter <= call->answer_n; at += sizeof voter) {
+        memcpy(&voter, call->answer + at, sizeof voter);
+        if (voter.has_retention && (voter.retention.bounded_ms == longest->retention.bounded_ms
+                                        ? voter.retention.max_ms >= longest->retention.max_ms
+                                        : voter.retention.bounded_ms > longest->retention.bounded_ms))
+            *longest = voter;
+    }
+}
+
+static void pack_retention(struct api_pack *out, const struct gossip_space_voter *voter)
+{
+    const struct gossip_space_retention *retention = &voter->retention;
+    const bool is_bounded = retention->bounded_ms > retention->min_ms;
+    if (!api_pack_has(out, "retention", voter->has_retention))
+        return;
+    api_pack_map(out, "retention");
+    api_pack_uint(out, "min_ms", retention->min_ms);
+    api_pack_uint_or_nil(out, "bounded_ms", is_bounded, retention->bounded_ms);
+    api_pack_uint_or_nil(out, "bounded_size", is_bounded, retention->bounded_bytes);
+    api_pack_uint(out, "max_ms", retention->max_ms);
+    api_pack_uint_or_nil(out, "share", retention->max_ms > retention->bounded_ms, retention->percent);
+    api_pack_end(out);
+}
+
 /* status: the answer of the archiver, of status_n bytes; empty if there is none. */
 static void reply_info(struct api_call *call, int code, const uint8_t *status, size_t status_n)
 {
@@ -405,6 +433,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     api_pack_uint(&call->result, "inodes", inodes);
     api_pack_uint(&call->result, "history_size",
                   replica == NULL ? 0 : replica_volume_horizon(replica).history_bytes);
+    pack_retention(&call->result, call->state);
     api_pack_uint(&call->result, "log_size", state->log_bytes);
     api_pack_uint(&call->result, "log_commits", state->ordered_seq - state->base_seq);
     api_pack_uint_or_nil(&call->result, "last_commit_ms", state->last_commit_ms != 0, state->last_commit_ms);
@@ -434,6 +463,7 @@ static void on_bucket_status(struct api_call *call, void *context, int code, con
 void api_volume_info(struct api_call *call)
 {
     const struct gossip_volume *volume = api_call_volume(call);
+    struct gossip_space_voter *longest = api_call_state(call, sizeof *longest, free);
     bool reloads = true;
     API_TASK (call) {
         if (API_PARAMS(call, API_BOOL("reload", &reloads)) != 0)
@@ -448,6 +478,7 @@ void api_volume_info(struct api_call *call)
             return;
         }
         API_AWAIT(call, api_volume_refresh_horizon(call));
+        choose_retention(call, longest);
         if (volume != NULL && volume->bucket.address[0] != '\0')
             api_volume_bucket_ask_status(call, &volume->id, on_bucket_status, NULL);
         else

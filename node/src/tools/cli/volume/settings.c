@@ -3,6 +3,7 @@
 
 #include "platform/process/quantity.h"
 #include "replica/plural.h"
+#include "tools/cli/output/format.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -122,6 +123,26 @@ static void print_duration(uint64_t ms)
             printf("%llu%s", (unsigned long long)(ms / UNITS[i].ms), UNITS[i].name);
 }
 
+/* retention is NULL if no voter has reported it. */
+static void print_default(const struct cli_value *retention)
+{
+    printf("default");
+    if (retention == NULL)
+        return;
+    printf(": ");
+    print_duration(cli_value_number(retention, "min_ms"));
+    if (cli_value_has(retention, "bounded_ms")) {
+        printf("; ");
+        print_duration(cli_value_number(retention, "bounded_ms"));
+        printf(" while the history is within %s", CLI_SIZE(cli_value_number(retention, "bounded_size")));
+    }
+    if (cli_value_has(retention, "share")) {
+        printf("; ");
+        print_duration(cli_value_number(retention, "max_ms"));
+        printf(" while the history is within %llu%% of the size", cli_value_number(retention, "share"));
+    }
+}
+
 void cli_settings_print(const struct cli_value *volume)
 {
     if (!cli_value_has(volume, "free_history"))
@@ -130,7 +151,7 @@ void cli_settings_print(const struct cli_value *volume)
     if (cli_value_has(volume, "history_ms"))
         print_duration(cli_value_number(volume, "history_ms"));
     else
-        printf("default");
+        print_default(cli_value_has(volume, "retention") ? cli_value_get(volume, "retention") : NULL);
     putchar('\n');
     for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++)
         if (cli_value_has(volume, SWITCHES[i].key))

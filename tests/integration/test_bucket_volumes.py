@@ -48,6 +48,7 @@ class Creation(unittest.TestCase):
         server.s3.put_object(Bucket="bucket", Key="used/" + "long" * 50, Body=b"x")
         self.sidecar.cli("volume", "create", "first", "--bucket", "s3://bucket/taken/")
         self.assertEqual(url_of(self.cluster[1], "first"), "s3://bucket/taken")
+        self.assertIn(b"default: 1h; 1d while the history is within 100.0 GiB; 7d while", self.sidecar.cli("volume", "info", "first").stdout)
         for url, code, cause in (("s3://bucket/used", 2, "volume recover"), ("s3://bucket/taken/below", 2, "volume first"), ("s3://bucket", 2, "in use"),
                                  ("s3://missing/v", 1, "does not exist"), ("s3://bucket/a//b", 2, "not valid"), ("bucket/v", 2, "not valid")):
             self.assertIn(cause, refusal(self.sidecar, "create", "refused", "--bucket", url, code=code))
@@ -99,7 +100,7 @@ class Creation(unittest.TestCase):
 class Probe(unittest.TestCase):
     def test_each_fault_of_a_voter_is_named(self):
         """One of two storage nodes has the fault."""
-        faults = [({"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}, 7, "no credentials"), ({"AWS_SECRET_ACCESS_KEY": "wrong"}, 7, "rejects the credentials"),
+        faults = [({"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}, 7, "no credentials.* its own environment, not from the caller's shell"), ({"AWS_SECRET_ACCESS_KEY": "wrong"}, 7, "rejects the credentials"),
                   *((server.session_with(set(PERMISSIONS) - {lacking}), 7, lacking) for lacking in PERMISSIONS)]
         if remora.SLOW == 1:  # libfaketime cannot be loaded before a sanitizer.
             faults.append((remora.faketime(-3600), 1, "clock"))

@@ -206,7 +206,8 @@ class Minio(AnyServer, unittest.TestCase):
         result = remora.run("bucket", "check", "s3://bucket", env=self.server.environment(AWS_REGION=None))
         self.assertEqual([" ".join(line.split()) for line in result.stdout.decode().splitlines()], [
             f"endpoint {self.server.url} (path style)", "region eu-test-1 (reported by the server, instead of us-east-1)",
-            "credentials the environment variables", *(f"{name} ok" for name in PROBES)])
+            "credentials the environment variables", *(f"{name} ok" for name in PROBES),
+            "settings this shell's; each storage node needs them in its own environment"])
         self.assertEqual(remora.run("bucket", "check", "-q", "s3://bucket", env=self.server.environment()).stdout, b"")
 
     def test_check_notices_wrong_bytes_and_still_cleans_up(self):

@@ -98,6 +98,12 @@ static int code_of_cause(enum s3_cause cause)
     return is_other ? REPLICA_E_IO : s3_error_code(cause);
 }
 
+static bool follows_from_settings(enum s3_cause cause)
+{
+    return cause == S3_E_NO_CREDENTIALS || cause == S3_E_WRONG_CREDENTIALS || cause == S3_E_NO_BUCKET ||
+           cause == S3_E_WRONG_REGION;
+}
+
 void node_bucket_task_take_error(struct node_bucket_task *task, const struct s3_error *error)
 {
     const int code = code_of_cause(error->cause);
@@ -108,6 +114,12 @@ void node_bucket_task_take_error(struct node_bucket_task *task, const struct s3_
     } else {
         task->code = code;
         task->error = *error;
+    }
+    if (task->order->url.size == 0 && follows_from_settings(error->cause)) {
+        const size_t n = strlen(task->error.message);
+        snprintf(task->error.message + n, sizeof task->error.message - n,
+                 ". The node reads the AWS settings from its own environment, not from the caller's shell: "
+                 "set them where that node is started, and restart it");
     }
 }
 

@@ -140,6 +140,7 @@ static void print_check(struct session *session)
             printf(": needs %s", probe->error.permission);
         printf("\n");
     }
+    printf("%-14s this shell's; each storage node needs them in its own environment\n", "settings");
 }
 
 static int report_failures(const struct session *session)

@@ -442,6 +442,80 @@ static void versions_that_do_not_exist_are_refused(void **state)
     test_three_end(&three);
 }
 
+#define CLOCK_ERROR_MS 120000
+
+static void set_clocks(struct test_three *three, int64_t offset_ms)
+{
+    for (size_t i = 0; i <= NEWCOMER; i++)
+        world_clock_set(three->world, i, offset_ms);
+}
+
+/* A time with no commit in the second before or after it. */
+static struct replica_view_version quiet_time(struct test_three *three)
+{
+    world_run_for(three->world, 1000);
+    const struct replica_view_version at = at_time(world_time(three->world, 0).wall_ms);
+    world_run_for(three->world, 1000);
+    return at;
+}
+
+static void expect_at(struct test_three *three, size_t node, const struct replica_view_version *at,
+                      const char *text)
+{
+    const struct replica_id view = open_at(three, node, at);
+    test_expect_text(three->world, node, &view, "f", text);
+}
+
+static void expect_misdated(struct test_three *three, size_t node, const struct replica_view_version *at)
+{
+    expect_refusal(three, open_start(three, node, at, GOSSIP_RELOAD_QUORUM), REPLICA_E_REFUSED,
+                   "stamped too late");
+}
+
+/* The refusal outlasts the period in which the stamps are in the future. The newcomer learns the cause from a voter. */
+static void times_that_a_wrong_clock_has_disturbed_are_refused(void **state)
+{
+    struct replica_view_version before, after_wrong, after_corrected, later;
+    struct world_options options;
+    struct test_three three;
+    struct version corrected;
+    (void)state;
+    world_options_default(&options);
+    options.nodes = VOTERS + 1;
+    options.configure = cut_logs_early;
+    three.world = test_world(&options);
+    assert_true(world_cluster_begin(three.world, 60000));
+    world_node_crash(three.world, NEWCOMER, true);
+    assert_int_equal(world_cluster_create(three.world, 0, "v", &three.volume), 0);
+    assert_int_equal(world_view_open(three.world, 0, &three.volume, &three.views[0]), 0);
+    test_publish(&three, 0, "f", "first");
+    before = quiet_time(&three);
+    test_publish(&three, 0, "f", "second");
+    set_clocks(&three, CLOCK_ERROR_MS);
+    test_publish(&three, 0, "f", "wrong");
+    set_clocks(&three, 0);
+    after_wrong = quiet_time(&three);
+    expect_misdated(&three, 1, &after_wrong);
+    corrected = publish(&three, 0, "f", "corrected");
+    after_corrected = quiet_time(&three);
+    expect_misdated(&three, 1, &after_corrected);
+    expect_at(&three, 1, &corrected.at, "corrected");
+
+    world_run_for(three.world, 2 * CLOCK_ERROR_MS);
+    later = quiet_time(&three);
+    test_publish(&three, 0, "f", "last");
+    assert_true(world_run_until(three.world, logs_are_cut, &three, 60000));
+    world_node_boot(three.world, NEWCOMER);
+    world_run_for(three.world, 5000);
+    for (size_t node = 1; node <= NEWCOMER; node++) {
+        expect_at(&three, node, &before, "first");
+        expect_misdated(&three, node, &after_wrong);
+        expect_misdated(&three, node, &after_corrected);
+        expect_at(&three, node, &later, "corrected");
+    }
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -451,6 +525,7 @@ int main(void)
         cmocka_unit_test(a_voter_tells_only_nodes_that_may_read),
         cmocka_unit_test(concurrent_commits_give_the_same_versions_on_all_nodes),
         cmocka_unit_test(versions_that_do_not_exist_are_refused),
+        cmocka_unit_test(times_that_a_wrong_clock_has_disturbed_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

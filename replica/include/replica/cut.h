@@ -49,12 +49,19 @@ struct replica_cut {
     size_t position_n;
     struct replica_id candidates[REPLICA_CUT_CANDIDATES_MAX]; /* Set by the error EXISTS. */
     size_t candidates_n;
+    /* Of the commits beyond the cut: the lowest hlc, and the earliest time_ms of those whose stamps are displaced
+     * (replica/hlc.h). 0: there is no such commit. */
+    uint64_t next_hlc, displaced_ms;
 };
 
 /* The cut at a commit, by 1 to 32 lower-case hex digits of its id. Errors: INVALID. */
 int replica_cut_init_commit(struct replica_cut *cut, enum replica_cut_goal goal, const char *digits);
 /* The cut that ends with a millisecond since 1970. */
 void replica_cut_init_time(struct replica_cut *cut, enum replica_cut_goal goal, uint64_t time_ms);
+
+/* Whether a cut at a time, once it is placed, may lack commits that were made by that time, because a wrong clock gave them
+ * later stamps. wall_ms is the current time. */
+bool replica_cut_is_misdated(const struct replica_cut *cut, uint64_t wall_ms);
 
 /* Takes one step; cut is untrusted. A step of LISTING appends a part to `part`. pending is the log batch of the caller's
  * step. *reads grows. Errors:

@@ -2,6 +2,8 @@
 
 #include <assert.h>
 
+#define DISPLACED ((uint64_t)1 << (REPLICA_HLC_COUNTER_BITS - 1))
+
 uint64_t replica_hlc_from_ms(uint64_t ms)
 {
     return ms << REPLICA_HLC_COUNTER_BITS;
@@ -10,6 +12,11 @@ uint64_t replica_hlc_from_ms(uint64_t ms)
 uint64_t replica_hlc_to_ms(uint64_t hlc)
 {
     return hlc >> REPLICA_HLC_COUNTER_BITS;
+}
+
+bool replica_hlc_is_displaced(uint64_t hlc)
+{
+    return (hlc & DISPLACED) != 0;
 }
 
 uint64_t replica_hlc_stamp(uint64_t highest, uint64_t own_ms, uint64_t *clocks_ms, size_t n)
@@ -29,5 +36,8 @@ uint64_t replica_hlc_stamp(uint64_t highest, uint64_t own_ms, uint64_t *clocks_m
     if (highest < UINT64_MAX) /* the end of time: nothing can be ordered after it, and wrapping round would
                                  order before everything */
         highest++;
+    const uint64_t latest_ms = own_ms > clocks_ms[n - 1] ? own_ms : clocks_ms[n - 1];
+    if (replica_hlc_to_ms(highest) > latest_ms + REPLICA_HLC_SKEW_MS && !replica_hlc_is_displaced(highest))
+        highest = replica_hlc_from_ms(replica_hlc_to_ms(highest)) | DISPLACED;
     return highest > clock ? highest : clock;
 }

@@ -220,14 +220,20 @@ static void begin_listing(struct reload *reload)
         job->phase = CUT_ENDING;
 }
 
-/* True: the reload has ended. */
-static bool refuse_if_too_early(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
-                                struct gossip_update *update)
+/* Checks a cut at a time, once it is placed. True: the reload has ended. */
+static bool refuse_time(struct gossip_quorum *quorum, struct reload *reload, struct gossip_time time,
+                        struct gossip_update *update)
 {
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &reload->volume);
+    const struct replica_cut *cut = &reload->cut->cut;
     char reason[REASON_SIZE];
-    if (reload->options.version.kind != REPLICA_VIEW_TIME ||
-        !replica_stamp_is_zero(&reload->cut->cut.newest.stamp) || volume == NULL ||
+    if (reload->options.version.kind != REPLICA_VIEW_TIME || volume == NULL)
+        return false;
+    if (replica_cut_is_misdated(cut, time.wall_ms)) {
+        quorum_cut_end_fail(quorum, reload, REPLICA_E_REFUSED, update);
+        return true;
+    }
+    if (!replica_stamp_is_zero(&cut->newest.stamp) ||
         check_time(reload, volume, true, time, reason, sizeof reason) == 0)
         return false;
     quorum_reader_end_fail(quorum, reload, REPLICA_E_INVALID, reason, update);
@@ -248,7 +254,7 @@ static void end_step(struct gossip_quorum *quorum, struct reload *reload, enum r
         leave_source(job, code, update);
         return;
     }
-    if (job->cut.phase == REPLICA_CUT_LISTING && refuse_if_too_early(quorum, reload, time, update))
+    if (job->cut.phase == REPLICA_CUT_LISTING && refuse_time(quorum, reload, time, update))
         return;
     if (before == REPLICA_CUT_LISTING || (before == REPLICA_CUT_PLACING && !job->has_repeated))
         reload->progress_at_ms = time.now_ms;

@@ -57,6 +57,14 @@ static int describe(const struct reload *reload, int code, const char *volume, c
         describe_ambiguous(&job->cut, ret_text, size);
         return REPLICA_E_INVALID;
     }
+    if (code == REPLICA_E_REFUSED) {
+        snprintf(ret_text, size,
+                 "could show old data: the commits around that time are stamped too late, because the "
+                 "voters' clocks were ahead, or this node's clock is behind. Name a commit instead; "
+                 "`remora log %s` lists them",
+                 volume);
+        return code;
+    }
     if (code == REPLICA_E_DELETED || code == REPLICA_E_UNAVAILABLE) {
         snprintf(ret_text, size, "cannot be read, because %s",
                  code == REPLICA_E_DELETED ? "the volume was deleted"

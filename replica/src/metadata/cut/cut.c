@@ -27,6 +27,15 @@ void replica_cut_init_time(struct replica_cut *cut, enum replica_cut_goal goal, 
                                 .stamp = volume_places_last_stamp(replica_hlc_from_ms(time_ms + 1) - 1)};
 }
 
+/* A correct stamp is not in the future. Neither is it later than the time at which a commit with a higher stamp was made. If
+ * the first stamp beyond the cut is correct, all commits beyond the cut came after it. */
+bool replica_cut_is_misdated(const struct replica_cut *cut, uint64_t wall_ms)
+{
+    const uint64_t made_by_ms =
+        cut->displaced_ms != 0 && cut->displaced_ms < wall_ms ? cut->displaced_ms : wall_ms;
+    return replica_hlc_to_ms(cut->next_hlc) > made_by_ms + REPLICA_HLC_SKEW_MS;
+}
+
 static bool has_prefix(const struct replica_cut *cut, const struct replica_id *id)
 {
     const uint8_t *prefix = cut->stamp.commit.bytes;
@@ -97,12 +106,23 @@ static int pass_start(const struct volume_places *places, struct replica_cut *cu
     return 0;
 }
 
+static void note_beyond(struct replica_cut *cut, const struct replica_delta *delta)
+{
+    if (cut->next_hlc == 0 || delta->stamp_hlc < cut->next_hlc)
+        cut->next_hlc = delta->stamp_hlc;
+    if (replica_hlc_is_displaced(delta->stamp_hlc) &&
+        (cut->displaced_ms == 0 || delta->time_ms < cut->displaced_ms))
+        cut->displaced_ms = delta->time_ms;
+}
+
 static void add_place(struct replica_cut *cut, const struct replica_delta *delta)
 {
     const struct replica_stamp stamp = replica_delta_stamp(delta);
     const uint64_t seq = ++cut->walked_seq;
-    if (replica_stamp_compare(&stamp, &cut->stamp) > 0)
+    if (replica_stamp_compare(&stamp, &cut->stamp) > 0) {
+        note_beyond(cut, delta);
         return;
+    }
     cut->prefix_seq += cut->prefix_seq == seq - 1;
     cut->last_seq = seq;
     if (replica_stamp_compare(&stamp, &cut->newest.stamp) <= 0 ||

@@ -30,6 +30,10 @@ void replica_cut_code(struct replica_codec *c, struct replica_cut *cut)
         replica_codec_id(c, &cut->candidates[i]);
     if (replica_codec_has_more(c, true))
         replica_user_code(c, &cut->newest.message.user);
+    if (replica_codec_has_more(c, cut->next_hlc != 0)) {
+        replica_codec_uint(c, &cut->next_hlc, UINT64_MAX);
+        replica_codec_uint(c, &cut->displaced_ms, UINT64_MAX);
+    }
     replica_codec_end(c);
 }
 

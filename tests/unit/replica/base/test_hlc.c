@@ -42,6 +42,21 @@ static void one_fast_clock_does_nothing(void **state)
                 replica_hlc_from_ms(100)); /* the lower median of two */
 }
 
+static void a_stamp_that_is_far_ahead_of_all_clocks_is_displaced(void **state)
+{
+    const uint64_t near = replica_hlc_from_ms(100 + REPLICA_HLC_SKEW_MS),
+                   far = replica_hlc_from_ms(101 + REPLICA_HLC_SKEW_MS);
+    const uint64_t displaced = stamp(far, 100, 100, 100, 100);
+    (void)state;
+    assert_true(stamp(near, 100, 100, 100, 100) == near + 1);
+    assert_true(displaced > far && replica_hlc_is_displaced(displaced));
+    assert_true(stamp(displaced, 100, 100, 100, 100) == displaced + 1);
+    assert_true(
+        replica_hlc_is_displaced(stamp(far + 0xffff /* the last of its millisecond */, 100, 100, 100, 100)));
+    assert_true(stamp(far, 100, 100, 100, 101) == far + 1); /* The other clocks may be the wrong ones. */
+    assert_true(stamp(far, 101, 100, 100, 100) == far + 1);
+}
+
 /* A hostile stamp at the end of time must not wrap round to before everything. */
 static void the_end_of_time_does_not_wrap(void **state)
 {
@@ -57,6 +72,7 @@ int main(void)
         cmocka_unit_test(the_clock_counts_when_it_is_ahead),
         cmocka_unit_test(highest_counts_when_clocks_are_behind),
         cmocka_unit_test(one_fast_clock_does_nothing),
+        cmocka_unit_test(a_stamp_that_is_far_ahead_of_all_clocks_is_displaced),
         cmocka_unit_test(the_end_of_time_does_not_wrap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

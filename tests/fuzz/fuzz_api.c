@@ -26,17 +26,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 #define DEPTH_MAX    3
 
 static const char *const METHODS[] = {
-    "node.info",     "cluster.members", "cluster.status", "volume.create", "volume.list", "volume.info",
-    "volume.log",    "volume.voters",   "volume.history", "view.open",     "view.list",   "view.commit",
-    "view.reload",   "view.hold",       "fs.stat",        "fs.list",       "fs.put",      "fs.mkdir",
-    "fs.remove",     "fs.rename",       "fs.link",        "fs.copy",       "fs.set",      "fs.read",
-    "fs.write",      "fs.open",         "fs.verify",      "fs.fetch",      "view.close",  "volume.rename",
-    "volume.delete", "volume.undelete", "fs.restore",     "volume.show",   "volume.watch"};
+    "node.info",     "cluster.members", "cluster.status", "volume.create", "volume.list",  "volume.info",
+    "volume.log",    "volume.voters",   "volume.history", "view.open",     "view.list",    "view.commit",
+    "view.reload",   "view.hold",       "fs.stat",        "fs.list",       "fs.put",       "fs.mkdir",
+    "fs.remove",     "fs.rename",       "fs.link",        "fs.copy",       "fs.set",       "fs.read",
+    "fs.write",      "fs.open",         "fs.verify",      "fs.fetch",      "view.close",   "volume.rename",
+    "volume.delete", "volume.undelete", "fs.restore",     "volume.show",   "volume.watch", "view.keep"};
 static const char *const KEYS[] = {"view",     "path",   "volume",  "name",   "entries", "kind",      "data",
                                    "size",     "mode",   "parents", "offset", "length",  "recursive", "from",
                                    "to",       "xattrs", "limit",   "after",  "before",  "label",     "sub",
                                    "at",       "token",  "create",  "target", "fd",      "read_only", "local",
-                                   "mtime_ns", "hold",   "message", "cursor"};
+                                   "mtime_ns", "hold",   "message", "cursor", "keep"};
 
 static struct sockaddr_un address = {.sun_family = AF_UNIX};
 static struct node_config config;

@@ -1,7 +1,9 @@
 """`remora doctor`: what is wrong is named with what to do, whether the node runs or not; and nothing is changed by looking."""
 import json
 import os
+import re
 import shutil
+import time
 import unittest
 
 import remora
@@ -50,6 +52,34 @@ class Running(unittest.TestCase):
                 state, text = findings(lost, code=1)["clocks"]
                 self.assertEqual(state, "wrong")
                 self.assertRegex(text, r"this node's clock is 3[56]\d\d\.\d s ahead of those of the voters")  # give or take how long they take to answer
+
+    @unittest.skipIf(remora.SLOW > 1, "libfaketime cannot be loaded before a sanitizer")
+    def test_every_voter_names_the_one_whose_clock_is_wrong(self):
+        with remora.Cluster(3, environments={3: remora.faketime(30 * 86400)}) as cluster:
+            cluster[1].cli("volume", "create", "v")
+
+            def says(node, text):
+                node.cli("put", "--force", "v", "-", "/f", input=os.urandom(8))
+                told = json.loads(node.cli("doctor", "--json", check=None).stdout)["findings"]
+                clocks = [f"{one['text']} -> {one['advice']}" for one in told if one["check"] == "clocks"]
+                return len(clocks) == 1 and re.fullmatch(text, clocks[0])
+
+            for node in (cluster[1], cluster[2]):
+                remora.wait_for("n3 is named", lambda: says(node, r"the clock of voter n3 is 259\d{4}\.\d s ahead of .* NTP client on n3;.*"))
+            remora.wait_for("n3 names itself", lambda: says(cluster[3], r"this node's clock is 259\d{4}\.\d s ahead of .* on this machine"))
+
+    @unittest.skipIf(remora.SLOW > 1, "libfaketime cannot be loaded before a sanitizer")
+    def test_stamps_that_a_corrected_clock_has_left_in_the_future(self):
+        with remora.Alone() as node:
+            node.cli("volume", "create", "v")
+            self.assertNotIn("stamps", findings(node))
+            for offset_s in (30 * 86400, 60):
+                node.stop()
+                node.environment = remora.faketime(offset_s)
+                node.start().cli("put", "--force", "v", "-", "/f", input=b"%d" % offset_s)
+            self.assertRegex(findings(node)["stamps"][1], r"1 volume has commits that are stamped in the future; those of v are 259\d{4} s")
+            now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() + 30))
+            self.assertIn(b"stamped too late", node.cli("cat", f"v@{now}", "/f", check=2).stderr)
 
     def test_a_store_that_began_a_cluster_of_its_own_first(self):
         """Who tries a node alone, and then gives the same directory a key and --join, is told that it is in no other's cluster."""

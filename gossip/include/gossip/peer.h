@@ -6,6 +6,7 @@
 #include "gossip/access.h"
 #include "gossip/bucket_options.h"
 #include "gossip/bucket_status.h"
+#include "gossip/clocks.h"
 #include "gossip/control.h"
 #include "gossip/quorum.h"
 #include "gossip/replication.h"
@@ -138,9 +139,9 @@ bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct 
 /* Whether the voters' history of the volume differs from this node's, and the node has not followed them
  * yet. */
 bool gossip_peer_is_diverged(const struct gossip_peer *peer, const struct replica_id *volume);
-/* By how much this node's clock is ahead of the others' (the middle one of the voters that last answered its
- * commits). False: no other has. */
-bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms);
+/* Compares this node's clock with those of the live voters that have answered its commits. */
+void gossip_peer_compare_clocks(const struct gossip_peer *peer, struct gossip_time time,
+                                struct gossip_clocks_report *ret_report);
 uint64_t
 gossip_peer_malformed(const struct gossip_peer *peer); /* messages dropped as malformed or not allowed */
 

@@ -516,23 +516,10 @@ uint64_t gossip_peer_malformed(const struct gossip_peer *peer)
     return peer->malformed;
 }
 
-static int compare_ms(const void *a, const void *b)
+void gossip_peer_compare_clocks(const struct gossip_peer *peer, struct gossip_time time,
+                                struct gossip_clocks_report *ret_report)
 {
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x > y) - (x < y);
-}
-
-bool gossip_peer_clock_ahead(const struct gossip_peer *peer, int64_t *ret_ms)
-{
-    const struct gossip_quorum *quorum = &peer->quorum;
-    size_t n = quorum->ahead_n < QUORUM_CLOCKS ? quorum->ahead_n : QUORUM_CLOCKS;
-    int64_t sorted[QUORUM_CLOCKS];
-    if (n == 0)
-        return false;
-    memcpy(sorted, quorum->ahead_ms, n * sizeof *sorted);
-    qsort(sorted, n, sizeof *sorted, compare_ms);
-    *ret_ms = sorted[n / 2];
-    return true;
+    gossip_clocks_compare(&peer->quorum.clocks, gossip_peer_member(peer), time, ret_report);
 }
 
 bool gossip_peer_is_held_elsewhere(const struct gossip_peer *peer, const struct replica_id *volume)

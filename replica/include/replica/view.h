@@ -110,6 +110,11 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
 /* Sets or clears REPLICA_VIEW_HELD. */
 void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_batch *log);
 
+/* Sets the label, which may be empty, and sets or clears REPLICA_VIEW_PRIVATE. Errors: EXISTS (another view of the volume
+ * has that label). */
+int replica_view_relabel(struct replica_view *view, const char *label, bool is_private,
+                         struct replica_kv_batch *log);
+
 /* Sets or clears REPLICA_VIEW_IN_DOUBT. */
 void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv_batch *log);
 

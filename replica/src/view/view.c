@@ -334,6 +334,20 @@ void replica_view_hold(struct replica_view *view, bool hold, struct replica_kv_b
     replace_flags(view, REPLICA_VIEW_HELD, hold ? REPLICA_VIEW_HELD : 0, log);
 }
 
+int replica_view_relabel(struct replica_view *view, const char *label, bool is_private,
+                         struct replica_kv_batch *log)
+{
+    struct replica_view_options *options = &view->info.options;
+    const struct replica_view *other =
+        label[0] == '\0' ? NULL : replica_view_find_label(view->views, &options->volume, label);
+    assert(strlen(label) <= REPLICA_VIEW_LABEL_MAX);
+    if (other != NULL && other != view)
+        return REPLICA_E_EXISTS;
+    memcpy(options->label, label, strlen(label) + 1);
+    replace_flags(view, REPLICA_VIEW_PRIVATE, is_private ? REPLICA_VIEW_PRIVATE : 0, log);
+    return 0;
+}
+
 void replica_view_doubt(struct replica_view *view, bool doubt, struct replica_kv_batch *log)
 {
     replace_flags(view, REPLICA_VIEW_IN_DOUBT, doubt ? REPLICA_VIEW_IN_DOUBT : 0, log);

@@ -18,6 +18,7 @@
 #ifndef GOSSIP_SRC_QUORUM_H
 #define GOSSIP_SRC_QUORUM_H
 
+#include "gossip/clocks.h"
 #include "gossip/member.h"
 #include "gossip/quorum.h"
 #include "gossip/space.h"
@@ -158,8 +159,6 @@ struct quorum_layers {
     struct replica_buffer position; /* Not empty: that view's layer is being erased. */
 };
 
-#define QUORUM_CLOCKS 9 /* as many as a volume may have voters */
-
 struct gossip_quorum {
     struct gossip_quorum_options options;
     struct attached_volume_table *table;
@@ -188,9 +187,7 @@ struct gossip_quorum {
     uint64_t rounds, rounds_before; /* number of the last question; what it was at the start */
     uint64_t began_ms, began_wall_ms, ask_at_ms;
     size_t ask_turn;
-    /* By how much our clock was ahead of others' when their answers came: a ring */
-    int64_t ahead_ms[QUORUM_CLOCKS];
-    size_t ahead_n;
+    struct gossip_clocks clocks; /* of the voters that have answered this node's commits */
     uint64_t batch;          /* of the step in course */
     struct gossip_time time; /* likewise */
     uint64_t space_refusals; /* See gossip_space_status. */

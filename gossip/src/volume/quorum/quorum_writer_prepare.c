@@ -333,8 +333,7 @@ int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gos
     if (seat < 0)
         return REPLICA_E_DENIED;
     if (!replica_id_equal(from, &quorum->self.store))
-        quorum->ahead_ms[quorum->ahead_n++ % QUORUM_CLOCKS] =
-            (int64_t)event->time.wall_ms - (int64_t)prepared.clock_ms;
+        gossip_clocks_note(&quorum->clocks, from, prepared.clock_ms, event->time.now_ms);
     if (prepared.epoch != commit->epoch || prepared.phase != (uint64_t)commit->config_phase)
         return 0;
     if (commit->conditions.size > 0 && prepared.verdict == QUORUM_VERDICT_READY &&

@@ -1,7 +1,10 @@
 """A view of a volume: the snapshot and the drafts that the node keeps for one handle.
 
 A view ends with its connection. After a restart of the node, or in a forked child, the next call opens a new view. A
-restart discards uncommitted changes, and the next call reports that once.
+restart takes the uncommitted changes from the handle, and the next call reports that once.
+
+The node keeps the drafts of a watched view if its connection ends (view.keep), since a killed program cannot warn. A
+program that ends normally withdraws that request.
 """
 
 from __future__ import annotations
@@ -12,6 +15,8 @@ import errno
 import logging
 import os
 import posixpath
+import signal
+import sys
 import threading
 import weakref
 from collections.abc import Iterable, Iterator, Sequence
@@ -20,7 +25,7 @@ from typing import Any
 from .commits import warn_of_unseen
 from .changes import Collector
 from .connection import Connection
-from .errors import Gone, Indeterminate, Unavailable
+from .errors import Gone, Indeterminate, Invalid, Unavailable
 
 LIST_MAX = 1000  # The maximum number of entries in one reply.
 
@@ -28,6 +33,8 @@ _log = logging.getLogger("remora")
 _connections: dict[str, Connection] = {}
 _lock = threading.Lock()
 _watched: weakref.WeakSet[View] = weakref.WeakSet()
+_mentioned: set[tuple[str, str]] = set()  # The sockets and volumes whose kept changes have been logged.
+_dropping: set[Connection] = set()  # They have yet to close a view whose drafts the node would keep.
 
 
 def _forget() -> None:
@@ -37,6 +44,7 @@ def _forget() -> None:
     for connection in _connections.values():
         connection.leave_to_parent()
     _connections.clear()
+    _dropping.clear()
 
 
 os.register_at_fork(after_in_child=_forget)
@@ -45,7 +53,16 @@ os.register_at_fork(after_in_child=_forget)
 @atexit.register  # Handlers that a program registers after its import run earlier, and can still commit.
 def _warn_at_exit() -> None:
     for view in list(_watched):
-        view.warn_of_drafts()
+        view.end_with_program()
+    for connection in list(_dropping):
+        with contextlib.suppress(OSError):  # Any request sends the queued ones first.
+            connection.end(connection.begin("node.info", {}))
+
+
+def _may_have_failed() -> bool:
+    """Whether an uncaught exception, or perhaps a SIGTERM that the program handles itself, ends the program. Python does
+    not tell the exit status."""
+    return hasattr(sys, "last_value") or callable(signal.getsignal(signal.SIGTERM))
 
 
 def connection_to(socket_path: str) -> Connection:
@@ -102,9 +119,19 @@ class View:
         self._writes_committed = 0
         self._drafts: dict[str, int] = {}  # For each written path of a watched view, the number of its last write.
         self._warns = False
+        self._label: str | None = None  # under which the node would keep the drafts; None: it has not been asked
 
     def __del__(self) -> None:
-        self.warn_of_drafts()
+        if not self._has_unreported_drafts():
+            return
+        # Without a caller, it is the interpreter that drops the frames which sys.exit has unwound.
+        if self._label and sys._getframe().f_back is None and _may_have_failed():
+            self._forgetter.detach()
+            self._warn_of_kept()
+            return
+        self._warn_of_discarded()
+        if self._label and self._connection is not None:
+            _dropping.add(self._connection)
 
     def watch_drafts(self, warns: bool = True) -> None:
         """Sets whether a warning is logged if this object or the program ends with uncommitted changes."""
@@ -150,10 +177,11 @@ class View:
             self._forget()
             if had_drafts or was_held:
                 what = "this handle's uncommitted changes were lost" if had_drafts else "this handle is no longer held"
-                raise Unavailable(f"{self.options['volume']}: the node was restarted, and {what}")
+                kept = f"; the node keeps those that it had stored: {self._advice()}" if had_drafts and self._label else ""
+                raise Unavailable(f"{self.options['volume']}: the node was restarted, and {what}{kept}")
             connection = connection_to(self.socket_path)
             self.changed.truncated |= self._id != b""  # A new view does not know what the last one showed.
-            self._id = self._open(connection)
+            self._id, self._label = self._open(connection), None
             self._connection = connection
             self._forgetter = weakref.finalize(self, connection.forget_view, self._id)
             self._forgetter.atexit = False  # there it goes with the connection
@@ -169,7 +197,19 @@ class View:
             opened, _ = connection.end(connection.begin("view.open", {**self.options, "read_only": True}))
         self._refusal = refusal
         self._requires_encryption = opened.get("require_encryption", False)
+        if self._warns and opened.get("kept") and (self.socket_path, self.options["volume"]) not in _mentioned:
+            _mentioned.add((self.socket_path, self.options["volume"]))
+            _log.warning("%s: this node keeps unpublished files of earlier programs, which this program does not see; "
+                         "`remora discard` lists them", self.options["volume"])
         return bytes(opened["view"])
+
+    def _ask_to_keep(self, connection: Connection, view: bytes) -> None:
+        # An ephemeral volume ends with its program, in whichever process the handle is.
+        if self._label is None and self._warns and not self.options["volume"].startswith("ephemeral-"):
+            try:
+                self._label = connection.end(connection.begin("view.keep", {"view": view}))[0]["label"]
+            except Invalid:  # The node runs an earlier release.
+                self._label = ""
 
     def requires_encryption(self) -> bool:
         """Whether the volume required encrypted storage when the view was opened."""
@@ -204,6 +244,7 @@ class View:
         connection, view = self.attach()
         if writes:
             self._check_refusal()
+            self._ask_to_keep(connection, view)
         try:
             return connection.end(connection.begin(method, {"view": view, **params}, descriptors))
         finally:
@@ -251,10 +292,33 @@ class View:
     def has_drafts(self) -> bool:
         return self._writes > self._writes_committed
 
-    def warn_of_drafts(self) -> None:
-        if self._warns and self.has_drafts and self._pid == os.getpid():
-            self._warns = False
-            _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
+    def _has_unreported_drafts(self) -> bool:
+        return self._warns and self.has_drafts and self._pid == os.getpid()
+
+    def _advice(self) -> str:
+        which = f"{self.options['volume']} --label {self._label}"
+        return f"`remora commit {which}` publishes them, and `remora discard {which}` drops them"
+
+    def _warn_of_kept(self) -> None:
+        self._warns = False
+        _log.warning("%s: files that were written since the last commit() are kept on this node: %s", self.options["volume"], self._advice())
+
+    def _warn_of_discarded(self) -> None:
+        self._warns = False
+        _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
+
+    def end_with_program(self) -> None:
+        """Decides what becomes of the drafts. The view stays open, because a later exit handler may still commit."""
+        if not self._has_unreported_drafts():
+            return
+        if self._label and self._connection is not None and not _may_have_failed():
+            with contextlib.suppress(OSError):
+                self._connection.end(self._connection.begin("view.keep", {"view": self._id, "keep": False}))
+                self._label = ""
+        if self._label:
+            self._warn_of_kept()
+        else:
+            self._warn_of_discarded()
 
     def warn_of_drafts_at(self, paths: Iterable[str], action: str) -> None:
         """Logs that `action`, which uses another view, ignores a draft at or below one of the paths."""

@@ -338,7 +338,7 @@ class Volume:
         is read in chunks instead, and has no local path.
 
         A written file becomes a draft of this handle when it is closed. Other programs see it after `commit()`;
-        without a commit it is discarded when the program ends. In modes `w` and `x`, a `with` block that raises
+        without a commit it is discarded when the program ends normally. In modes `w` and `x`, a `with` block that raises
         creates no file. Modes `a` and `r+` modify the draft directly, so their writes remain. If the handle moves to a
         commit in which another writer has changed such a file, a file with uncommitted changes keeps its data, and
         `commit()` reports the conflict in `lost`. A file without them fails with ESTALE from then on, except in mode

@@ -238,6 +238,21 @@ uint16_t node_transport_bulk_port(struct node_transport *transport, const char *
     return port;
 }
 
+bool node_transport_is_admitted(struct node_transport *transport, const char *endpoint)
+{
+    struct node_channel_actor *control;
+    const struct node_link *link;
+    bool is_admitted;
+    if (transport == NULL)
+        return false;
+    control = &transport->channels[NODE_CHANNEL_CONTROL];
+    pthread_mutex_lock(&control->lock);
+    link = node_link_table_find_locked(control, endpoint);
+    is_admitted = link != NULL && link->has_token && link->refusal[0] == '\0';
+    pthread_mutex_unlock(&control->lock);
+    return is_admitted;
+}
+
 size_t node_transport_refusals(struct node_transport *transport, struct node_refusal *ret_refusals,
                                size_t max)
 {

@@ -214,6 +214,9 @@ struct node_refusal {
 size_t node_transport_refusals(struct node_transport *transport, struct node_refusal *ret_refusals,
                                size_t max);
 
+/* Whether the node at that control address has accepted this node's hello. */
+bool node_transport_is_admitted(struct node_transport *transport, const char *endpoint);
+
 /* A node with this cluster's key that belongs to another cluster, and was refused. */
 struct node_foreigner {
     struct replica_id store, cluster;

@@ -122,6 +122,13 @@ void node_get_transport_stats(struct node *node, struct node_transport_stats *re
  * that have not answered. As node_transport_refusals. */
 #define NODE_REFUSALS_TOLD 8 /* they are for people to read */
 size_t node_join_refusals(const struct node *node, struct node_refusal *ret_refusals, size_t max);
+#define NODE_STANDING_TEXT 768
+/* Why this node is not ready, with the remedy; "" if it is. The result is ret_text, or is borrowed until the next step. */
+const char *node_standing_describe(const struct node *node, char ret_text[NODE_STANDING_TEXT]);
+/* Whether new data may be stored. Errors, with a sentence, if it would stay in a private cluster although --join names another:
+ *   REFUSED      A node of --join refuses this one.
+ *   UNAVAILABLE  None has answered yet. */
+int node_standing_check_writes(const struct node *node, char ret_text[NODE_STANDING_TEXT]);
 /* Nodes of other clusters that were refused here. As node_transport_foreigners. */
 size_t node_join_foreigners(const struct node *node,
                             struct node_foreigner ret_foreigners[NODE_FOREIGNERS_MAX]);

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CLOCK_WRONG_MS 10000 /* far beyond what NTP leaves, and a machine that was busy */
 #define CLOCK_RIGHT_MS 1000
 #define NAMES_TEXT     300
 #define DAY_MS         (24ull * 3600 * 1000)
@@ -88,10 +87,14 @@ static void look_at_clock(struct node *node)
 {
     struct node_alarms *alarms = &node->alarms;
     int64_t ahead_ms, off_ms;
-    if (!gossip_peer_clock_ahead(node->peer, &ahead_ms))
+    struct gossip_clocks_report clocks;
+    gossip_peer_compare_clocks(
+        node->peer, (struct gossip_time){.now_ms = node_now_ms(), .wall_ms = node_wall_ms()}, &clocks);
+    if (clocks.n == 0)
         return;
+    ahead_ms = clocks.own_ahead_ms;
     off_ms = ahead_ms < 0 ? -ahead_ms : ahead_ms;
-    if (!alarms->clock && off_ms >= CLOCK_WRONG_MS)
+    if (!alarms->clock && off_ms >= GOSSIP_CLOCKS_WRONG_MS)
         node_log(NODE_LOG_WARNING, "clock",
                  "ahead_ms=%lld text=\"this node's clock differs from those of the voters\"",
                  (long long)ahead_ms);
@@ -99,7 +102,7 @@ static void look_at_clock(struct node *node)
         node_log(NODE_LOG_INFO, "clock",
                  "ahead_ms=%lld text=\"this node's clock agrees with those of the voters again\"",
                  (long long)ahead_ms);
-    alarms->clock = alarms->clock ? off_ms > CLOCK_RIGHT_MS : off_ms >= CLOCK_WRONG_MS;
+    alarms->clock = alarms->clock ? off_ms > CLOCK_RIGHT_MS : off_ms >= GOSSIP_CLOCKS_WRONG_MS;
 }
 
 /* Once a day, as long as there is time to make another. */

@@ -16,6 +16,7 @@
  *   node_fold.c      old versions of growing files share their bytes
  *   node_gather.c    contents whose chunks lie in the files of others are put together
  *   node_join.c      resolving --join names
+ *   node_standing.c  why a node with --join is not in that cluster
  *   node_keys.c      the key file and the transport, exchanged while the node runs
  *   node_limit.c     limits on the rate of contents
  *   node_metrics.c   figures for Prometheus
@@ -331,6 +332,14 @@ struct node {
     /* join */
     struct node_timer *resolve;
     bool resolving;
+    struct {
+        bool is_private; /* The store began as the only member of a cluster of its own. */
+        bool lists_self; /* --join has this node's own address. */
+        unsigned rounds; /* that have resolved the names */
+        char admitter[GOSSIP_ENDPOINT_MAX + 1]; /* a node of --join that has accepted the hello; "": none */
+        unsigned admitted_rounds;               /* in a row */
+        char logged[NODE_STANDING_TEXT];
+    } standing;
 
     struct node_http *metrics; /* NULL: not asked for */
     struct node_outcomes commits, reloads;
@@ -492,6 +501,9 @@ void node_drafts_close(struct node *node);
 
 /* node_join.c */
 int node_join_init(struct node *node);
+void node_standing_init(struct node *node);
+/* The names of --join have been resolved to these addresses of other nodes. Logs a new problem. */
+void node_standing_update(struct node *node, const char *const *endpoints, size_t n);
 
 /* node_limit.c */
 int node_limit_start(struct node *node);

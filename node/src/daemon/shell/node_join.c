@@ -22,6 +22,7 @@ struct resolve {
     struct node *node;
     char endpoints[GOSSIP_JOIN_MAX][GOSSIP_ENDPOINT_MAX + 1];
     size_t n;
+    bool lists_self;
     size_t unknown; /* names without an address */
     char example[GOSSIP_ENDPOINT_MAX + 1];
 };
@@ -87,8 +88,11 @@ static void add_address(struct resolve *resolve, const struct sockaddr *address,
     if (resolve->n == GOSSIP_JOIN_MAX ||
         getnameinfo(address, size, host, sizeof host, NULL, 0, NI_NUMERICHOST) != 0)
         return;
-    if (stands_for(resolve->node->bound, address, port) || stands_for(resolve->node->endpoint, address, port))
+    if (stands_for(resolve->node->bound, address, port) ||
+        stands_for(resolve->node->endpoint, address, port)) {
+        resolve->lists_self = true;
         return;
+    }
     snprintf(endpoint, sizeof endpoint, address->sa_family == AF_INET6 ? "tcp://[%s]:%s" : "tcp://%s:%s",
              host, port);
     for (size_t i = 0; i < resolve->n; i++)
@@ -136,6 +140,8 @@ static void resolved(struct node_job *job)
         if (resolve->unknown > 0)
             node_log(NODE_LOG_DEBUG, "join", "unresolved=%zu name=%s", resolve->unknown, resolve->example);
         node_step(node, &event);
+        node->standing.lists_self = resolve->lists_self;
+        node_standing_update(node, endpoints, resolve->n);
         node_loop_timer_set(node->resolve,
                             node_now_ms() + (is_alone(node) ? RESOLVE_ALONE_MS : RESOLVE_JOINED_MS));
     }
@@ -179,6 +185,7 @@ size_t node_join_foreigners(const struct node *node,
 int node_join_init(struct node *node)
 {
     int rv = node_loop_timer_new(node->loop, on_resolve, node, &node->resolve);
+    node_standing_init(node);
     if (rv == 0 && node->config->join_n > 0)
         node_loop_timer_set(node->resolve, 0);
     return rv;

@@ -147,11 +147,12 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
 {
     const struct gossip_control *control = gossip_peer_control(node->peer);
     struct gossip_control_status status;
+    char waiting[NODE_STANDING_TEXT];
     gossip_control_status(control, &status);
     begin_family(page, "remora_build_info", "gauge", "The running version of Remora.");
     say(page, "remora_build_info{version=\"%s\"} 1\n", REMORA_VERSION);
     node_metrics_gauge(page, "remora_ready", "1 once the node is in a cluster.",
-                       gossip_control_waiting(control)[0] == '\0');
+                       node_standing_describe(node, waiting)[0] == '\0');
     node_metrics_gauge(page, "remora_control_leader", "1 while this node knows a leader of the control log.",
                        !replica_id_is_zero(&status.leader));
     node_metrics_gauge(page, "remora_diverged_volumes",

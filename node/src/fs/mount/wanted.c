@@ -160,10 +160,14 @@ static void directory_found(struct node_job *job)
                                          .user = geteuid(),
                                          .setting = wanted->setting,
                                          .fd = -1};
-    char text[256];
+    char text[NODE_STANDING_TEXT];
     assert(wanted->is_under_way);
     if (wanted->error != 0) {
         put_off(wanted, strerror(wanted->error));
+        return;
+    }
+    if (!words->read_only && node_standing_check_writes(mounts->node, text) != 0) {
+        put_off(wanted, text);
         return;
     }
     if (volume == NULL) {

@@ -23,9 +23,9 @@ struct api_session {
     struct replica_link link;
 };
 
-/* A request that the api makes for itself: a background commit, or closing a private view that nobody owns,
+/* A request that the api makes for itself: a background commit, or keeping or closing a private view that nobody owns,
  * after the volume that it owned was deleted. */
-enum api_errand_kind { API_ERRAND_COMMIT, API_ERRAND_CLOSE, API_ERRAND_DELETE };
+enum api_errand_kind { API_ERRAND_COMMIT, API_ERRAND_CLOSE, API_ERRAND_DELETE, API_ERRAND_KEEP };
 
 struct api_errand {
     struct node_api *api;

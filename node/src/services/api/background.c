@@ -4,6 +4,7 @@
 #include "platform/process/log.h"
 #include "services/api/api_internal.h"
 #include "services/api/pin_keeper.h"
+#include "services/api/view_keep.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -101,7 +102,8 @@ static void start_errand(struct node_api *api, const struct replica_id *view, en
 {
     static const enum gossip_peer_request_kind KINDS[] = {[API_ERRAND_COMMIT] = GOSSIP_PEER_COMMIT,
                                                           [API_ERRAND_CLOSE] = GOSSIP_PEER_VIEW_CLOSE,
-                                                          [API_ERRAND_DELETE] = GOSSIP_PEER_CONTROL};
+                                                          [API_ERRAND_DELETE] = GOSSIP_PEER_CONTROL,
+                                                          [API_ERRAND_KEEP] = GOSSIP_PEER_VIEW_EDIT};
     struct gossip_peer_request request = {.kind = KINDS[kind], .view = *view};
     struct api_errand *errand = calloc(1, sizeof *errand);
     assert((kind == API_ERRAND_DELETE) == (volume != NULL));
@@ -112,6 +114,9 @@ static void start_errand(struct node_api *api, const struct replica_id *view, en
         strcpy(errand->volume, volume->name);
         request.control.kind = GOSSIP_CONTROL_DELETE;
         request.control.name = errand->volume;
+    } else if (kind == API_ERRAND_KEEP) {
+        request.edit = api_view_keep_edit;
+        request.context = api;
     }
     replica_list_prepend(&api->errands, &errand->link);
     errand->token = node_request(api->node, &request, on_errand, errand);
@@ -145,11 +150,15 @@ void background_sweep(struct node_api *api)
          i++) { /* counted anew: a request may take its view away at once */
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         const struct gossip_volume *volume = owned_volume(api, info);
-        if ((info->options.flags & REPLICA_VIEW_PRIVATE || api_pin_keeper_is_unused(api, &info->options)) &&
+        if ((info->options.flags & REPLICA_VIEW_PRIVATE || api_pin_keeper_is_unused(api, &info->options) ||
+             api_view_keep_is_spent(api, info)) &&
             (info->commit == REPLICA_COMMIT_NONE || volume != NULL) &&
             !api_view_owner_exists(api, &info->options.id) && !is_on_errand(api, &info->options.id) &&
             (!(info->options.flags & REPLICA_VIEW_OWNS) || is_in_cluster(api))) {
-            start_errand(api, &info->options.id, volume != NULL ? API_ERRAND_DELETE : API_ERRAND_CLOSE,
+            start_errand(api, &info->options.id,
+                         volume != NULL                    ? API_ERRAND_DELETE
+                         : api_view_keep_is_due(api, info) ? API_ERRAND_KEEP
+                                                           : API_ERRAND_CLOSE,
                          volume);
         }
     }

@@ -239,6 +239,16 @@ static void pack_error(struct replica_buffer *reply, uint64_t msgid, const char 
     replica_pack_nil(reply);
 }
 
+/* To a node that has not joined its cluster, all voters seem to be offline. */
+static void append_standing(const struct api_call *call, char text[MESSAGE_TEXT_MAX])
+{
+    char buffer[NODE_STANDING_TEXT];
+    const char *problem = node_standing_describe(api_node(call->api), buffer);
+    const size_t n = strlen(text);
+    if (problem == buffer && strstr(text, problem) == NULL)
+        snprintf(text + n, MESSAGE_TEXT_MAX - n, "; %s", problem);
+}
+
 int api_call_fail(struct api_call *call, int code, const char *format, ...)
 {
     char text[MESSAGE_TEXT_MAX];
@@ -260,6 +270,8 @@ int api_call_fail(struct api_call *call, int code, const char *format, ...)
                node_exclusion_is_revoked(api_node(call->api))) {
         code = REPLICA_E_DENIED;
         snprintf(text, sizeof text, NODE_EXCLUSION_PROBLEM ": " NODE_EXCLUSION_ADVICE);
+    } else if (code == REPLICA_E_UNAVAILABLE && !call->api->stopping) {
+        append_standing(call, text);
     }
     if (call->detached)
         node_log(NODE_LOG_WARNING, "call_failed", "method=%s error=%s text=\"%s\"", call->method->name,
@@ -482,6 +494,8 @@ static void await_metadata(struct api_call *call)
 /* The method also starts over here after a look-up of its volume. */
 void api_call_run(struct api_call *call)
 {
+    if (call->method->effect == API_GROWS && api_params_await_peers(call) != 0)
+        return;
     if (api_audit_call_admit(call) == 0 && api_params_get_subject(call) == 0)
         api_task_call(call, must_await_purges(call) || api_partial_is_lacking(call) ? await_metadata
                                                                                     : call->method->run);

@@ -290,6 +290,8 @@ int api_need_map(struct api_call *call, const struct replica_id *volume);
 /* For the beginning of a method. Returns 0 unless the map is being rebuilt from the log, and the call has a timeout: the call
  * then waits while that makes progress, and the method runs again. */
 int api_params_await_map(struct api_call *call, const struct replica_id *volume);
+/* For a call that stores data: 0, or the call is answered or will run again, as node_standing_check_writes decides. */
+int api_params_await_peers(struct api_call *call);
 
 /* entry.c */
 /* The keys of an entry of docs/reference/api.md under the key "path" or "name". */

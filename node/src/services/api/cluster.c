@@ -22,6 +22,12 @@ static void pack_cluster(struct api_call *call, struct api_pack *out)
         api_pack_id(out, "cluster", &cluster);
 }
 
+static void pack_waiting(struct api_call *call, struct api_pack *out)
+{
+    char text[NODE_STANDING_TEXT];
+    api_pack_cstr(out, "waiting", node_standing_describe(api_node(call->api), text));
+}
+
 void api_cluster_node_info(struct api_call *call)
 {
     const struct node_config *config = node_get_config(api_node(call->api));
@@ -35,7 +41,7 @@ void api_cluster_node_info(struct api_call *call)
     api_pack_cstr(&call->result, "name", self.name);
     api_pack_cstr(&call->result, "version", REMORA_VERSION);
     pack_cluster(call, &call->result);
-    api_pack_cstr(&call->result, "waiting", gossip_control_waiting(gossip_peer_control(api_peer(call))));
+    pack_waiting(call, &call->result);
     api_pack_cstr(&call->result, "endpoint", self.endpoint);
     api_pack_cstr(&call->result, "data", config->data);
     api_pack_uint(&call->result, "data_device", data.st_dev);
@@ -281,7 +287,7 @@ void api_cluster_status(struct api_call *call)
     gossip_control_status(gossip_peer_control(peer), &control);
     node_get_transport_stats(api_node(call->api), &transport);
     pack_cluster(call, &call->result);
-    api_pack_cstr(&call->result, "waiting", gossip_control_waiting(gossip_peer_control(peer)));
+    pack_waiting(call, &call->result);
     if (api_pack_has(&call->result, "leader", !replica_id_is_zero(&control.leader)))
         api_pack_store_name(&call->result, "leader", member, &control.leader);
     api_pack_list(&call->result, "control");

@@ -11,13 +11,16 @@
 #include "services/api/methods.h"
 #include "services/api/pin_keeper.h"
 #include "services/api/rescue.h"
+#include "services/api/view_keep.h"
 
 #include "gossip/group.h"
 #include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "replica/contents_files.h"
+#include "replica/hlc.h"
 #include "replica/plural.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -136,11 +139,15 @@ static void look_at_pins(struct api_call *call, struct doctor_report *report)
 static void look_at_cluster(struct api_call *call, struct doctor_report *report)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
-    const char *waiting = gossip_control_waiting(control);
+    char text[NODE_STANDING_TEXT];
+    const char *waiting = node_standing_describe(api_node(call->api), text);
     size_t alive = gossip_member_alive(gossip_peer_member(api_peer(call)));
     struct gossip_control_status status;
     gossip_control_status(control, &status);
-    if (waiting[0] != '\0')
+    if (waiting == text)
+        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/guides/operations.md, \"Joining\"",
+                   "this node has not joined its cluster: %s", waiting);
+    else if (waiting[0] != '\0')
         doctor_say(report, "cluster", DOCTOR_WRONG,
                    "see docs/guides/operations.md, \"Bootstrapping a cluster\"",
                    "this node is not in a cluster yet: %s", waiting);
@@ -426,19 +433,68 @@ static void look_at_following(struct api_call *call, struct doctor_report *repor
                        "the mount at %s is stalled: %s", mount.path, mount.follow_problem);
 }
 
+static const char *direction_of(int64_t ahead_ms)
+{
+    return ahead_ms < 0 ? "behind" : "ahead of";
+}
+
 static void look_at_clocks(struct api_call *call, struct doctor_report *report)
 {
-    int64_t ahead_ms;
-    if (!gossip_peer_clock_ahead(api_peer(call), &ahead_ms))
-        return; /* no commit through this node, or no others */
-    if (ahead_ms > CLOCK_WELL_MS || ahead_ms < -CLOCK_WELL_MS)
-        doctor_say(report, "clocks", DOCTOR_WRONG, "run an NTP client on all nodes",
+    const struct gossip_time time = {.now_ms = node_now_ms(), .wall_ms = node_wall_ms()};
+    const size_t findings_before = report->n;
+    struct gossip_clocks_report clocks;
+    char name[GOSSIP_NAME_MAX + 1], advice[GOSSIP_NAME_MAX + 96] = "run an NTP client on this machine";
+    gossip_peer_compare_clocks(api_peer(call), time, &clocks);
+    for (size_t i = 0; i < clocks.n; i++) {
+        const int64_t ahead_ms = clocks.voters[i].ahead_ms;
+        char remedy[sizeof advice];
+        gossip_member_name(gossip_peer_member(api_peer(call)), &clocks.voters[i].store, name);
+        snprintf(remedy, sizeof remedy, "run an NTP client on %s; the next commit here checks again", name);
+        if (llabs(ahead_ms) >= GOSSIP_CLOCKS_WRONG_MS)
+            doctor_say(report, "clocks", DOCTOR_WRONG, remedy,
+                       "the clock of voter %s is %.1f s %s those of most nodes", name,
+                       (double)llabs(ahead_ms) / 1000, direction_of(ahead_ms));
+    }
+    if (clocks.n == 1)
+        snprintf(advice, sizeof advice,
+                 "only %s has answered, so either clock may be wrong: run an NTP client on both machines",
+                 name);
+    if (llabs(clocks.own_ahead_ms) > CLOCK_WELL_MS)
+        doctor_say(report, "clocks", DOCTOR_WRONG, advice,
                    "this node's clock is %.1f s %s those of the voters that it wrote to",
-                   (double)(ahead_ms < 0 ? -ahead_ms : ahead_ms) / 1000,
-                   ahead_ms < 0 ? "behind" : "ahead of");
-    else
+                   (double)llabs(clocks.own_ahead_ms) / 1000, direction_of(clocks.own_ahead_ms));
+    if (clocks.n > 0 && report->n == findings_before)
         doctor_say(report, "clocks", DOCTOR_WELL, "", "within %d s of those of the voters that it wrote to",
                    CLOCK_WELL_MS / 1000);
+}
+
+/* Stamps never go back, so they stay in the future after a wrong clock has been corrected. */
+static void look_at_stamps(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const uint64_t wall_ms = node_wall_ms();
+    const char *furthest = NULL;
+    uint64_t furthest_ms = 0;
+    size_t n = 0;
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
+        const uint64_t stamp_ms =
+            replica == NULL ? 0 : replica_hlc_to_ms(replica_volume_state(replica)->hlc_high);
+        if (volume->deleted || stamp_ms <= wall_ms + REPLICA_HLC_SKEW_MS)
+            continue;
+        n++;
+        furthest = stamp_ms > furthest_ms ? volume->name : furthest;
+        furthest_ms = stamp_ms > furthest_ms ? stamp_ms : furthest_ms;
+    }
+    if (n > 0)
+        doctor_say(
+            report, "stamps", DOCTOR_WARNING,
+            "check the clocks of this machine and of the voters. Commits stay in order, but VOL@TIME is "
+            "refused for that period: use VOL@COMMIT or a tag",
+            "%zu %s commits that are stamped in the future; those of %s are %.0f s ahead", n,
+            replica_plural(n, "volume has", "volumes have"), furthest,
+            (double)(furthest_ms - wall_ms) / 1000);
 }
 
 /* To a revoked node all others seem to be down, so its findings about them would mislead. */
@@ -490,11 +546,13 @@ void api_doctor(struct api_call *call)
         look_at_peers(call, doctor);
         look_at_required_encryption(call, &doctor->report);
         look_at_views(call, &doctor->report);
+        api_view_keep_diagnose(call, &doctor->report);
         look_at_conflicts(call, &doctor->report);
         look_at_following(call, &doctor->report);
         api_rescue_diagnose(call, &doctor->report);
         api_audit_diagnose(call, &doctor->report);
         look_at_clocks(call, &doctor->report);
+        look_at_stamps(call, &doctor->report);
         doctor->buckets.report = &doctor->report;
         API_AWAIT(call, api_doctor_bucket_examine(call, &doctor->buckets));
         API_AWAIT(call, api_job(call, run_doctor));

@@ -1,5 +1,6 @@
 #include "services/api/methods.h"
 #include "services/api/audit.h"
+#include "services/api/view_keep.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -92,6 +93,7 @@ static const struct api_method METHODS[] = {
      API_AUDIT_REFUSALS},
     {"view.reload", api_view_reload, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"view.hold", api_view_hold, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
+    {"view.keep", api_view_keep, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_REFUSALS},
     {"view.limits", api_view_limits, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"mount.create", api_mount_create, API_ON_NODE, NODE_RIGHT_READ, true, API_READS, API_AUDIT_ALL},
     {"mount.remove", api_mount_remove, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_REFUSALS},

@@ -214,7 +214,7 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     options.shared = of->flags & REPLICA_VIEW_SHARED;
     if (get_follow(call, &options) != 0 || get_shared(call, &options) != 0 ||
         (!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
-        take_fd(call, true, &options.fd) != 0)
+        (!options.read_only && api_params_await_peers(call) != 0) || take_fd(call, true, &options.fd) != 0)
         return;
     options.view = of->id;
     options.client = (uintptr_t)call->session;
@@ -242,6 +242,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
+        (!options.read_only && api_params_await_peers(call) != 0) ||
         (!api_params_has(call, "fd") && check_path_right(call) != 0) ||
         take_fd(call, false, &options.fd) != 0)
         return;

@@ -184,20 +184,47 @@ static void poll_join(struct api_call *call)
         run_again(call);
 }
 
-int api_params_await_cluster(struct api_call *call)
+/* False: the call has waited long enough, and the caller has to answer it. */
+static bool poll_later(struct api_call *call, uint64_t timeout_ms, void (*poll)(struct api_call *call))
 {
     enum { JOIN_POLL_MS = 50 };
-    const char *waiting = gossip_control_waiting(gossip_peer_control(api_peer(call)));
-    if (waiting[0] == '\0')
-        return 0;
     if (call->join_until_ms == 0)
-        call->join_until_ms = node_now_ms() + call->timeout_ms;
-    if (node_now_ms() < call->join_until_ms && !api_is_stopping(call->api) &&
-        !node_exclusion_is_revoked(api_node(call->api)))
-        api_call_later(call, JOIN_POLL_MS, poll_join);
-    else
-        api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s", waiting);
+        call->join_until_ms = node_now_ms() + timeout_ms;
+    if (node_now_ms() >= call->join_until_ms || api_is_stopping(call->api) ||
+        node_exclusion_is_revoked(api_node(call->api)))
+        return false;
+    api_call_later(call, JOIN_POLL_MS, poll);
+    return true;
+}
+
+int api_params_await_cluster(struct api_call *call)
+{
+    char text[NODE_STANDING_TEXT];
+    if (gossip_control_waiting(gossip_peer_control(api_peer(call)))[0] == '\0')
+        return 0;
+    if (!poll_later(call, call->timeout_ms, poll_join))
+        api_call_fail(call, REPLICA_E_UNAVAILABLE, "the node is not part of a cluster yet: %s",
+                      node_standing_describe(api_node(call->api), text));
     return REPLICA_E_UNAVAILABLE;
+}
+
+/* For a call without a timeout. A node that has just started must not fail its first writes. */
+#define PEERS_TIMEOUT_MS 5000
+
+static void poll_peers(struct api_call *call)
+{
+    if (api_params_await_peers(call) == 0)
+        run_again(call);
+}
+
+int api_params_await_peers(struct api_call *call)
+{
+    char text[NODE_STANDING_TEXT];
+    const uint64_t timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : PEERS_TIMEOUT_MS;
+    const int code = node_standing_check_writes(api_node(call->api), text);
+    if (code == REPLICA_E_REFUSED || (code != 0 && !poll_later(call, timeout_ms, poll_peers)))
+        api_call_fail(call, code, "the node stores no new data: %s", text);
+    return code;
 }
 
 static void looked_up(struct api_call *call, void *context, int code, const uint8_t *result, size_t n)

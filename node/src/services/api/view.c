@@ -4,6 +4,7 @@
 #include "services/api/api_internal.h"
 #include "services/api/fs.h"
 #include "services/api/rescue.h"
+#include "services/api/view_keep.h"
 
 #include "replica/contents_draft.h"
 #include "replica/view_settled.h"
@@ -119,6 +120,7 @@ static void pack_view(struct api_pack *out, const struct gossip_control *control
     api_pack_bool(out, "auto", info->options.flags & REPLICA_VIEW_AUTO);
     api_pack_bool(out, "held", info->options.flags & REPLICA_VIEW_HELD);
     api_pack_bool(out, "read_only", info->options.flags & REPLICA_VIEW_READ_ONLY);
+    api_pack_bool(out, "kept", api_view_keep_is_kept(info));
     api_pack_bool(out, "pending", info->commit != REPLICA_COMMIT_NONE);
 }
 

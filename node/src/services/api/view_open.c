@@ -6,6 +6,7 @@
 #include "services/api/members.h"
 #include "services/api/methods.h"
 #include "services/api/rescue.h"
+#include "services/api/view_keep.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -36,6 +37,7 @@ static void reply_opened(struct api_call *call)
     api_pack_bool(&call->result, "require_encryption",
                   volume != NULL && gossip_scope_requires_encryption(volume));
     api_pack_uint(&call->result, "snapshot", replica_view_info(view)->options.snapshot);
+    api_pack_uint(&call->result, "kept", api_view_keep_count(call, &call->volume_id));
     api_call_reply(call);
 }
 

@@ -111,9 +111,10 @@ static void consider(void *context, const struct cli_value *item)
     /* A view without a label belongs to the connection that opened it. */
     if (label[0] == '\0' || (choice->label != NULL && strcmp(label, choice->label) != 0))
         return;
-    /* `remora commit VOL` must not publish half of an import. */
+    /* `remora commit VOL` must not publish half of an import, or what a killed program has left. */
     if (choice->label == NULL && !is_discard(choice) &&
-        strncmp(label, CLI_VIEW_IMPORT_LABEL, strlen(CLI_VIEW_IMPORT_LABEL)) == 0)
+        (strncmp(label, CLI_VIEW_IMPORT_LABEL, strlen(CLI_VIEW_IMPORT_LABEL)) == 0 ||
+         cli_value_bool(item, "kept")))
         return;
     /* Without --label, the name of a rescued copy means the copy itself, which is the only read-only view there. */
     if (choice->label == NULL && cli_value_bool(item, "rescued") && !cli_value_bool(item, "read_only"))

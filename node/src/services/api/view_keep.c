@@ -1,0 +1,162 @@
+#include "services/api/view_keep.h"
+
+#include "fs/mount/mount.h"
+#include "platform/process/log.h"
+#include "replica/plural.h"
+#include "services/api/api_internal.h"
+#include "services/api/fs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX     "program-"
+#define LABEL_SIZE (sizeof PREFIX + 12 /* hex digits of the view's id */)
+#define KEPT_MAX   (REPLICA_VIEWS_MAX / 4) /* A program that crashes in a loop must not use up all views. */
+
+static void format_label(const struct replica_id *view, char ret_label[LABEL_SIZE])
+{
+    char digits[2 * REPLICA_ID_SIZE + 1];
+    replica_id_format(view, digits);
+    snprintf(ret_label, LABEL_SIZE, PREFIX "%.12s", digits);
+}
+
+static bool has_own_label(const struct replica_view_options *options)
+{
+    char label[LABEL_SIZE];
+    if (strncmp(options->label, PREFIX, strlen(PREFIX)) != 0)
+        return false;
+    format_label(&options->id, label);
+    return strcmp(options->label, label) == 0;
+}
+
+bool api_view_keep_is_kept(const struct replica_view_info *info)
+{
+    return (info->options.flags & REPLICA_VIEW_PRIVATE) == 0 && has_own_label(&info->options);
+}
+
+static const char *volume_name(const struct node_api *api, const struct replica_view_info *info)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node_get_peer(api->node)), &info->options.volume);
+    return volume != NULL ? volume->name : "";
+}
+
+/* The method */
+
+static int edit_reserve(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    char label[LABEL_SIZE];
+    (void)state;
+    format_label(&replica_view_info(view)->options.id, label);
+    return replica_view_relabel(view, label, true, log);
+}
+
+static int edit_release(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)state;
+    return replica_view_relabel(view, "", true, log);
+}
+
+void api_view_keep(struct api_call *call)
+{
+    const struct replica_view *view = api_call_view(call);
+    bool keeps = true;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("keep", &keeps)) != 0)
+            return;
+        if ((replica_view_info(view)->options.flags & (REPLICA_VIEW_PRIVATE | REPLICA_VIEW_OWNS)) !=
+            REPLICA_VIEW_PRIVATE) {
+            api_call_fail(call, REPLICA_E_REFUSED,
+                          "view.keep: the view must have been opened without `label` and `owns_volume`");
+            return;
+        }
+        API_AWAIT(call, api_fs_run_edit(call, keeps ? edit_reserve : edit_release));
+        if (call->code != 0) {
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+            return;
+        }
+        api_pack_cstr(&call->result, "label", view != NULL ? replica_view_info(view)->options.label : "");
+        api_call_reply(call);
+    }
+}
+
+/* After the connection */
+
+bool api_view_keep_is_due(const struct node_api *api, const struct replica_view_info *info)
+{
+    struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
+    size_t kept = 0;
+    if (info->dirty == 0 || !has_own_label(&info->options))
+        return false;
+    for (size_t i = 0; i < replica_view_table_count(views); i++)
+        kept += api_view_keep_is_kept(replica_view_info(replica_view_table_at(views, i)));
+    if (kept >= KEPT_MAX)
+        node_log(
+            NODE_LOG_ERROR, "changes_dropped",
+            "volume=%s paths=%llu text=\"a program has ended without a commit, and this node already keeps "
+            "the changes of %d others; `remora discard` lists them\"",
+            volume_name(api, info), (unsigned long long)info->dirty, KEPT_MAX);
+    return kept < KEPT_MAX;
+}
+
+int api_view_keep_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_view_info *info = replica_view_info(view);
+    const char *volume = volume_name(context, info);
+    char label[LABEL_SIZE];
+    format_label(&info->options.id, label);
+    node_log(NODE_LOG_WARNING, "changes_kept",
+             "volume=%s label=%s paths=%llu text=\"a program has ended without a commit; `remora commit %s "
+             "--label %s` publishes its changes, and `remora discard` drops them\"",
+             volume, label, (unsigned long long)info->dirty, volume, label);
+    return replica_view_relabel(view, label, false, log);
+}
+
+bool api_view_keep_is_spent(const struct node_api *api, const struct replica_view_info *info)
+{
+    struct node_mounts *mounts = node_get_mounts(api->node);
+    return info->dirty == 0 && api_view_keep_is_kept(info) &&
+           (mounts == NULL ||
+            (node_mounts_path(mounts, &info->options.id) == NULL && !node_mounts_are_pending(mounts)));
+}
+
+/* Reporting */
+
+/* `remora run --label` may have resumed the view. */
+static bool is_waiting(const struct api_call *call, const struct replica_view_info *info)
+{
+    return info->dirty > 0 && api_view_keep_is_kept(info) &&
+           node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id) == NULL;
+}
+
+size_t api_view_keep_count(const struct api_call *call, const struct replica_id *volume)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    size_t n = 0;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view *view = replica_view_table_at(views, i);
+        const struct replica_view_info *info = replica_view_info(view);
+        n += is_waiting(call, info) && replica_id_equal(&info->options.volume, volume) &&
+             api_view_owner_allows(call, view);
+    }
+    return n;
+}
+
+void api_view_keep_diagnose(const struct api_call *call, struct doctor_report *report)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    const struct replica_view_info *example = NULL;
+    size_t n = 0;
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        if (is_waiting(call, info) && n++ == 0)
+            example = info;
+    }
+    if (example != NULL)
+        doctor_say(report, "unpublished", DOCTOR_WARNING,
+                   "`remora discard` lists them; `remora commit VOL --label LABEL` publishes them, and "
+                   "`remora discard VOL --label LABEL` drops them",
+                   "this node keeps the changes of %zu %s that ended without a commit, such as %s --label %s",
+                   n, replica_plural(n, "program", "programs"), volume_name(call->api, example),
+                   example->options.label);
+}

@@ -531,7 +531,7 @@ class Volume:
         versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
         history before they refuse a commit. `require_encryption` restricts the volume to nodes with
         [encrypted storage](../guides/encryption.md), and `audit` records accesses. `shared_tags` enables
-        [shared tags](../guides/versions.md#shared-tags) for good. Raises Conflict if a node must be upgraded first.
+        [shared tags](../guides/versions.md#shared-tags) for good.
 
             volume.configure(history=datetime.timedelta(days=1))
         """

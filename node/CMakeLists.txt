@@ -42,6 +42,7 @@ target_link_libraries(remora_node PUBLIC remora_client gossip replica_leveldb re
                       PkgConfig::CRYPTO Threads::Threads ${CMAKE_DL_LIBS})
 if(FUSE_FOUND)
   target_link_libraries(remora_node PUBLIC PkgConfig::FUSE)
+  target_include_directories(remora_node SYSTEM PUBLIC ${FUSE_INCLUDEDIR}) # or <fuse3/…> would be the system's, which may be older
 endif()
 
 add_library(remora_cli STATIC ${CLI_SOURCES})

@@ -70,7 +70,7 @@ tidy_up() {
 trap tidy_up EXIT
 trap 'exit 130' INT TERM
 
-echo "Building; this takes a minute or two the first time."
+echo "Building; this takes a few minutes the first time."
 cmake --preset release >"$directory/build.log" 2>&1 && cmake --build --preset release --target remora >>"$directory/build.log" 2>&1 || {
     tail -n 40 "$directory/build.log" >&2
     fail "the build failed; these are the last lines of its output"

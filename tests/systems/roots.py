@@ -52,7 +52,7 @@ class Root:
         shell += ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--reset-env"] if as_user else []
         command = _call("in_root", self.path, *options, *shell, "sh", "-ec", f"cd; {script}")
         result = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-        assert result.returncode == check, f"{script}\nexit {result.returncode}:\n{result.stdout[-20000:]}"
+        assert result.returncode == check, f"{script}\nexit {result.returncode}:\n{result.stdout[-200000:]}"
         return result.stdout
 
     def install(self, *packages):

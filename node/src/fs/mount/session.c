@@ -100,6 +100,7 @@ static int complain(struct node_mount *mount, int code)
 _Thread_local bool mount_takes_privileges;
 _Thread_local uint64_t mount_request;
 _Thread_local bool mount_is_resent;
+static _Thread_local const void *request_body;
 
 static bool takes_privileges(const struct fuse_in_header *header)
 {
@@ -146,6 +147,7 @@ static void dispatch_request(struct node_mount *mount, const struct fuse_buf *re
     const struct fuse_in_header *header = request->mem;
     const bool is_tracked = !mount->can_resend && needs_reply(header) && header->opcode != FUSE_INIT;
     mount_request = mount_requests_id(header->unique);
+    request_body = header + 1;
     mount_is_resent = mount_request != header->unique;
     mount_takes_privileges = takes_privileges(header);
     if (header->opcode == FUSE_INIT)
@@ -223,6 +225,16 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     want(connection, FUSE_CAP_DONT_MASK, true); /* a directory's list stands in for the umask */
 }
 
+/* libfuse 3.14.0 skips the first eight bytes of the name, unless a distribution has patched it. So the name and the value
+ * are taken from the request itself. */
+static void op_setxattr(fuse_req_t req, fuse_ino_t number, const char *name, const char *value, size_t n,
+                        int flags)
+{
+    name = (const char *)request_body + WIRE_SETXATTR_SIZE;
+    value = name + strlen(name) + 1;
+    mount_xattr_on_setxattr(req, number, name, value, n, flags);
+}
+
 static const struct fuse_lowlevel_ops OPERATIONS = {
     .init = op_init,
     .lookup = mount_lookup_on_lookup,
@@ -258,7 +270,7 @@ static const struct fuse_lowlevel_ops OPERATIONS = {
     .rename = mount_names_on_rename,
     .link = mount_names_on_link,
     .setattr = mount_change_on_setattr,
-    .setxattr = mount_xattr_on_setxattr,
+    .setxattr = op_setxattr,
     .removexattr = mount_xattr_on_removexattr,
 };
 

@@ -23,6 +23,7 @@
 #define WIRE_OPEN_NOFLUSH         (1u << 5)
 #define WIRE_OPEN_PASSTHROUGH     (1u << 7)
 #define WIRE_NOTIFY_RESEND        7
+#define WIRE_SETXATTR_SIZE        8 /* before the name; no mount asks for FUSE_SETXATTR_EXT */
 
 /* A mount's journal stores this request, so its size must not depend on the build. */
 struct wire_init_request {

@@ -9,7 +9,9 @@ int node_thread_start(const char *name, void *(*run)(void *context), void *conte
     sigset_t all, before;
     int failed;
     sigfillset(&all);
-    /* If a fault's signal is blocked, the kernel ends the process without running the handler. */
+    /* If a fault's signal is blocked, the kernel ends the process without running the handler. Since glibc 2.41,
+     * abort does the same. */
+    sigdelset(&all, SIGABRT);
     sigdelset(&all, SIGBUS);
     sigdelset(&all, SIGFPE);
     sigdelset(&all, SIGILL);

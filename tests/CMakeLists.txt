@@ -249,7 +249,7 @@ set_tests_properties(integration.python PROPERTIES TIMEOUT 1800 LABELS integrati
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS features.txt)
 file(STRINGS features.txt FEATURES REGEX "^[a-z]")
 foreach(row ${FEATURES})
-  separate_arguments(row)
+  separate_arguments(row UNIX_COMMAND "${row}")
   list(POP_FRONT row name file case)
   if(file MATCHES "^python/")
     add_test(NAME feature.${name} COMMAND ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/${file}::${case})

@@ -29,7 +29,7 @@ def view_of(top):
 
 def evict(top):
     """Makes the kernel forget the unused names and inodes of one mount."""
-    subprocess.run(["mount", "-i", "-o", "remount", top], check=True)
+    subprocess.run(["mount", "-i", "-o", "remount", top], check=True, env={**os.environ, "LIBMOUNT_FORCE_MOUNT2": "always"})  # FUSE refuses the new API.
 
 
 class TwoNodes(unittest.TestCase):

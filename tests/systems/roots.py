@@ -83,4 +83,5 @@ def fresh(release):
             subprocess.run(["mount", "-t", "overlay", "-o", f"lowerdir={source},upperdir={directory}/upper,workdir={directory}/work", "none", root.path], check=True)
             stack.callback(subprocess.run, ["umount", root.path], check=True)
         subprocess.run(["useradd", "--root", root.path, "--create-home", USER], check=True)
+        (root.path / "etc/mtab").symlink_to("../proc/self/mounts")  # A boot creates it, and fusermount3 needs it.
         yield root

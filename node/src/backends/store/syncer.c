@@ -9,11 +9,11 @@
  * after the kernel has thrown away the very pages that the first one could not write, and commits would be
  * confirmed that are not on the disk. */
 #include "backends/store/store.h"
+#include "platform/process/thread.h"
 #include "replica/error.h"
 
 #include <assert.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 
 struct node_syncer {
@@ -93,25 +93,18 @@ int node_syncer_new(struct node_loop *loop, struct node_store *store,
                     struct node_syncer **ret_syncer)
 {
     struct node_syncer *syncer = calloc(1, sizeof *syncer);
-    sigset_t all, before;
-    int failed;
     if (syncer == NULL)
         return REPLICA_E_NOMEM;
     *syncer = (struct node_syncer){.loop = loop, .store = store, .synced = synced, .context = context};
     syncer->post = (struct node_post){.call = tell, .context = syncer};
     pthread_mutex_init(&syncer->mutex, NULL);
     pthread_cond_init(&syncer->changed, NULL);
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before);
-    failed = pthread_create(&syncer->thread, NULL, run, syncer);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (failed != 0) {
+    if (node_thread_start("sync", run, syncer, &syncer->thread) != 0) {
         pthread_cond_destroy(&syncer->changed);
         pthread_mutex_destroy(&syncer->mutex);
         free(syncer);
         return REPLICA_E_NOMEM;
     }
-    pthread_setname_np(syncer->thread, "sync");
     *ret_syncer = syncer;
     return 0;
 }

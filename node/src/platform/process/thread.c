@@ -16,7 +16,7 @@ int node_thread_start(const char *name, void *(*run)(void *context), void *conte
     sigdelset(&all, SIGFPE);
     sigdelset(&all, SIGILL);
     sigdelset(&all, SIGSEGV);
-    pthread_sigmask(SIG_BLOCK, &all, &before); /* a thread begins with the mask of its maker */
+    pthread_sigmask(SIG_SETMASK, &all, &before); /* a thread begins with the mask of its maker */
     failed = pthread_create(ret_thread, NULL, run, context);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (failed != 0)

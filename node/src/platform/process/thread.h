@@ -1,4 +1,4 @@
-/* thread: threads that are no workers. None of them takes signals, which are the main thread's. */
+/* thread: starts the node's threads. They take no signals, which are the main thread's, except those of their own faults. */
 #ifndef NODE_THREAD_H
 #define NODE_THREAD_H
 

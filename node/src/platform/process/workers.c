@@ -1,10 +1,10 @@
 #include "platform/process/workers.h"
 
+#include "platform/process/thread.h"
 #include "replica/error.h"
 
 #include <assert.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,19 +54,15 @@ int node_workers_new(struct node_loop *loop, const char *name, unsigned threads,
                      struct node_workers **ret_workers)
 {
     struct node_workers *workers = calloc(1, sizeof *workers + threads * sizeof workers->threads[0]);
-    sigset_t all, before;
     assert(threads > 0);
     if (workers == NULL)
         return REPLICA_E_NOMEM;
     workers->loop = loop;
     pthread_mutex_init(&workers->mutex, NULL);
     pthread_cond_init(&workers->changed, NULL);
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &before); /* signals are the loop thread's */
     while (workers->threads_n < threads &&
-           pthread_create(&workers->threads[workers->threads_n], NULL, work, workers) == 0)
-        pthread_setname_np(workers->threads[workers->threads_n++], name);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+           node_thread_start(name, work, workers, &workers->threads[workers->threads_n]) == 0)
+        workers->threads_n++;
     if (workers->threads_n == 0) {
         node_workers_destroy(&workers);
         return REPLICA_E_NOMEM;

@@ -15,13 +15,16 @@ static void make_ping(const struct rights *rights, const struct gossip_principal
     struct replica_buffer about;
     (void)rights;
     replica_buffer_init(&about);
-    replica_pack_array(&about, 6);
+    replica_pack_array(&about, 9);
     replica_pack_uint(&about, 0); /* generation */
     replica_pack_uint(&about, 0); /* roles */
     replica_pack_cstr(&about, "name");
     replica_pack_cstr(&about, "zone");
     replica_pack_cstr(&about, "tcp://10.9.9.9:7000");
     replica_pack_cstr(&about, "1");
+    replica_pack_cstr(&about, ""); /* cache group */
+    replica_pack_uint(&about, 0);  /* its weight there */
+    replica_pack_uint(&about, GOSSIP_REQUIRED_FEATURES);
     replica_pack_array(out, 6);
     replica_pack_array(out, 6);
     replica_pack_id(out, &from->store);

@@ -26,6 +26,7 @@ PAGE_OF_IDS, CHUNK = 1, 2  # kinds of pieces
 CHUNK_SIZE, LEAF_SIZE = 1 << 20, 1 << 16
 CHUNKS_AT_ONCE = 8
 SUMS = 64  # of the table of members
+FEATURES = 0x1FF  # A member must announce those of release 0.3.
 U64 = (1 << 64) - 1
 PATIENCE_S = 60
 
@@ -207,7 +208,7 @@ class SecondNode:
 
     def record(self):
         """What this node says of itself."""
-        return [self.keys.store, msgpack.packb([1, 0, "second", "", self.endpoint, "python"]), 0, 0, 0, []]
+        return [self.keys.store, msgpack.packb([1, 0, "second", "", self.endpoint, "python", "", 0, FEATURES]), 0, 0, 0, []]
 
     def _member_message(self, number, subject=NOBODY, sums=b""):
         return [self.record(), number, subject, False, sums, []]

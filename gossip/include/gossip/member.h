@@ -101,11 +101,11 @@ struct gossip_member_options {
     uint32_t suspicion_min, suspicion_factor, confirmations;
     /* How many times longer a node waits that seems to be slow itself; 8; 0: it never doubts itself */
     uint32_t health_max;
-    bool buddy;         /* a ping tells a suspect first of all that it is one; true */
-    uint32_t join_ms;   /* between tries of an unanswered --join address; 1000, with jitter */
-    uint32_t rejoin_ms; /* … of an answered one where nobody is now: 60000 */
-    uint32_t full_ms;   /* between comparisons of everything with one member; 30000 */
-    uint32_t gone_s;    /* for which the dead are remembered, and tried now and then; 86400 */
+    bool buddy;                 /* a ping tells a suspect first of all that it is one; true */
+    uint32_t join_ms;           /* between tries of an unanswered --join address; 1000, with jitter */
+    uint32_t rejoin_ms;         /* … of an answered one where nobody is now: 60000 */
+    uint32_t full_ms;           /* between comparisons of everything with one member; 30000 */
+    uint32_t gone_s;            /* for which the dead are remembered, and tried now and then; 86400 */
     uint32_t required_features; /* A node that lacks one of them is refused; 0 */
 };
 void gossip_member_options_default(struct gossip_member_options *options);

@@ -55,7 +55,7 @@ struct gossip_space_voter {
     bool has_answered;
     uint64_t bytes; /* that it has freed */
     struct gossip_space_holders holders;
-    uint64_t progress; /* It changes for as long as the voter copies the volume; 0: unknown. */
+    uint64_t progress;  /* It changes for as long as the voter copies the volume; 0: unknown. */
     bool has_retention; /* A voter of release 0.3 does not report it. */
     struct gossip_space_retention retention;
 };

@@ -186,7 +186,7 @@ struct replica_views {
     struct replica_tag_kv tags;  /* over the map */
     struct replica_view **items; /* sorted by id */
     size_t n, capacity;
-    uint64_t wall_ms; /* as it was last told */
+    uint64_t wall_ms;                  /* as it was last told */
     replica_view_limit_fn find_limits; /* may be NULL */
     void *limits_context;
 };

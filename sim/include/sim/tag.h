@@ -9,6 +9,6 @@
  * never returns after its first few ops. The deletion of a missing tag collects garbage. */
 int world_tag_enable_shared(struct world *world, size_t node, const char *volume);
 #define WORLD_TAG_COPIES 11
-#define WORLD_TAG_STOPS 7
+#define WORLD_TAG_STOPS  7
 
 #endif

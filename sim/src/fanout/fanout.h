@@ -55,9 +55,9 @@ struct fanout_options {
     bool same_order; /* All nodes read the tensors in the same order. */
     bool headers;    /* Readers begin with the first chunk of each file. */
     uint64_t read_rate; /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
-    bool bucket; /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
-    uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
-    bool fast_seed;           /* The seed's link is as fast as all others together. */
+    bool bucket;    /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
+    uint32_t files; /* Contents that `size` is split into; each needs at least two chunks. */
+    bool fast_seed; /* The seed's link is as fast as all others together. */
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
     uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */
     uint64_t window;          /* The largest TCP window of a connection, in bytes. */

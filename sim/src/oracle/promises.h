@@ -129,7 +129,7 @@ struct purge_watched {
 struct oracle {
     struct purge_watched purge;
     struct hash_table absentees; /* store → 1: it counted as offline at the barrier of a purge */
-    bool history_lost; /* world_expect_lost_history */
+    bool history_lost;           /* world_expect_lost_history */
     size_t nodes_n;
     struct volume_watched volumes[VOLUMES_WATCHED];
     size_t volumes_n;

@@ -17,11 +17,11 @@ struct check {
     uint64_t jobs;
     double began_s, shown_s; /* clock_real_s */
     uint64_t done, steps_run, acknowledged;
-    uint64_t steps[STEPS_N];        /* in all plans */
-    uint64_t marks[WORLD_MARKS];    /* seeds that reached them */
+    uint64_t steps[STEPS_N];               /* in all plans */
+    uint64_t marks[WORLD_MARKS];           /* seeds that reached them */
     uint64_t excuses[WORLD_EXCUSES];       /* seeds that needed them */
     uint64_t excused_seeds[WORLD_EXCUSES]; /* one of those */
-    struct check_failure *failures; /* owned */
+    struct check_failure *failures;        /* owned */
     size_t failures_n, failures_capacity;
     uint64_t *hashes; /* by seed, from seeds.first on; owned */
 };

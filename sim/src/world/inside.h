@@ -314,7 +314,7 @@ struct world {
     struct world_call **calls; /* by token - 1 */
     size_t calls_n, calls_capacity;
     struct oracle *oracle;
-    struct world_locks *locks; /* NULL: no program has used any */
+    struct world_locks *locks;  /* NULL: no program has used any */
     struct world_purge *purges; /* a list of all commands */
     uint64_t hash;
     bool failed;

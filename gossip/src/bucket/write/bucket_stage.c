@@ -11,9 +11,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define INSIST_MS          10000
-#define FULL_MS            3600000 /* after the voters were full, for which no file goes to them as differences */
-#define ITEMS_CHECKED_MAX  256 /* A check of larger stages after each step would take longer than the steps. */
+#define INSIST_MS         10000
+#define FULL_MS           3600000 /* after the voters were full, for which no file goes to them as differences */
+#define ITEMS_CHECKED_MAX 256 /* A check of larger stages after each step would take longer than the steps. */
 
 static const unsigned NEXT_PHASES[DONE + 1] = {
     [ADDING] = 1u << CATCHING_UP | 1u << MATCHING,

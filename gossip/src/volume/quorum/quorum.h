@@ -188,9 +188,9 @@ struct gossip_quorum {
     uint64_t began_ms, began_wall_ms, ask_at_ms;
     size_t ask_turn;
     struct gossip_clocks clocks; /* of the voters that have answered this node's commits */
-    uint64_t batch;          /* of the step in course */
-    struct gossip_time time; /* likewise */
-    uint64_t space_refusals; /* See gossip_space_status. */
+    uint64_t batch;              /* of the step in course */
+    struct gossip_time time;     /* likewise */
+    uint64_t space_refusals;     /* See gossip_space_status. */
     struct gossip_space_holders space_holders;
     /* As make_space_for_commit of gossip_swarm_directory. */
     int (*make_space)(void *context, uint64_t bytes, struct gossip_update *update);

@@ -27,10 +27,10 @@ struct cut_job {
     /* The sources of this pass: first this node, then the voters. The last one is the current source. */
     struct replica_id sources[1 + GOSSIP_VOTERS_MAX];
     size_t sources_n;
-    int verdict;                /* EXPIRED or NOTFOUND, as the sources have answered so far. */
-    bool has_missed;            /* A source of this pass was busy or did not answer. */
-    bool has_repeated;          /* This is not the first pass. */
-    uint64_t round;             /* Of the request to the source. */
+    int verdict;       /* EXPIRED or NOTFOUND, as the sources have answered so far. */
+    bool has_missed;   /* A source of this pass was busy or did not answer. */
+    bool has_repeated; /* This is not the first pass. */
+    uint64_t round;    /* Of the request to the source. */
     uint64_t retry_at_ms, give_up_at_ms;
     struct replica_buffer part; /* TREE: the part that is being built in. CHANGES: all parts so far. */
     struct replica_layer_build build;

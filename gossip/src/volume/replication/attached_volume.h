@@ -60,8 +60,8 @@ struct attached_trim {
     bool is_archiving;        /* A recovery point is being made, so no history expires. */
     /* retention/reclaim.h */
     uint64_t polled_seq,
-        answered_seq;         /* applied_seq at the last poll, and at the last one that all nodes answered */
-    uint64_t freed_bytes[2];  /* not logged yet: for lack of space, and on request */
+        answered_seq;        /* applied_seq at the last poll, and at the last one that all nodes answered */
+    uint64_t freed_bytes[2]; /* not logged yet: for lack of space, and on request */
     /* retention/handover.c: the change of voters for which this node has the leases on open files; the bytes that it still lacks */
     uint64_t handover_epoch, handover_lacking;
 };

@@ -58,8 +58,8 @@ struct tagging {
     enum replica_tag_action action;
     bool has_failed;   /* the current edit */
     uint64_t began_ms; /* wall clock */
-    unsigned races; /* lost to other edits of shared tags; RACES_MAX: the tag becomes a copy */
-    bool restarts;  /* The current edit has failed, but the call has not. */
+    unsigned races;    /* lost to other edits of shared tags; RACES_MAX: the tag becomes a copy */
+    bool restarts;     /* The current edit has failed, but the call has not. */
     struct replica_tag_totals totals;
     struct replica_id commit; /* that has written the pointer; zero: none has yet */
     bool has_parts;           /* A commit has written a part of the new tree. */

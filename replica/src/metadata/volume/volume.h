@@ -39,7 +39,7 @@ struct replica_volume_job {
     size_t list_size, offset;
     struct replica_op last;       /* before offset; points into list */
     struct replica_totals totals; /* as of the ops applied so far */
-    bool is_purge; /* One of the ops so far wrote the record of a purge. */
+    bool is_purge;                /* One of the ops so far wrote the record of a purge. */
 };
 
 struct replica_volume_mark {
@@ -139,8 +139,8 @@ struct replica_volume {
     uint64_t swept_contents_seq; /* contents that only states before this place need are not kept */
     uint64_t forgotten_hlc;      /* commit ids up to it may be gone; it never falls, whatever the retention */
     uint64_t sweep_ids_hlc;      /* the running sweep takes the ids up to it */
-    bool sweeping, sweep_unfinished; /* … in an earlier life */
-    struct map_sweep *sweep;         /* while it is sweeping */
+    bool sweeping, sweep_unfinished;  /* … in an earlier life */
+    struct map_sweep *sweep;          /* while it is sweeping */
     struct replica_log_key sweep_ids; /* how far the known ids were looked through; empty: not begun */
     uint64_t sweep_history_before;    /* history_bytes when it began */
     struct volume_horizon horizon;

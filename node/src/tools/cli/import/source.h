@@ -10,8 +10,8 @@
 #include "tools/cli/import/listing.h"
 #include "tools/cli/import/turn.h"
 
-#define IMPORT_RANGE_SIZE   ((uint64_t)4 << 20)
-#define IMPORT_HTTP_THREADS 2 /* for TLS; together they are faster than one core can hash */
+#define IMPORT_RANGE_SIZE     ((uint64_t)4 << 20)
+#define IMPORT_HTTP_THREADS   2 /* for TLS; together they are faster than one core can hash */
 #define IMPORT_VALIDATOR_TEXT 512
 
 struct import_source;

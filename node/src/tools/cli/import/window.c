@@ -32,10 +32,10 @@ struct window {
     size_t next_item; /* where the next range begins */
     uint64_t next_offset;
 
-    struct download_checksum checksum; /* of the file that is being consumed */
+    struct download_checksum checksum;     /* of the file that is being consumed */
     char validator[IMPORT_VALIDATOR_TEXT]; /* of that file's first range in this run */
     bool has_warned;                       /* of an encoded file */
-    int stream_error;                  /* of remora.h */
+    int stream_error;                      /* of remora.h */
 };
 
 static struct range *range_at(const struct window *window, size_t number)

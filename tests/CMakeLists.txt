@@ -294,9 +294,9 @@ if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a m
 endif()
 
 # The README's test command runs the unit tests, the simulations and the features, apart from these. The target `quick` builds just those.
-string(CONCAT NOT_QUICK "^sim.(mutants.missed|seeds|test_saved_plans|test_bucket_read(_small)?)$"
-                        "|^sim.test_world_(bounds|bulk|group_faults|image|mass_failure|restored)$"
-                        "|^unit.test_(contents_backlog|control_members|swarm_(chaos|group|runs))$")
+string(CONCAT NOT_QUICK "^sim.(mutants.missed|seeds|test_plan|test_saved_plans|test_bucket_(read|read_small|recover))$"
+                        "|^sim.test_world_(age|bounds|bulk|faults|forget|group_faults|image|mass_failure|reclaim|restored)$"
+                        "|^unit.test_(contents_backlog|control_members|node_runs|swarm_(chaos|group|runs))$")
 add_custom_target(quick)
 add_dependencies(quick remora remora-sim)
 if(TARGET remora-csi)

@@ -30,7 +30,7 @@ static size_t find_next(const struct attached_volume_table *table, size_t from, 
 
 static void age(uint8_t *state, uint8_t newer, uint8_t both)
 {
-    *state &= (uint8_t) ~(*state & newer ? newer : both);
+    *state = (uint8_t)(*state & ~(*state & newer ? newer : both));
 }
 
 void activity_begin_step(struct attached_volume_table *table)

@@ -171,7 +171,7 @@ static ssize_t on_read(void *context, uint64_t at, char *buffer, size_t n)
     ssize_t got = request->read(request->read_context, at, buffer, n);
     if (got == 0)
         lay_aside(request);
-    return got < 0 ? MHD_CONTENT_READER_END_WITH_ERROR : got;
+    return got < 0 ? (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR : got;
 }
 
 void node_http_request_stream(struct node_http_request *request, unsigned status, uint64_t size,

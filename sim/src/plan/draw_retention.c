@@ -12,9 +12,10 @@ static void draw_racing_tag(struct drawing *drawing, int64_t purge_ms)
     step.at_ms += draw(drawing, SOON_MS / 4, SOON_MS);
     step.values[FIELD_NAME] = draw(drawing, 0, PLAN_VOLUMES_MAX - 1);
     plan_add(drawing->plan, &step);
-    if (chance(drawing, 25))
-        draw_faults_add(drawing, chance(drawing, 50) ? STEP_KILL : STEP_PAUSE,
-                        step.at_ms + draw(drawing, 0, SOON_MS / 2));
+    if (chance(drawing, 25)) {
+        const int64_t fault_ms = step.at_ms + draw(drawing, 0, SOON_MS / 2);
+        draw_faults_add(drawing, chance(drawing, 50) ? STEP_KILL : STEP_PAUSE, fault_ms);
+    }
 }
 
 /* Versions of the secret are committed at any time, some just before a purge. A purge needs a view without changes. */

@@ -50,9 +50,9 @@ struct anomaly {
 
 static struct anomaly draw(struct gossip_random *random)
 {
-    struct anomaly anomaly = {.members = 4 * gossip_random_below(random, 9),
-                              .lasts_ms = (uint64_t)128 << gossip_random_below(random, 9),
-                              .pause_ms = (uint64_t)1 << gossip_random_below(random, 15)};
+    struct anomaly anomaly = {.members = 4 * gossip_random_below(random, 9)};
+    anomaly.lasts_ms = (uint64_t)128 << gossip_random_below(random, 9);
+    anomaly.pause_ms = (uint64_t)1 << gossip_random_below(random, 15);
     if (anomaly.members == 0)
         anomaly.members = 1;
     return anomaly;

@@ -177,7 +177,7 @@ bool atlas_may_clone(const struct run *run, size_t of, size_t node)
            atlas_decides_without(run, (int64_t)1 << of | (int64_t)1 << node);
 }
 
-bool atlas_may_rot(const struct run *run, size_t node)
+bool atlas_may_lose(const struct run *run, size_t node)
 {
     assert(node < run->nodes);
     for (size_t i = 0; i < run->nodes; i++)

@@ -37,9 +37,9 @@ bool atlas_may_clone(const struct run *run, size_t of, size_t node);
 /* Whether the store there decides something alone, as far as it knows: on an older disk it would not know
  * whom to ask what it has forgotten. */
 bool atlas_is_alone(const struct run *run, size_t node);
-/* Whether the log may be damaged there, in silence. Where seats are given by themselves, a damaged store may
- * get one: there is one at a time. */
-bool atlas_may_rot(const struct run *run, size_t node);
+/* Whether the node may lose its disk, or get a damaged log. If seats are assigned automatically, a store with a damaged log can
+ * get one at any time, so no other store is lost until it has been replaced. */
+bool atlas_may_lose(const struct run *run, size_t node);
 /* Whether contents may be damaged there, in silence; they count as damaged from now on. */
 bool atlas_may_damage(struct run *run, size_t node);
 /* Whether these stores may become a volume's voters: most of them are whole. */

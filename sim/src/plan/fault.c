@@ -58,11 +58,6 @@ static void restart(struct run *run, enum plan_kind kind, size_t node)
         world_node_boot(run->world, node);
 }
 
-static bool may_lose(const struct run *run, size_t node)
-{
-    return atlas_keeps_a_founder(run, node) && atlas_decides_without(run, (int64_t)1 << node);
-}
-
 static void wipe(struct run *run, size_t node)
 {
     world_node_crash(run->world, node, false);
@@ -188,7 +183,7 @@ static bool begin_at(struct run *run, const struct plan_step *step, size_t node)
         world_node_crash_at_write(world, node, write);
         break;
     case STEP_WIPE:
-        if (!may_lose(run, node))
+        if (!atlas_may_lose(run, node))
             return false;
         wipe(run, node);
         break;
@@ -199,7 +194,7 @@ static bool begin_at(struct run *run, const struct plan_step *step, size_t node)
     case STEP_CLONE:
         return clone(run, (size_t)step->values[FIELD_OF], node);
     case STEP_ROTTEN:
-        run->rotten[node] = run->rotten[node] || (atlas_may_rot(run, node) &&
+        run->rotten[node] = run->rotten[node] || (atlas_may_lose(run, node) &&
                                                   world_disk_damage(world, node, WORLD_DAMAGE_LOG,
                                                                     (uint64_t)step->values[FIELD_PLACE]));
         return run->rotten[node];

@@ -22,7 +22,7 @@ struct race {
     struct world *world;
     uint8_t secret[CONTENT_SIZE];
     size_t size;
-    bool drops_mints, drops_prepares, hides_purge;
+    bool drops_mints, drops_prepares, hides_purge, delays_purge;
 };
 
 static int filter(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
@@ -31,6 +31,7 @@ static int filter(void *context, size_t from, size_t to, enum gossip_module modu
     const bool is_quorum = module == GOSSIP_MODULE_QUORUM;
     return (race->drops_mints && from == WRITER && is_quorum && type == QUORUM_MINT) ||
            (race->drops_prepares && from == OTHER_WRITER && is_quorum && type == QUORUM_PREPARE) ||
+           (race->delays_purge && from == 0 && is_quorum && type == QUORUM_PREPARE) ||
            (race->hides_purge && from == 0 && to != 0 &&
             (module == GOSSIP_MODULE_REPLICATION || (is_quorum && type != QUORUM_PREPARE)));
 }
@@ -288,6 +289,49 @@ static void an_interrupted_purge_reports_a_late_tag(void **state)
     end(&race);
 }
 
+/* The writer commits another version and renames it. Node 0 has planned its purge before, but commits it afterwards. */
+static void write_behind_the_plan(struct race *race)
+{
+    const struct replica_id *view = &race->three.views[WRITER];
+    test_fill(race->secret, race->size, 99 /* other bytes */);
+    assert_int_equal(world_edit_put(race->world, WRITER, view, WORLD_SECRET, race->secret, race->size), 0);
+    assert_int_equal(world_view_commit(race->world, WRITER, view), 0);
+    rename_secret(race);
+    assert_int_equal(world_view_commit(race->world, WRITER, view), 0);
+    race->delays_purge = false;
+}
+
+static void a_copy_of_an_unseen_version_is_erased(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        struct race race;
+        begin(&race, seed, seed == 0 ? INLINE_SIZE : CONTENT_SIZE);
+        race.delays_purge = true;
+        struct world_purge *command = start_purge(&race);
+        write_behind_the_plan(&race);
+        assert_true(world_purge_command_wait(race.world, command));
+        end(&race);
+    }
+}
+
+static void a_copy_of_an_unseen_version_is_reported_after_an_interruption(void **state)
+{
+    struct gossip_survey *survey;
+    struct race race;
+    (void)state;
+    begin(&race, 3, INLINE_SIZE);
+    race.delays_purge = true;
+    struct world_call *first = world_purge_start(race.world, 0, &race.three.views[0], WORLD_SECRET);
+    write_behind_the_plan(&race);
+    assert_int_equal(world_call_wait(race.world, first), 0);
+    world_run_for(race.world, 2 * PASS_MS);
+    assert_int_equal(
+        world_purge_survey(race.world, 0, &race.three.volume, &survey)->counts[GOSSIP_SURVEY_COPIES], NODES);
+    gossip_survey_destroy(&survey);
+    test_three_end(&race.three);
+}
+
 /* Release 0.3 states no count for a tag, but the purges in its snapshot if the voters have changed. */
 static void propose_as_release_0_3(struct race *race, size_t voter, bool has_seen)
 {
@@ -349,6 +393,8 @@ int main(void)
         cmocka_unit_test(a_stamped_commit_without_purged_data_survives),
         cmocka_unit_test(a_rename_in_a_group_commit_that_fails_is_discarded),
         cmocka_unit_test(the_barrier_waits_for_a_copy_to_another_volume),
+        cmocka_unit_test(a_copy_of_an_unseen_version_is_erased),
+        cmocka_unit_test(a_copy_of_an_unseen_version_is_reported_after_an_interruption),
         cmocka_unit_test(an_interrupted_purge_reports_a_late_tag),
         cmocka_unit_test(only_an_older_tag_that_has_missed_the_purge_repeats_the_wipe),
     };

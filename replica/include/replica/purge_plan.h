@@ -16,6 +16,7 @@
 #define REPLICA_PURGE_ROUNDS_MAX 8
 
 struct replica_purge_plan;
+struct replica_volume;
 
 /* Collects the retained versions at path and below it, also those in tags. path is not the root, and is copied.
  *
@@ -26,11 +27,12 @@ struct replica_purge_plan;
 int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
                            struct replica_purge_plan **ret_plan);
 /* Prepares a further round, after the plan's purge has been committed and this node has erased its versions. From now on, the plan
- * purges only the versions that are left, and its op list is empty if there are none. view is of the plan's own volume.
+ * purges only the versions that are left, and its op list is empty if there are none. The replica and the view are of the plan's own volume.
  *
  * Only the second round adds the new versions at the path, so that a program that keeps writing there cannot prolong the purge.
  * Errors: the same. */
-int replica_purge_plan_repeat(struct replica_purge_plan *plan, struct replica_view *view);
+int replica_purge_plan_repeat(struct replica_purge_plan *plan, const struct replica_volume *volume,
+                              struct replica_view *view);
 void replica_purge_plan_destroy(struct replica_purge_plan **plan);
 
 struct replica_purge_totals {

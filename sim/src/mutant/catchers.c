@@ -351,6 +351,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PURGE_OVERTAKES_COMMIT] = "test_world_purge_race/the_barrier_waits_for_a_copy*",
     [REPLICA_MUTANT_PURGE_WITHOUT_BARRIER] = "test_world_purge_race/the_barrier_waits_for_a_copy*",
     [REPLICA_MUTANT_PURGE_MISSES_LATE_COPY] = "test_world_purge_race/an_interrupted_purge_reports_a_late_tag",
+    [REPLICA_MUTANT_PURGE_FORGETS_LATE_WRITE] = "test_world_purge_race/a_copy_of_an_unseen_version*",
     [REPLICA_MUTANT_REPEAT_WITHOUT_WIPE] = "test_world_purge_race/only_an_older_tag*",
     [REPLICA_MUTANT_ALONE_WITHOUT_MAP] = "test_saved_plans/sole-voter-without-map.plan",
     [REPLICA_MUTANT_IMAGE_HIDES_PURGED] = "test_image/skipping_a_delta_from_before_a_purge*",

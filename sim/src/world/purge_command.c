@@ -98,7 +98,9 @@ static void search_again(struct world *world, struct world_purge *purge)
 {
     struct replica_view *view = world_view_find(world, purge->node, &purge->view);
     struct world_call *call = NULL;
-    int rv = view == NULL ? REPLICA_E_NOTFOUND : replica_purge_plan_repeat(purge->plan, view);
+    const struct replica_volume *replica = gossip_peer_volume(world_peer(world, purge->node), &purge->volume);
+    int rv = view == NULL || replica == NULL ? REPLICA_E_NOTFOUND
+                                             : replica_purge_plan_repeat(purge->plan, replica, view);
     if (rv == 0)
         rv = purge_commit(world, purge->node, view, purge->plan, &call);
     purge->call = call;

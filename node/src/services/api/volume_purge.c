@@ -217,7 +217,11 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
     struct replica_id id;
     (void)source;
     if (is_at_home(purging)) {
-        const int rv = purging->round > 0 ? replica_purge_plan_repeat(purging->plan, target)
+        const struct replica_volume *replica =
+            gossip_peer_volume(api_peer(call), &replica_view_info(target)->options.volume);
+        if (replica == NULL)
+            return REPLICA_E_DELETED;
+        const int rv = purging->round > 0 ? replica_purge_plan_repeat(purging->plan, replica, target)
                                           : replica_purge_plan_new(target, purging->path.path,
                                                                    purging->includes_equal, &purging->plan);
         if (rv != 0 || !purging->is_last)

@@ -205,6 +205,7 @@ void replica_volume_destroy(struct replica_volume **volume)
     replica_buffer_close(&(*volume)->job.record);
     replica_buffer_close(&(*volume)->job.ops);
     replica_buffer_close(&(*volume)->clearing);
+    replica_set_close(&(*volume)->purge.unrecorded);
     map_filter_destroy(&(*volume)->imported);
     free((*volume)->job.work);
     free((*volume)->sweep);

@@ -7,6 +7,7 @@
 #include "replica/history.h"
 #include "replica/horizon.h"
 #include "replica/purge.h"
+#include "replica/set.h"
 #include "replica/tag_kv.h"
 
 /* A commit id may have several dots, as a writer that hears nothing asks another voter to mint. Whether all
@@ -97,6 +98,8 @@ struct volume_purge {
     bool is_checked; /* state.is_due accounts for all records in the map. */
     uint64_t
         lowest_hlc; /* of the commits that were applied since the last pass began; 0: that pass is outdated */
+    /* The digests of erased data that no record lists, because it was written during its purge (struct purge_digest). */
+    struct replica_set unrecorded;
 };
 void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log);
 int purge_load(struct replica_volume *volume, const struct replica_buffer *value);

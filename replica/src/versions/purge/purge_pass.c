@@ -65,7 +65,11 @@ int replica_purge_pass_load(struct replica_purge_pass *pass)
     struct purge_scan scan = {.kv = pass->volume->map.kv, .visit = load_purge_record, .context = pass};
     map_key_start(&scan.prefix, 'e', &pass->volume->state.id);
     map_key_append_path(&scan.prefix, PURGE_RECORDS, (struct replica_path){"", 0});
-    return purge_scan_some(&scan, &pass->position, LOAD_RECORDS);
+    int rv = purge_scan_some(&scan, &pass->position, LOAD_RECORDS);
+    REPLICA_SET_EACH (const struct purge_digest, digest, &pass->volume->purge.unrecorded)
+        if (rv == 0)
+            rv = purge_digest_add(&pass->digests, *digest);
+    return rv;
 }
 
 /* A new purge needs a wipe even if no record has its data: versions that have expired may be left in the files. */
@@ -74,8 +78,10 @@ void replica_purge_pass_adopt(struct replica_purge_pass *pass, struct replica_kv
     struct replica_purge_state *state = &pass->volume->purge.state;
     if (replica_id_equal(&state->digest, &pass->next.digest))
         return;
-    if (!state->needs_wipe && state->copies_n == 0)
+    if (!state->needs_wipe && state->copies_n == 0) {
         state->settled_seq = state->loaded_seq;
+        replica_set_close(&pass->volume->purge.unrecorded);
+    }
     state->records_n = pass->next.records_n;
     state->digest = pass->next.digest;
     state->hlc = pass->next.hlc;

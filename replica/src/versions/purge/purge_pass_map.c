@@ -5,6 +5,7 @@
 #include "versions/purge/purge.h"
 
 #include "metadata/cut/layer.h"
+#include "replica/mutant.h"
 
 struct erasing {
     struct replica_purge_pass *pass;
@@ -73,6 +74,22 @@ static int subtract_history(struct replica_purge_pass *pass, const struct purge_
     return rv;
 }
 
+/* A version that was written during its purge matches only by its path. Once it is erased, nothing else identifies its copies. */
+static int note_unrecorded(struct replica_purge_pass *pass, const struct replica_entry *entry)
+{
+    const struct replica_id data = purge_digest_of_data(entry);
+    if (replica_id_is_zero(&data) || purge_digest_find(&pass->digests, data) != NULL ||
+        REPLICA_MUTANT(PURGE_FORGETS_LATE_WRITE))
+        return 0;
+    struct purge_digest *digest =
+        REPLICA_SET_ADD(&pass->volume->purge.unrecorded, struct purge_digest, &data);
+    if (digest == NULL)
+        return REPLICA_E_NOMEM;
+    digest->seq = pass->volume->purge.state.loaded_seq;
+    pass->has_unrecorded = true;
+    return purge_digest_add(&pass->digests, *digest);
+}
+
 static int erase_version(void *context, const struct purge_item *item)
 {
     const struct erasing *erasing = context;
@@ -85,7 +102,8 @@ static int erase_version(void *context, const struct purge_item *item)
         pass->next.copies_n += matches || purge_pass_has_data(pass, entry);
         return rv;
     }
-    if (!item->version->tombstone && !replica_tag_is_target(&item->name))
+    rv = note_unrecorded(pass, entry);
+    if (rv == 0 && !item->version->tombstone && !replica_tag_is_target(&item->name))
         rv = subtract_history(pass, item);
     map_reference_forget(&pass->volume->map, item->key, item->key_n, item->version, erasing->map);
     put_tombstone(item, erasing->map);
@@ -100,9 +118,13 @@ int replica_purge_pass_erase_map(struct replica_purge_pass *pass, struct replica
     int rv;
     map_key_start(&scan.prefix, pass->is_among_losers ? 'f' : 'e', &pass->volume->state.id);
     rv = purge_scan_some(&scan, &pass->position, PURGE_STEP_RECORDS);
-    if (rv != 0 || pass->is_among_losers)
+    if (rv != 0 || (pass->is_among_losers && !pass->has_unrecorded))
         return rv;
-    pass->is_among_losers = true;
+    if (pass->is_among_losers) { /* The scan may have passed copies of that data, so it starts again. */
+        pass->has_unrecorded = false;
+        pass->next.copies_n = 0;
+    }
+    pass->is_among_losers = !pass->is_among_losers;
     return REPLICA_E_AGAIN;
 }
 

@@ -13,6 +13,7 @@ struct replica_purge_plan {
     struct replica_path path;
     bool includes_equal;
     unsigned repeats;
+    uint64_t seq; /* the snapshot of the first round */
     /* The link objects that the path has referenced, and the bytes and origins of its versions. */
     struct purge_digests found;
     struct replica_purge_totals totals;
@@ -116,6 +117,7 @@ int replica_purge_plan_new(struct replica_view *view, struct replica_path path, 
     if (plan == NULL)
         return REPLICA_E_NOMEM;
     plan->volume = map.volume;
+    plan->seq = view->info.options.snapshot;
     plan->includes_equal = includes_equal;
     memcpy(plan->text, path.text, path.size);
     plan->path = (struct replica_path){plan->text, path.size};
@@ -132,12 +134,38 @@ static bool purges_path(const struct replica_purge_plan *plan)
     return plan->repeats <= 1;
 }
 
-int replica_purge_plan_repeat(struct replica_purge_plan *plan, struct replica_view *view)
+struct copy_search {
+    struct replica_purge_plan *plan;
+    const struct replica_set *unrecorded;
+};
+
+static int collect_unrecorded(void *context, const struct purge_item *item)
+{
+    const struct copy_search *search = context;
+    const struct replica_id data = purge_digest_of_data(&item->version->entry);
+    const struct purge_digest *digest = replica_set_find(search->unrecorded, &data);
+    return digest != NULL && digest->seq > search->plan->seq ? collect_entry(search->plan, item) : 0;
+}
+
+/* The pass has erased the versions that were written to the path during the purge, so only their copies have that data. */
+static int collect_late_copies(struct replica_purge_plan *plan, const struct replica_map *map,
+                               const struct replica_volume *volume)
+{
+    struct copy_search search = {plan, &volume->purge.unrecorded};
+    if (search.unrecorded->n == 0)
+        return 0;
+    const int rv = each_version(map, REPLICA_TARGET_PATH, collect_unrecorded, &search);
+    return rv != 0 ? rv : each_version(map, REPLICA_TARGET_OBJECT, collect_unrecorded, &search);
+}
+
+int replica_purge_plan_repeat(struct replica_purge_plan *plan, const struct replica_volume *volume,
+                              struct replica_view *view)
 {
     const struct replica_map map = view_volume_map(view);
     assert(replica_id_equal(&map.volume, &plan->volume));
     plan->repeats++;
-    return purges_path(plan) ? collect(plan, &map) : 0;
+    const int rv = purges_path(plan) ? collect(plan, &map) : 0;
+    return rv != 0 ? rv : collect_late_copies(plan, &map, volume);
 }
 
 void replica_purge_plan_destroy(struct replica_purge_plan **plan)

@@ -39,7 +39,7 @@ static void begin_with_damage(struct test_bucket *test, size_t writer, size_t si
 }
 
 /* Writes a file as the node's fs.put does, which offers its data. */
-static void put_again(struct test_bucket *test, const char *path, size_t size)
+static int try_put(struct test_bucket *test, const char *path, size_t size)
 {
     struct world *world = test->three.world;
     const struct replica_content_id content = test_bucket_put(test, WRITER, path, size, 1 /* seed */);
@@ -48,7 +48,12 @@ static void put_again(struct test_bucket *test, const char *path, size_t size)
     assert_int_equal(world_call_wait(world, world_call_request(world, WRITER, &offer)), 0);
     const int rv = world_view_commit(world, WRITER, &test->three.views[WRITER]);
     test_sound(world);
-    assert_int_equal(rv, 0);
+    return rv;
+}
+
+static void put_again(struct test_bucket *test, const char *path, size_t size)
+{
+    assert_int_equal(try_put(test, path, size), 0);
 }
 
 static void end_without_writer(struct test_bucket *test, size_t size)
@@ -120,23 +125,24 @@ static void an_intact_object_costs_one_request_and_a_rename_none(void **state)
     test_bucket_end(&test);
 }
 
-static int hold_heads(void *context, size_t node, const struct gossip_bucket_order *order)
+static int hold_heads(void *path, size_t node, const struct gossip_bucket_order *order)
 {
-    (void)context;
     (void)node;
-    return order->operation == GOSSIP_BUCKET_HEAD ? WORLD_BUCKET_HOLD : WORLD_BUCKET_PASS;
+    return order->operation == GOSSIP_BUCKET_HEAD && strstr(path, order->key) != NULL ? WORLD_BUCKET_HOLD
+                                                                                      : WORLD_BUCKET_PASS;
 }
 
-static void a_silent_bucket_delays_one_commit_and_retires_nothing(void **state)
+static void a_silent_bucket_retires_nothing(void **state)
 {
     struct test_bucket test;
     (void)state;
     test_bucket_default(&test, 3 /* seed */, NODES);
     const struct replica_content_id content = test_bucket_publish(&test, WRITER, "a", MIB, 1 /* seed */);
-    world_bucket_set_filter(test.three.world, hold_heads, NULL);
-    put_again(&test, "b", MIB);
-    put_again(&test, "c", MIB);
-    assert_int_equal(count_heads(&test), 2);
+    char path[WORLD_BUCKET_PATH_SIZE];
+    snprintf(path, sizeof path, "%s", world_bucket_object(test.bucket, TEST_BUCKET_DATA, 0)->path);
+    world_bucket_set_filter(test.three.world, hold_heads, path);
+    world_bucket_set_reachable(test.three.world, WRITER, false);
+    assert_int_equal(try_put(&test, "b", MIB), REPLICA_E_UNAVAILABLE);
     assert_true(test_bucket_covers(&test, WRITER, &content, replica_catalog_is_usable));
     test_bucket_end(&test);
 }
@@ -156,9 +162,58 @@ static void a_server_that_answers_404_to_everything_retires_nothing(void **state
     test_bucket_default(&test, 4 /* seed */, NODES);
     const struct replica_content_id content = test_bucket_publish(&test, WRITER, "a", MIB, 1 /* seed */);
     world_bucket_set_filter(test.three.world, find_nothing, NULL);
-    put_again(&test, "b", MIB);
+    assert_int_equal(try_put(&test, "b", MIB), REPLICA_E_UNAVAILABLE);
     assert_true(test_bucket_covers(&test, WRITER, &content, replica_catalog_is_usable));
     test_bucket_end(&test);
+}
+
+/* AWS answers 403 for a missing object unless the caller may list the whole bucket. */
+static int deny_missing(void *bucket, size_t node, const struct gossip_bucket_order *order)
+{
+    char path[sizeof TEST_BUCKET + sizeof order->key];
+    (void)node;
+    snprintf(path, sizeof path, TEST_BUCKET "/%s", order->key);
+    return order->operation == GOSSIP_BUCKET_HEAD && world_bucket_count(bucket, path) == 0
+               ? REPLICA_E_DENIED
+               : WORLD_BUCKET_PASS;
+}
+
+/* The second size makes a longer version, which would inherit chunks. */
+static void unconfirmed_data_is_uploaded_again(void **state)
+{
+    (void)state;
+    for (size_t size = 3 * MIB; size <= 4 * MIB; size += MIB) {
+        struct test_bucket test;
+        begin_with_damage(&test, WRITER, 3 * MIB, false);
+        world_bucket_set_filter(test.three.world, deny_missing, test.bucket);
+        if (size == 3 * MIB)
+            put_again(&test, "a", size);
+        else
+            test_bucket_publish(&test, WRITER, "a", size, 1 /* seed */);
+        end_without_writer(&test, size);
+    }
+}
+
+/* Neither a second attempt nor a restart makes the writer forget that it has written the data. */
+static void a_rewrite_fails_during_an_outage_but_a_rename_does_not(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin_with_damage(&test, WRITER, SMALL, false);
+    struct world *world = test.three.world;
+    const struct replica_id *view = &test.three.views[WRITER];
+    world_bucket_faults(test.bucket)->is_down = true;
+    assert_int_equal(world_call_wait(world, world_edit_rename_start(world, WRITER, view, "a", "b")), 0);
+    assert_int_equal(world_view_commit(world, WRITER, view), 0);
+    assert_int_equal(try_put(&test, "a", SMALL), REPLICA_E_UNAVAILABLE);
+    assert_int_equal(world_view_commit(world, WRITER, view), REPLICA_E_UNAVAILABLE);
+    world_node_crash(world, WRITER, false);
+    world_node_boot(world, WRITER);
+    world_run_for(world, 5000);
+    assert_int_equal(world_view_commit(world, WRITER, view), REPLICA_E_UNAVAILABLE);
+    world_bucket_faults(test.bucket)->is_down = false;
+    assert_int_equal(world_view_commit(world, WRITER, view), 0);
+    end_without_writer(&test, SMALL);
 }
 
 int main(void)
@@ -168,8 +223,10 @@ int main(void)
         cmocka_unit_test(a_longer_version_inherits_no_missing_chunks),
         cmocka_unit_test(a_writer_without_the_bucket_gives_the_data_to_the_voters),
         cmocka_unit_test(an_intact_object_costs_one_request_and_a_rename_none),
-        cmocka_unit_test(a_silent_bucket_delays_one_commit_and_retires_nothing),
+        cmocka_unit_test(a_silent_bucket_retires_nothing),
         cmocka_unit_test(a_server_that_answers_404_to_everything_retires_nothing),
+        cmocka_unit_test(unconfirmed_data_is_uploaded_again),
+        cmocka_unit_test(a_rewrite_fails_during_an_outage_but_a_rename_does_not),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -246,6 +246,10 @@
     X(RECOVER_ANNOUNCED_OBJECTS, "a recovery retires the objects whose deletion is announced")               \
     X(RECOVER_BEFORE_SYNC, "a recovered volume is registered only when its replica is durable")              \
     X(IMPORT_IGNORE_SNAPSHOT, "an imported commit is merged with the versions of the snapshot")              \
+    X(BUCKET_RELY_ON_UNCONFIRMED, "new data does not rely on an object that could not be checked")           \
+    X(BUCKET_PLAN_BY_UNCONFIRMED, "an upload of unconfirmed data includes its located slots")                \
+    X(BUCKET_INHERIT_UNCONFIRMED, "no location is inherited from an object that could not be checked")       \
+    X(BUCKET_FORGET_WRITTEN, "uncommitted data counts as written after a restart")                           \
     X(BUCKET_RELY_ON_MISSING, "new data does not rely on an object that the bucket has lost")                \
     X(BUCKET_LEAVE_LOST_TO_VOTERS, "a writer that knows of a loss uploads the data that it has")             \
     X(BUCKET_USE_ANY_SERVER, "a voter writes only to the server that the other voters use")                  \

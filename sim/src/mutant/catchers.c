@@ -264,6 +264,12 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_bucket_damage/a_lost_file_is_renamed_and_written_again",
     [REPLICA_MUTANT_BUCKET_USE_ANY_SERVER] =
         "test_bucket_damage/a_voter_that_the_others_contradict_writes_nothing",
+    [REPLICA_MUTANT_BUCKET_RELY_ON_UNCONFIRMED] =
+        "test_bucket_confirm/a_rewrite_fails_during_an_outage_but_a_rename_does_not",
+    [REPLICA_MUTANT_BUCKET_PLAN_BY_UNCONFIRMED] = "test_bucket_confirm/unconfirmed_data_is_uploaded_again",
+    [REPLICA_MUTANT_BUCKET_INHERIT_UNCONFIRMED] = "test_bucket_confirm/unconfirmed_data_is_uploaded_again",
+    [REPLICA_MUTANT_BUCKET_FORGET_WRITTEN] =
+        "test_bucket_confirm/a_rewrite_fails_during_an_outage_but_a_rename_does_not",
     [REPLICA_MUTANT_BUCKET_RELY_ON_MISSING] = "test_bucket_confirm/the_same_data_is_stored_again",
     [REPLICA_MUTANT_SERVE_UNRECORDED] =
         "test_world_readers/a_new_reader_needs_a_quorum_and_a_known_one_does_not",

@@ -9,7 +9,7 @@
 #include <assert.h>
 
 #define HEADS_MAX  32   /* in flight for one check */
-#define SILENCE_MS 5000 /* of the bucket, after which a commit goes on as it does in any outage */
+#define SILENCE_MS 5000 /* of the bucket, after which the objects count as unconfirmed */
 
 struct head {
     struct checking *checking;

@@ -28,7 +28,8 @@ struct bucket_confirm {
 };
 /* Adds the objects of a content's usable locations. Errors: CORRUPT, IO, NOMEM. */
 int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_volume *volume,
-                           struct bucket_confirm *confirm, const struct replica_content_id *content);
+                           struct bucket_confirm *confirm, const struct replica_content_id *content,
+                           bool *ret_has_any);
 /* Has voters check the objects, and applies their retirements on this node. It retries until it is cancelled, and borrows
  * `confirm` for that time. The answer is 0, or IO as above. */
 int bucket_confirm_ask(struct gossip_bucket *bucket, const struct bucket_volume *volume,

@@ -10,11 +10,18 @@ struct asking {
     size_t first, end; /* the set's slots in the current batch */
 };
 
+struct adding {
+    struct replica_set *objects;
+    bool has_any;
+};
+
 static int add_object(void *context, const struct replica_location *location)
 {
-    struct replica_set *objects = context;
+    struct adding *adding = context;
+    struct replica_set *objects = adding->objects;
     if (location->is_retired || location->extent.is_hole)
         return 0;
+    adding->has_any = true;
     for (uint32_t i = 0; i < replica_catalog_parts(location) && objects->n < OBJECTS_MAX; i++) {
         const struct replica_id object = replica_catalog_part(location, i).object;
         if (REPLICA_SET_ADD(objects, struct replica_id, &object) == NULL)
@@ -24,11 +31,16 @@ static int add_object(void *context, const struct replica_location *location)
 }
 
 int bucket_confirm_ask_add(struct gossip_bucket *bucket, const struct bucket_volume *volume,
-                           struct bucket_confirm *confirm, const struct replica_content_id *content)
+                           struct bucket_confirm *confirm, const struct replica_content_id *content,
+                           bool *ret_has_any)
 {
     const struct replica_volume *replica = bucket_replica(bucket, volume);
-    return replica_catalog_locations(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
-                                     content, &bucket->update->reads, add_object, &confirm->objects);
+    struct adding adding = {.objects = &confirm->objects};
+    const int rv =
+        replica_catalog_locations(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                  content, &bucket->update->reads, add_object, &adding);
+    *ret_has_any = adding.has_any;
+    return rv;
 }
 
 /* Fills the batch from the slot `first` on, and sets `end`. False: no object is left. */

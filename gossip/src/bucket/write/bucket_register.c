@@ -152,7 +152,7 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
 static int on_confirmed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct registration *registration = context;
-    if (answer->code == 0 || answer->code == REPLICA_E_IO)
+    if (answer->code == 0 || (answer->code == REPLICA_E_IO && REPLICA_MUTANT(BUCKET_INHERIT_UNCONFIRMED)))
         registration->stage = REGISTRATION_READY;
     else
         bucket_register_batch_fail(bucket, registration, REPLICA_E_STALE, answer->reason);

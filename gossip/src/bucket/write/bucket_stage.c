@@ -239,9 +239,7 @@ static size_t check_items(const struct stage *stage)
                bucket_stage_upload_find_owner(stage->volume->stages, &item->content) == stage);
         assert(may_own || item->owner == NULL);
         assert(may_own || !item->is_planned);
-        /* Voters would count another node's claim for data that this node has written. */
-        assert(stage->phase != DONE || stage_is_offer(stage) || !item->is_claimed_by_others ||
-               stage->status.is_fatal);
+        assert(stage->phase != DONE || stage_is_offer(stage) || !item->is_doubtful || stage->status.is_fatal);
         owned_n += item->owner != NULL;
     }
     return owned_n;

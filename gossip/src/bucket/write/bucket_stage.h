@@ -57,7 +57,8 @@ struct location_list {
 
 /* The planning of one content, which may take several steps. Zero it at first. */
 struct stage_planner {
-    /* The caller may set these two before it begins. */
+    /* The caller may set these three before it begins. */
+    bool ignores_own;    /* The locations that the content has do not count. */
     bool ignores_claims; /* All locations that result are verified. */
     bool is_prefix;      /* The source is known to extend the content. */
     const struct bucket_volume *volume;

@@ -23,7 +23,8 @@ struct item {
     struct replica_slot node; /* in `uploading`, if it has an owner */
     struct stage *owner;
     struct replica_content_id content, previous;
-    bool is_claimed_by_others;
+    bool is_unconfirmed; /* It has locations, and no voter has found their objects since it was written. */
+    bool is_doubtful;    /* The voters would count it without its bytes, although the bucket may lack them. */
     bool
         is_rewritten; /* The volume has it outside the bucket, so it needs an upload only if the stage is ahead. */
     bool is_difference; /* It is left to the voters. */
@@ -40,7 +41,7 @@ struct stage {
     size_t n, capacity;
     size_t at, kept;    /* the next item; SCANNING: how many stay */
     uint64_t new_bytes; /* of the items that stay, or of the offers so far */
-    bool has_claimed;   /* An item that stays is claimed by others. */
+    bool has_doubtful;  /* among the items that stay */
     bool has_rewritten; /* Such items do not count in new_bytes. */
     /* Its deps may have claims that this node has not applied, so it leaves nothing to the voters. */
     bool is_ahead;
@@ -66,7 +67,7 @@ struct written {
     struct written *newer;
     uint64_t uploaded_in; /* the generation in which this node has uploaded it; 0: none */
     bool has_base;
-    bool is_scanned; /* since it was last written, so it needs no further confirmation */
+    bool is_confirmed; /* or uploaded, or found to have no location, since it was last written */
 };
 
 struct bucket_stages {
@@ -81,7 +82,7 @@ struct bucket_stages {
     /* Wall time: when the oldest upload began whose offers no commit has taken; 0: none. */
     uint64_t offered_ms;
     uint64_t last_offered_ms; /* when the newest such upload began */
-    uint64_t pause_ms, paused_until_ms, insist_until_ms, confirm_from_ms, keep_at_ms, full_until_ms;
+    uint64_t pause_ms, paused_until_ms, insist_until_ms, keep_at_ms, full_until_ms;
 };
 
 static inline uint64_t stage_hash_content(const struct replica_content_id *content)

@@ -1,8 +1,7 @@
 /* MATCHING finds the objects that already have newly written data, and a voter confirms them (bucket_confirm.h). */
 #include "bucket/write/bucket_stage_inside.h"
 
-/* After the bucket has not answered a confirmation, commits rely on the catalog for this time. */
-#define CONFIRM_PAUSE_MS 10000
+#include "replica/mutant.h"
 
 void bucket_stage_match_begin(struct gossip_bucket *bucket, struct stage *stage)
 {
@@ -11,23 +10,25 @@ void bucket_stage_match_begin(struct gossip_bucket *bucket, struct stage *stage)
 }
 
 /* A rename or a copy within the volume brings no data that could be lost. */
-static int match_item(struct gossip_bucket *bucket, struct stage *stage, const struct item *item)
+static int match_item(struct gossip_bucket *bucket, struct stage *stage, struct item *item)
 {
     const struct written *written = bucket_stage_written_find(stage->volume->stages, &item->content);
-    bool is_known = written != NULL && written->is_scanned;
+    bool is_known = written != NULL && written->is_confirmed;
     const int rv =
         written != NULL ? 0 : replica_map_refers(bucket->map, &stage->volume->id, &item->content, &is_known);
     bucket->update->reads++;
     if (rv != 0 || (is_known && replica_id_is_zero(&stage->origin)))
         return rv;
-    return bucket_confirm_ask_add(bucket, stage->volume, &stage->confirm, &item->content);
+    return bucket_confirm_ask_add(bucket, stage->volume, &stage->confirm, &item->content,
+                                  &item->is_unconfirmed);
 }
 
 static int on_confirmed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct stage *stage = context;
-    if (answer->code != 0)
-        stage->volume->stages->confirm_from_ms = bucket->time.now_ms + CONFIRM_PAUSE_MS;
+    if (answer->code == 0 || REPLICA_MUTANT(BUCKET_RELY_ON_UNCONFIRMED))
+        for (size_t i = 0; i < stage->n; i++)
+            stage->items[i].is_unconfirmed = false;
     bucket_stage_scan_begin(bucket, stage);
     return 0;
 }
@@ -40,7 +41,7 @@ int bucket_stage_match_continue(struct gossip_bucket *bucket, struct stage *stag
     bucket->update->again = true;
     if (rv != 0 || stage->at < stage->n)
         return rv;
-    if (stage->confirm.objects.n == 0 || bucket->time.now_ms < stage->volume->stages->confirm_from_ms) {
+    if (stage->confirm.objects.n == 0) {
         bucket_stage_scan_begin(bucket, stage);
         return 0;
     }

@@ -82,6 +82,8 @@ int bucket_stage_plan_begin(struct gossip_bucket *bucket, struct stage_planner *
     rv = list_usable(bucket, replica, content, &planner->own);
     if (rv == 0)
         rv = list_usable(bucket, planner->is_copy ? origin : replica, &planner->source, &planner->reusable);
+    if (planner->ignores_own && !REPLICA_MUTANT(BUCKET_PLAN_BY_UNCONFIRMED))
+        planner->own.n = 0;
     if (planner->ignores_claims) {
         drop_claims(&planner->own);
         drop_claims(&planner->reusable);

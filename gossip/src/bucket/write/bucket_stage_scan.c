@@ -2,7 +2,7 @@
  * again. After a failed upload, a last scan decides whether the voters may take the rest.
  *
  * Invariant: voters count the claims within a commit's deps. So when a stage is done, no content that this node has
- * written is covered within its deps only with the help of another node's claims. Voters also count the losses that the
+ * written is covered within its deps only with the help of another node's claims or of unconfirmed objects. Voters also count the losses that the
  * first scan saw, so a lost content that this node has is treated as if another node had claimed it. An upload extends the deps beyond
  * what the scan has seen, so it includes every written content that is not covered, even if the volume references it. A stage
  * that leaves differences to the voters catches up instead, and scans them again. */
@@ -19,9 +19,9 @@ struct verdict {
 
 enum upload_reason {
     UPLOAD_NONE,
-    UPLOAD_MISSING,       /* The bucket lacks the content. */
-    UPLOAD_FOREIGN_CLAIM, /* Only another node claims that the bucket has it, or it is recorded as lost. */
-    UPLOAD_REWRITTEN      /* The volume has it outside the bucket. */
+    UPLOAD_MISSING, /* The bucket lacks the content. */
+    UPLOAD_DOUBTFUL, /* Its objects are unconfirmed, or only another node's claim, or it is recorded as lost. */
+    UPLOAD_REWRITTEN /* The volume has it outside the bucket. */
 };
 
 void bucket_stage_scan_begin(struct gossip_bucket *bucket, struct stage *stage)
@@ -29,7 +29,7 @@ void bucket_stage_scan_begin(struct gossip_bucket *bucket, struct stage *stage)
     bucket_stage_enter(stage, SCANNING);
     stage->at = stage->kept = 0;
     stage->new_bytes = 0;
-    stage->has_claimed = stage->has_rewritten = stage->has_deferred = stage->has_differences = false;
+    stage->has_doubtful = stage->has_rewritten = stage->has_deferred = stage->has_differences = false;
     stage->releases = stage->volume->stages->releases;
     bucket->update->again = true;
 }
@@ -77,8 +77,7 @@ static enum upload_reason judge_catalog(const struct gossip_bucket *bucket, cons
     const bool has_source =
         replica_id_is_zero(&stage->origin) || bucket_stage_find_origin(bucket, stage) != NULL;
     if (verdict->is_covered)
-        return !verdict->is_trusted && (is_own || !verdict->is_in_volume) ? UPLOAD_FOREIGN_CLAIM
-                                                                          : UPLOAD_NONE;
+        return !verdict->is_trusted && (is_own || !verdict->is_in_volume) ? UPLOAD_DOUBTFUL : UPLOAD_NONE;
     if (stage->status.has_insisted || (has_source && (!verdict->is_in_volume || verdict->has_retired)))
         return UPLOAD_MISSING;
     return verdict->is_in_volume ? UPLOAD_REWRITTEN : UPLOAD_NONE;
@@ -86,9 +85,10 @@ static enum upload_reason judge_catalog(const struct gossip_bucket *bucket, cons
 
 /* A content that the volume has already is in the bucket or on the voters. It needs an upload only if this node has written
  * it again, and would otherwise rely on another node's claim, on a retired object, or on voters that may have lost it. */
-static int find_reason(struct gossip_bucket *bucket, const struct stage *stage,
-                       const struct replica_content_id *content, enum upload_reason *ret_reason)
+static int find_reason(struct gossip_bucket *bucket, const struct stage *stage, const struct item *item,
+                       enum upload_reason *ret_reason)
 {
+    const struct replica_content_id *content = &item->content;
     const bool is_copy = !replica_id_is_zero(&stage->origin);
     const bool is_own = is_copy || bucket_stage_written_find(stage->volume->stages, content) != NULL;
     struct verdict verdict = {.is_in_volume = false};
@@ -97,14 +97,14 @@ static int find_reason(struct gossip_bucket *bucket, const struct stage *stage,
     bucket->update->reads += 2;
     if (rv == 0)
         rv = can_repair(bucket, stage, content, is_own, &repairs);
-    *ret_reason = repairs ? UPLOAD_FOREIGN_CLAIM : UPLOAD_NONE;
+    *ret_reason = repairs ? UPLOAD_DOUBTFUL : UPLOAD_NONE;
     if (rv != 0 || repairs || (verdict.is_in_volume && !is_own && !stage->status.has_insisted))
         return rv;
     if (!is_copy && replica_contents_state(bucket->contents, content) < REPLICA_CONTENTS_FILLED &&
         !replica_contents_is_derived(bucket->contents, content))
         return 0;
     rv = examine_catalog(bucket, stage, content, &verdict);
-    *ret_reason = judge_catalog(bucket, stage, &verdict, is_own);
+    *ret_reason = item->is_unconfirmed ? UPLOAD_DOUBTFUL : judge_catalog(bucket, stage, &verdict, is_own);
     return rv;
 }
 
@@ -112,8 +112,8 @@ static int find_reason(struct gossip_bucket *bucket, const struct stage *stage,
 static bool goes_as_difference(const struct gossip_bucket *bucket, const struct stage *stage,
                                const struct item *item, const struct written *written)
 {
-    return written != NULL && written->has_base && stage->catch_ups < CATCH_UPS_MAX &&
-           !item->is_claimed_by_others && !item->is_rewritten && !stage->status.has_insisted &&
+    return written != NULL && written->has_base && stage->catch_ups < CATCH_UPS_MAX && !item->is_doubtful &&
+           !item->is_rewritten && !stage->status.has_insisted &&
            bucket->time.now_ms >= stage->volume->stages->full_until_ms &&
            !bucket_early_has(bucket, stage->volume, &item->content);
 }
@@ -125,18 +125,20 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
     enum upload_reason reason;
     int rv;
     bucket->update->reads++;
-    if (written != NULL)
-        written->is_scanned = true;
+    if (written != NULL && !item->is_unconfirmed)
+        written->is_confirmed = true;
+    else if (written != NULL && written->is_confirmed && replica_id_is_zero(&stage->origin))
+        item->is_unconfirmed = false; /* Another stage has uploaded it meanwhile. */
     if (written != NULL && written->uploaded_in == stages->generation && !stage->status.has_insisted &&
         stage->status.code == 0) {
         stage->is_ahead = stage->has_unseen = true;
         (void)replica_vector_join(&stage->status.deps, &stages->unapplied);
         return 0;
     }
-    rv = find_reason(bucket, stage, &item->content, &reason);
+    rv = find_reason(bucket, stage, item, &reason);
     if (rv != 0 || reason == UPLOAD_NONE)
         return rv;
-    item->is_claimed_by_others = reason == UPLOAD_FOREIGN_CLAIM;
+    item->is_doubtful = reason == UPLOAD_DOUBTFUL;
     item->is_rewritten = reason == UPLOAD_REWRITTEN;
     item->is_difference = goes_as_difference(bucket, stage, item, written);
     if (stage->status.code == 0 &&
@@ -148,7 +150,7 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
         stage->has_differences = true;
     } else {
         stage->new_bytes += item->content.length;
-        stage->has_claimed = stage->has_claimed || item->is_claimed_by_others;
+        stage->has_doubtful = stage->has_doubtful || item->is_doubtful;
     }
     stage->items[stage->kept++] = *item;
     return 0;
@@ -158,7 +160,7 @@ static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct 
 {
     if (stage->status.code != 0 || (stage->new_bytes == 0 && !(stage->has_rewritten && stage->is_ahead)))
         return false;
-    return ((stage->has_claimed || stage->is_ahead) && !stage_is_offer(stage)) ||
+    return ((stage->has_doubtful || stage->is_ahead) && !stage_is_offer(stage)) ||
            stage->status.has_insisted ||
            (stage->new_bytes >= bucket->options.direct_bytes &&
             bucket->time.now_ms >= stage->volume->stages->paused_until_ms);
@@ -175,7 +177,7 @@ static int end_scan(struct gossip_bucket *bucket, struct stage *stage)
 {
     stage->n = stage->kept;
     stage->at = 0;
-    stage->status.is_fatal = stage->status.code != 0 && stage->has_claimed;
+    stage->status.is_fatal = stage->status.code != 0 && stage->has_doubtful;
     if (is_worth_uploading(bucket, stage)) {
         bucket_stage_enter(stage, PLANNING);
     } else if (stage->has_deferred) {

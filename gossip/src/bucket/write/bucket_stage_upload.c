@@ -27,8 +27,10 @@ void bucket_stage_upload_release(struct gossip_bucket *bucket, struct stage *sta
         struct item *item = &stage->items[i];
         const bool stays = !is_uploaded || !item->is_planned;
         struct written *written = stays ? NULL : bucket_stage_written_find(stages, &item->content);
-        if (written != NULL)
+        if (written != NULL) {
             written->uploaded_in = stages->generation;
+            written->is_confirmed = true;
+        }
         if (item->owner != NULL)
             replica_table_remove(&stages->uploading, &item->node);
         item->owner = NULL;
@@ -128,6 +130,7 @@ static int begin_item(struct gossip_bucket *bucket, struct stage *stage, struct 
     stage->spans_before = stage->plan.spans_n;
     stage->reused_before = stage->plan.reused_n;
     stage->fetched_chunks = 0;
+    stage->planner.ignores_own = item->is_unconfirmed;
     return bucket_stage_plan_begin(bucket, &stage->planner, stage->volume,
                                    bucket_stage_find_origin(bucket, stage), &item->content, &item->previous);
 }
@@ -151,7 +154,7 @@ static int plan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
         return rv == REPLICA_E_ABSENT ? fetch_ids(bucket, stage, chunk) : rv;
     item->is_planned = true;
     /* The base of this derived content is not in the bucket yet. The voters have it, and need only the changed chunks. */
-    if (stage->planner.lacks_unchanged && !item->is_claimed_by_others && !item->is_rewritten &&
+    if (stage->planner.lacks_unchanged && !item->is_doubtful && !item->is_rewritten &&
         !stage->status.has_insisted && replica_contents_is_derived(bucket->contents, &item->content)) {
         stage->plan.spans_n = stage->spans_before;
         stage->plan.reused_n = stage->reused_before;

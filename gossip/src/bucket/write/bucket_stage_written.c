@@ -1,4 +1,5 @@
-/* The contents that programs on this node have written, as opposed to renaming or copying them. A restart forgets them. */
+/* The contents that programs on this node have written, as opposed to renaming or copying them. After a restart, all
+ * uncommitted contents count as written. */
 #include "bucket/write/bucket_stage_inside.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ int bucket_stage_written_note(struct bucket_volume *volume, const struct replica
     struct bucket_stages *stages = bucket_stage_open_all(volume);
     struct written *written = stages == NULL ? NULL : bucket_stage_written_find(stages, content);
     if (written != NULL) {
-        written->is_scanned = false;
+        written->is_confirmed = false;
         return 0;
     }
     written = stages == NULL ? NULL : calloc(1, sizeof *written);

@@ -30,7 +30,7 @@ struct bucket_stage_status {
     bool has_insisted;  /* A repetition would upload nothing more. */
     int code;           /* of the upload that failed */
     const char *reason; /* with a code; borrowed until the stage ends */
-    bool is_fatal;      /* The voters would rely on another node's claim instead of fetching the data. */
+    bool is_fatal;      /* The voters would rely on a doubtful location instead of fetching the data. */
 };
 
 /* bucket/bucket.h, bucket/write/bucket_conflicts.h and bucket/write/bucket_stage.h describe the functions. */

@@ -670,6 +670,8 @@ static int take_up(struct gossip_quorum *quorum, struct gossip_update *update)
             rv = replica_view_commit_thaw(view, &update->log);
         if (rv == 0)
             rv = replica_view_lost_forget(view, quorum->table->contents, &update->log, &lost);
+        if (rv == 0 && info->dirty + info->committing > 0)
+            rv = quorum_writer_upload_recall_written(quorum, view);
         if (rv == 0 && info->commit == REPLICA_COMMIT_STAMPED)
             rv = resume_stamped(quorum, view, update);
         if (rv == 0 && info->commit == REPLICA_COMMIT_JOINED)

@@ -188,6 +188,8 @@ bool quorum_writer_upload_is_due(const struct gossip_quorum *quorum, const struc
 /* A draft of the commit has become that content. Errors: NOMEM. */
 int quorum_writer_upload_note_written(const struct gossip_quorum *quorum, const struct commit *commit,
                                       const struct replica_content_id *content);
+/* The same for all uncommitted data of a view, after a restart. Errors: CORRUPT, IO, NOMEM. */
+int quorum_writer_upload_recall_written(const struct gossip_quorum *quorum, struct replica_view *view);
 /* AGAIN until the commit can be proposed, or has ended. */
 int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update);
 /* A commit in a crowd of writers has succeeded. It waits to be applied only if a voter finds conflicts. Errors: NOMEM. */

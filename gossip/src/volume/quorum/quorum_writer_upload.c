@@ -2,6 +2,7 @@
  * commits of the locations become part of its deps. The voters fetch whatever the bucket did not get. */
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "replica/view_uncommitted.h"
 #include "volume/quorum/quorum_bucket.h"
 #include "volume/quorum/quorum_writer.h"
 
@@ -25,6 +26,27 @@ int quorum_writer_upload_note_written(const struct gossip_quorum *quorum, const 
 {
     struct bucket_volume *volume = quorum->bucket_ops->find(quorum->bucket, &commit->volume);
     return volume == NULL ? 0 : quorum->bucket_ops->stage_note_written(volume, content);
+}
+
+struct recalling {
+    const struct quorum_bucket_ops *ops;
+    struct bucket_volume *volume;
+};
+
+static int recall_content(void *context, const struct replica_content_id *content)
+{
+    const struct recalling *recalling = context;
+    return recalling->ops->stage_note_written(recalling->volume, content);
+}
+
+int quorum_writer_upload_recall_written(const struct gossip_quorum *quorum, struct replica_view *view)
+{
+    struct recalling recalling = {
+        quorum->bucket_ops,
+        quorum->bucket_ops->find(quorum->bucket, &replica_view_info(view)->options.volume)};
+    if (recalling.volume == NULL || REPLICA_MUTANT(BUCKET_FORGET_WRITTEN))
+        return 0;
+    return replica_view_uncommitted_each(view, recall_content, &recalling);
 }
 
 int quorum_writer_upload_refusal(const struct gossip_volume *volume, const char **ret_reason)
@@ -121,8 +143,7 @@ static int note_result(struct gossip_quorum *quorum, struct commit *commit, cons
         return 0;
     return quorum_writer_upload_fail(
         quorum, commit, REPLICA_E_UNAVAILABLE,
-        "another node's upload of the same data is not verified yet, or the bucket has lost that data",
-        update);
+        "some of the data was uploaded before, but that copy is unverified or lost", update);
 }
 
 int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commit, int code,

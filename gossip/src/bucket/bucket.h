@@ -271,6 +271,7 @@ int bucket_remote_forward(struct gossip_bucket *bucket, const struct bucket_ques
 int bucket_remote_open(struct gossip_bucket *bucket);
 int bucket_remote_tick(struct gossip_bucket *bucket);
 void bucket_remote_forget(struct gossip_bucket *bucket, const void *context);
+bool bucket_remote_has_callback(const struct gossip_bucket *bucket, const void *context);
 /* The caller of a forwarded request has gone. */
 void bucket_remote_cancel(struct gossip_bucket *bucket, uint64_t token);
 void bucket_remote_close(struct gossip_bucket *bucket);

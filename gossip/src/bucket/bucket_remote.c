@@ -329,6 +329,14 @@ void bucket_remote_forget(struct gossip_bucket *bucket, const void *context)
             drop_asking(asking);
 }
 
+bool bucket_remote_has_callback(const struct gossip_bucket *bucket, const void *context)
+{
+    REPLICA_LIST_EACH (const struct asking, asking, &bucket->remote->asking, link)
+        if (asking->done != NULL && asking->context == context)
+            return true;
+    return false;
+}
+
 void bucket_remote_cancel(struct gossip_bucket *bucket, uint64_t token)
 {
     REPLICA_LIST_EACH (struct asking, asking, &bucket->remote->asking, link)

@@ -6,6 +6,7 @@
 #include "bucket/owner/bucket_owner.h"
 #include "retention/retention.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define CALLERS_MAX 16
@@ -325,4 +326,22 @@ static void close_collector(struct gossip_bucket *bucket, struct bucket_volume *
     volume->collector = NULL;
 }
 
-const struct bucket_part bucket_collect_part = {.tick = tick_collector, .close = close_collector};
+static void check_collector(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct bucket_collector *collector = volume->collector;
+    (void)bucket;
+    if (collector == NULL)
+        return;
+    const struct bucket_round *round = collector->round;
+    assert(collector->served_n <= collector->callers_n);
+    assert(collector->served_n == 0 || (round != NULL && round->mode == BUCKET_COLLECT_USUAL));
+    if (collector->run != NULL && collector->run->has_begun) {
+        assert(round != NULL); /* Otherwise the run would never end. */
+        assert(round->mode == collector->run->mode);
+    }
+    if (round != NULL)
+        bucket_round_check_invariants(round);
+}
+
+const struct bucket_part bucket_collect_part = {
+    .tick = tick_collector, .close = close_collector, .check_invariants = check_collector};

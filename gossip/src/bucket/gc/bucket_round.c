@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define OBJECTS_CHECKED_MAX 64 /* of a batch, after each step */
+
 void bucket_round_enter(struct bucket_round *round, enum round_stage stage)
 {
     round->stage = stage;
@@ -199,4 +201,38 @@ int bucket_round_continue(struct bucket_round *round)
     if (rv == REPLICA_E_AGAIN)
         gossip_update_wake(round->bucket->update, round->bucket->time.now_ms + 1);
     return rv == REPLICA_E_AGAIN ? 0 : rv;
+}
+
+/* Invariants */
+
+/* Only retired objects are audited, and only those that the bucket has deleted lose their entries in the catalog. */
+static void check_batch(const struct bucket_round *round)
+{
+    const struct bucket_poll *poll = &round->poll;
+    assert(round->stage == ROUND_DELETING);
+    assert(round->mode == BUCKET_COLLECT_USUAL || round->mode == BUCKET_COLLECT_DELETE_ALL);
+    assert(round->deleted_n <= poll->n);
+    for (size_t i = 0; i < poll->n && i < OBJECTS_CHECKED_MAX; i++) {
+        const struct bucket_tally *tally = bucket_census_find(&round->census, &poll->objects[i]);
+        assert(tally != NULL);
+        assert(tally->retired_hlc != 0);
+        assert(tally->fate == (i < round->deleted_n ? BUCKET_FATE_DELETED : BUCKET_FATE_AUDIT));
+        assert(i == 0 || replica_id_compare(&poll->objects[i - 1], &poll->objects[i]) < 0);
+    }
+}
+
+void bucket_round_check_invariants(const struct bucket_round *round)
+{
+    const struct gossip_bucket *bucket = round->bucket;
+    const bool uploads = bucket_upload_is_running(round->volume, round),
+               audits = bucket_remote_has_callback(bucket, &round->poll);
+    const int calls = uploads + audits + bucket_remote_has_callback(bucket, round) +
+                      bucket_call_has_callback(bucket, round) + bucket_job_is_running(bucket, round);
+    assert(calls == (int)round->is_waiting);
+    assert(!uploads || round->stage == ROUND_REPACKING);
+    assert(audits == (round->poll.waiting > 0)); /* Nothing is deleted before the last voter has answered. */
+    assert(round->moving_at <= round->moving_n);
+    assert(round->only == NULL || round->mode == BUCKET_COLLECT_EVACUATE);
+    if (round->poll.n > 0)
+        check_batch(round);
 }

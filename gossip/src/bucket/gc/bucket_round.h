@@ -66,6 +66,7 @@ struct bucket_round {
 int bucket_round_continue(struct bucket_round *round);
 /* Cancels its calls, and frees what it holds. */
 void bucket_round_close(struct bucket_round *round);
+void bucket_round_check_invariants(const struct bucket_round *round);
 
 /* For the stages. */
 void bucket_round_enter(struct bucket_round *round, enum round_stage stage);

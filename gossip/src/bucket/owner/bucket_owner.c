@@ -11,6 +11,7 @@
 #include "bucket/owner/bucket_witness.h"
 #include "replica/mutant.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -287,4 +288,18 @@ static void close_owner(struct gossip_bucket *bucket, struct bucket_volume *volu
     volume->owner = NULL;
 }
 
-const struct bucket_part bucket_owner_part = {.tick = tick_owner, .close = close_owner};
+static void check_owner(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct bucket_owner *owner = volume->owner;
+    if (owner == NULL)
+        return;
+    /* A flag without its call would stop the signs of life, or the fencing, forever. */
+    assert(owner->is_signing == bucket_job_is_running(bucket, owner));
+    assert(owner->is_fencing == bucket_call_has_callback(bucket, owner));
+    assert(owner->sign_at_ms != UINT64_MAX || owner->is_withdrawal);
+    assert(owner->state == OWNER_UNKNOWN || owner->epoch != 0);
+    assert(owner->state != OWNER_LOST || owner->error[0] != '\0');
+}
+
+const struct bucket_part bucket_owner_part = {
+    .tick = tick_owner, .close = close_owner, .check_invariants = check_owner};

@@ -6,6 +6,7 @@
 #include "bucket/owner/bucket_owner.h"
 
 #include "replica/mutant.h"
+#include "volume/replication/attached_volume.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -238,5 +239,23 @@ static void close_points(struct gossip_bucket *bucket, struct bucket_volume *vol
     volume->points = NULL;
 }
 
+static void check_points(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    const struct bucket_points *points = volume->points;
+    const struct attached_volume *attached = attached_volume_find(bucket->table, &volume->id);
+    if (points == NULL)
+        return;
+    assert(bucket_job_is_running(bucket, points) ==
+           (points->round != NULL || points->is_cleaning || points->stop != NULL));
+    assert(points->last.base_parts_n <= points->last.archive.parts_n);
+    REPLICA_LIST_EACH (const struct point_waiter, waiter, &points->waiters, link)
+        assert(waiter->round == points->rounds + 1 ||
+               (waiter->round == points->rounds && points->round != NULL));
+    if (points->round != NULL)
+        bucket_point_round_check_invariants(bucket, points->round);
+    else
+        assert(attached == NULL || !attached->trim.is_archiving); /* History would never expire. */
+}
+
 const struct bucket_part bucket_points_part = {
-    .tick = tick_points, .note = note_points, .close = close_points};
+    .tick = tick_points, .note = note_points, .close = close_points, .check_invariants = check_points};

@@ -477,3 +477,18 @@ int bucket_point_round_start(struct gossip_bucket *bucket, struct bucket_points 
     points->round = round;
     return bucket_job_run(bucket, round, run_round);
 }
+
+void bucket_point_round_check_invariants(const struct gossip_bucket *bucket, const struct point_round *round)
+{
+    const struct attached_volume *attached = attached_volume_find(bucket->table, &round->job.entry.id);
+    assert(round->job.wait != BUCKET_JOB_RUNNING);
+    assert(round->puts_n <= PUTS_MAX);
+    assert(round->puts_n == 0 || bucket_call_has_callback(bucket, round));
+    if (round->export == NULL)
+        return;
+    assert(round->cut.hlc != 0);
+    assert(round->points->is_loaded);
+    assert(attached == NULL || attached->trim.is_archiving); /* No version of the cut may expire. */
+    assert(round->point.epoch == round->job.entry.bucket.epoch);
+    assert(round->point.base_hlc == (round->is_base ? round->cut.hlc : round->points->last.base_hlc));
+}

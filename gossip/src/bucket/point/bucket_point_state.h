@@ -76,4 +76,6 @@ int bucket_point_round_tick(struct gossip_bucket *bucket, struct point_round *ro
 int bucket_point_status_tick(struct gossip_bucket *bucket, struct bucket_points *points);
 void bucket_point_status_close(struct gossip_bucket *bucket, struct bucket_points *points);
 
+void bucket_point_round_check_invariants(const struct gossip_bucket *bucket, const struct point_round *round);
+
 #endif

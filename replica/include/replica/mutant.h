@@ -225,6 +225,11 @@
     X(LEASES_NOT_HANDED_OVER, "a new voter copies the leases on open files")                                 \
     X(PURGE_SKIPS_FILLED, "a purge also erases data that has arrived since the last sync")                   \
     X(PURGE_SPARES_LEASES, "a purge ends the leases on its files")                                           \
+    X(HISTORY_WITHOUT_SAFE_DAY, "the share spares the versions of the last day")                             \
+    X(HISTORY_SAFE_WITHOUT_FREEING, "only a volume that frees history keeps it for a day")                   \
+    X(HISTORY_UNBOUNDED_IN_BUCKET, "a bucket bounds the history of the last day")                            \
+    X(TIME_IGNORES_WRONG_CLOCK, "a time whose commits are stamped too late is refused")                      \
+    X(STAMP_NEVER_DISPLACED, "a stamp that is ahead of all clocks is marked")                                \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(BELIEVE_UNSYNCED_DRAFTS, "after a power loss, only drafts that were synced are kept")                  \

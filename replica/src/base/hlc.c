@@ -1,5 +1,7 @@
 #include "replica/hlc.h"
 
+#include "replica/mutant.h"
+
 #include <assert.h>
 
 #define DISPLACED ((uint64_t)1 << (REPLICA_HLC_COUNTER_BITS - 1))
@@ -37,7 +39,8 @@ uint64_t replica_hlc_stamp(uint64_t highest, uint64_t own_ms, uint64_t *clocks_m
                                  order before everything */
         highest++;
     const uint64_t latest_ms = own_ms > clocks_ms[n - 1] ? own_ms : clocks_ms[n - 1];
-    if (replica_hlc_to_ms(highest) > latest_ms + REPLICA_HLC_SKEW_MS && !replica_hlc_is_displaced(highest))
+    if (replica_hlc_to_ms(highest) > latest_ms + REPLICA_HLC_SKEW_MS && !replica_hlc_is_displaced(highest) &&
+        !REPLICA_MUTANT(STAMP_NEVER_DISPLACED))
         highest = replica_hlc_from_ms(replica_hlc_to_ms(highest)) | DISPLACED;
     return highest > clock ? highest : clock;
 }

@@ -249,6 +249,16 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_RESERVE_TWICE] = "test_space_ledger/a_reservation_leaves_what_is_promised",
     [REPLICA_MUTANT_BELIEVE_CONTENDED_REFUSAL] =
         "test_space_ledger/a_refusal_is_final_when_the_ledger_is_unchanged",
+    [REPLICA_MUTANT_HISTORY_WITHOUT_SAFE_DAY] =
+        "test_world_reclaim/a_volume_that_frees_history_keeps_every_version_for_the_safe_period",
+    [REPLICA_MUTANT_HISTORY_SAFE_WITHOUT_FREEING] =
+        "test_world_reclaim/a_volume_that_frees_history_keeps_every_version_for_the_safe_period",
+    [REPLICA_MUTANT_HISTORY_UNBOUNDED_IN_BUCKET] =
+        "test_world_reclaim/a_bucket_bounds_the_history_of_the_safe_period",
+    [REPLICA_MUTANT_TIME_IGNORES_WRONG_CLOCK] =
+        "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
+    [REPLICA_MUTANT_STAMP_NEVER_DISPLACED] =
+        "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
     [REPLICA_MUTANT_FREE_RIGHT_AFTER_RESTART] =
         "test_world_reclaim/a_restarted_voter_waits_until_it_knows_the_live_nodes",

@@ -10,6 +10,7 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
@@ -229,7 +230,7 @@ static bool refuse_time(struct gossip_quorum *quorum, struct reload *reload, str
     char reason[REASON_SIZE];
     if (reload->options.version.kind != REPLICA_VIEW_TIME || volume == NULL)
         return false;
-    if (replica_cut_is_misdated(cut, time.wall_ms)) {
+    if (replica_cut_is_misdated(cut, time.wall_ms) && !REPLICA_MUTANT(TIME_IGNORES_WRONG_CLOCK)) {
         quorum_cut_end_fail(quorum, reload, REPLICA_E_REFUSED, update);
         return true;
     }

@@ -8,6 +8,7 @@
 #include "replica/error.h"
 #include "replica/history.h"
 #include "replica/hlc.h"
+#include "replica/mutant.h"
 #include "replica/number.h"
 #include "volume/replication/floor.h"
 #include "volume/replication/image.h"
@@ -34,10 +35,12 @@ struct gossip_space_retention trim_retention(const struct gossip_replication *re
         return (struct gossip_space_retention){
             .min_ms = volume->history_ms, .bounded_ms = volume->history_ms, .max_ms = volume->history_ms};
     retention.min_ms = retention.bounded_ms = replica_min(options->history_min_ms, retention.max_ms);
-    if (volume == NULL || !volume->frees_history || options->history_safe_ms <= retention.min_ms)
+    if (options->history_safe_ms <= retention.min_ms || REPLICA_MUTANT(HISTORY_WITHOUT_SAFE_DAY))
+        return retention;
+    if (volume == NULL || (!volume->frees_history && !REPLICA_MUTANT(HISTORY_SAFE_WITHOUT_FREEING)))
         return retention;
     retention.bounded_ms = replica_min(options->history_safe_ms, retention.max_ms);
-    if (volume->bucket.address[0] == '\0')
+    if (volume->bucket.address[0] == '\0' || REPLICA_MUTANT(HISTORY_UNBOUNDED_IN_BUCKET))
         retention.min_ms = retention.bounded_ms;
     else
         retention.bounded_bytes =

@@ -250,7 +250,9 @@ static const struct setting SETTINGS[] = {
     {"audit-keep", DAYS, AT(audit_keep_days), 0, HISTORY_DAYS_MAX, "DAYS",
      "how long audit records are kept; use the same value on all nodes (default 0: forever)"},
     {"history", DAYS, AT(history_days), 0, HISTORY_DAYS_MAX, "DAYS",
-     "how long overwritten and deleted versions are kept (default 7)"},
+     "the longest time for which overwritten and deleted versions are kept (default 7). If this is set, "
+     "versions beyond --history-share expire after an hour instead of a day; `remora volume set --history` "
+     "keeps them at any size"},
     {"history-share", PERCENT, AT(history_percent), 0, HISTORY_PERCENT_MAX, "PERCENT",
      "maximum size of a volume's history, relative to the volume; above it, the oldest versions expire early "
      "(default 10, and only after a day unless this or --history is set)"},

@@ -1,4 +1,6 @@
 /* Recovery points: what they contain, when they are written, and what becomes of old ones. */
+#include "gossip/answer.h"
+#include "gossip/bucket_recover.h"
 #include "point_support.h"
 
 #include "replica/hlc.h"
@@ -140,6 +142,17 @@ static struct replica_content_id skip_history(struct test_bucket *test)
     return old;
 }
 
+static uint64_t count_missing_versions(struct test_bucket *test)
+{
+    const struct gossip_bucket_recovery drill = {.name = "drill", .address = TEST_BUCKET, .is_drill = true};
+    const struct gossip_bucket_request request = {.kind = GOSSIP_BUCKET_RECOVER, .recovery = &drill};
+    struct world_call *call = world_call_request(
+        test->three.world, 1, &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &request});
+    assert_int_equal(world_call_wait(test->three.world, call), 0);
+    const struct replica_buffer *answer = world_call_answer(call);
+    return GOSSIP_ANSWER(struct gossip_bucket_recovered, answer->data, answer->size).missing_versions;
+}
+
 static void a_point_has_history_that_the_archiver_lacks(void **state)
 {
     struct test_bucket test;
@@ -148,6 +161,7 @@ static void a_point_has_history_that_the_archiver_lacks(void **state)
     world_bucket_set_filter(test.three.world, NULL, NULL);
     assert_int_equal(test_point_flush(&test, 0), 0);
     assert_true(test_bucket_covers(&test, 0, &old, replica_catalog_is_verified));
+    assert_int_equal(count_missing_versions(&test), 0);
     world_network_set_filter(test.three.world, NULL, NULL);
     test_bucket_end(&test);
 }
@@ -164,6 +178,7 @@ static void history_that_cannot_be_uploaded_delays_points_for_ten_minutes(void *
     assert_false(test_point_has(&test, "weights"));
     world_run_for(test.three.world, 100000 /* ms */);
     assert_int_equal(test_point_flush(&test, 0), 0);
+    assert_int_equal(count_missing_versions(&test), 1);
     assert_true(test_point_has(&test, "weights"));
     world_bucket_set_filter(test.three.world, NULL, NULL);
     world_network_set_filter(test.three.world, NULL, NULL);

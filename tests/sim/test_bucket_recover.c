@@ -1,4 +1,5 @@
 /* Recovery of a volume from its bucket, by another cluster. */
+#include "gossip/answer.h"
 #include "gossip/bucket_recover.h"
 #include "point_support.h"
 #include "replica/error.h"
@@ -88,7 +89,11 @@ static void expect(struct world *world, struct world_call *call, int code, const
 
 static void recover(struct test_bucket *test, uint64_t time_ms)
 {
-    expect(test->three.world, start_recovery(test->three.world, 0, time_ms, false), 0, "");
+    struct world_call *call = start_recovery(test->three.world, 0, time_ms, false);
+    expect(test->three.world, call, 0, "");
+    const struct replica_buffer *answer = world_call_answer(call);
+    assert_int_equal(
+        GOSSIP_ANSWER(struct gossip_bucket_recovered, answer->data, answer->size).missing_versions, 0);
     open_views(test);
 }
 

@@ -35,6 +35,7 @@ struct gossip_bucket_recovered {
     struct replica_id id;
     uint64_t epoch, point_ms, voters_wanted, files, bytes;
     uint64_t missing_objects;                    /* data objects that are missing or have the wrong size */
+    uint64_t missing_versions;                   /* whose data had not reached the bucket */
     uint64_t lost_files;                         /* that the former owner could not repair */
     uint64_t unreadable_files, unreadable_bytes; /* Only a drill counts the current files that lack data. */
     bool has_more_tagged;                        /* The answer omits some unreadable files of tags. */

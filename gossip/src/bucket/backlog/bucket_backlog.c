@@ -65,6 +65,8 @@ static bool holds_applied(const struct attached_volume *attached)
 struct seeding {
     struct gossip_bucket *bucket;
     const struct replica_volume *replica;
+    replica_backlog_visit_fn *visit_gap;
+    void *context;
 };
 
 static int stop_at_name(void *context, struct replica_path path)
@@ -81,25 +83,29 @@ static int seed_content(void *context, const struct replica_content_id *content)
     const struct seeding *seeding = context;
     const struct gossip_bucket *bucket = seeding->bucket;
     bool is_in_bucket = false;
-    int rv = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
+    const bool is_here = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
+    int rv = 0;
     seeding->bucket->update->reads += 3;
-    if (rv == 0)
+    if (!is_here || seeding->visit_gap != NULL)
         rv = replica_catalog_covers(replica_volume_map(seeding->replica),
                                     replica_volume_state(seeding->replica)->applied_seq, content,
                                     &(size_t){0}, replica_catalog_is_usable, NULL, &is_in_bucket);
-    if (rv == 0 && !is_in_bucket)
+    if (rv == 0 && !is_in_bucket && seeding->visit_gap != NULL)
+        rv = seeding->visit_gap(seeding->context, content);
+    if (rv == 0 && !is_in_bucket && !is_here)
         rv = replica_map_reference_current_names(replica_volume_map(seeding->replica), content, stop_at_name,
                                                  NULL);
-    if (rv > 0)
+    if (rv > 0 || is_here)
         replica_backlog_add(seeding->replica, content, &seeding->bucket->update->log);
     return rv > 0 ? 0 : rv;
 }
 
 int bucket_backlog_seed(struct gossip_bucket *bucket, const struct replica_volume *replica,
-                        struct replica_buffer *position)
+                        struct replica_buffer *position, replica_backlog_visit_fn *visit_gap, void *context)
 {
-    const int rv = replica_backlog_walk_kept(replica, position, SEED_RECORDS, &bucket->update->reads,
-                                             seed_content, &(struct seeding){bucket, replica});
+    const int rv =
+        replica_backlog_walk_kept(replica, position, SEED_RECORDS, &bucket->update->reads, seed_content,
+                                  &(struct seeding){bucket, replica, visit_gap, context});
     if (rv == 0)
         replica_backlog_set_seeded(replica, &bucket->update->log);
     return rv;
@@ -112,7 +118,7 @@ static int seed(struct gossip_bucket *bucket, struct bucket_backlog *backlog,
     bucket->update->again = true;
     if (rv != 0 || backlog->is_seeded)
         return rv;
-    rv = bucket_backlog_seed(bucket, replica, &backlog->seed_position);
+    rv = bucket_backlog_seed(bucket, replica, &backlog->seed_position, NULL, NULL);
     if (rv == 0)
         retention_usage_rescan(bucket->retention);
     return rv == REPLICA_E_AGAIN ? 0 : rv;

@@ -6,10 +6,12 @@
 #define GOSSIP_SRC_BUCKET_BACKLOG_H
 
 #include "bucket/bucket.h"
+#include "replica/backlog.h"
 
-/* One step of seeding, from a trustworthy map. position is empty at first. Errors: AGAIN, CORRUPT, IO, NOMEM. */
+/* One step of seeding, from a trustworthy map. position is empty at first. visit_gap may be NULL; it gets the content of each
+ * version that usable locations do not cover. Errors: AGAIN, CORRUPT, IO, NOMEM. */
 int bucket_backlog_seed(struct gossip_bucket *bucket, const struct replica_volume *replica,
-                        struct replica_buffer *position);
+                        struct replica_buffer *position, replica_backlog_visit_fn *visit_gap, void *context);
 /* The voter has come to hold commits without examining their contents, so it seeds its backlog again. */
 void bucket_backlog_reseed(struct gossip_bucket *bucket, struct bucket_volume *volume);
 

@@ -155,6 +155,8 @@ static int succeed(struct gossip_bucket *bucket, struct recovery *recovery)
                                              .files = state->totals.files,
                                              .bytes = state->totals.bytes,
                                              .missing_objects = recovery->missing_objects,
+                                             .missing_versions =
+                                                 bucket_recover_replica_missing_versions(recovery->replica),
                                              .unreadable_files = recovery->drill.files,
                                              .unreadable_bytes = recovery->drill.bytes,
                                              .has_more_tagged = recovery->drill.has_more_tagged,

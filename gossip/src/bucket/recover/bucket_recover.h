@@ -67,6 +67,8 @@ int bucket_recover_replica_seal(struct gossip_bucket *bucket, struct bucket_reco
 int bucket_recover_replica_extend(struct bucket_recover_replica *replica, const struct bucket_point *point);
 
 const struct bucket_point *bucket_recover_replica_point(const struct bucket_recover_replica *replica);
+/* After sealing: the retained versions whose data the catalog does not locate. */
+uint64_t bucket_recover_replica_missing_versions(const struct bucket_recover_replica *replica);
 /* Appends a progress answer. */
 struct gossip_progress bucket_recover_replica_progress(const struct bucket_recover_replica *replica);
 

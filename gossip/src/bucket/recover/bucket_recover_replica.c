@@ -46,6 +46,7 @@ struct bucket_recover_replica {
     struct replica_id commit;
     struct replica_op_list list;
     size_t announced_offset;
+    uint64_t missing_versions;
     struct replica_buffer seed_position;
 };
 
@@ -303,6 +304,51 @@ static int retire_announced(struct gossip_bucket *bucket, struct bucket_recover_
     return rv != 0 ? rv : go_on(bucket);
 }
 
+struct gaps {
+    struct bucket_recover_replica *replica;
+    size_t *reads;
+};
+
+static bool is_any_location(void *context, const struct replica_location *location)
+{
+    (void)context;
+    (void)location;
+    return true;
+}
+
+static int stop_at_name(void *context, struct replica_path path)
+{
+    (void)context;
+    (void)path;
+    return 1;
+}
+
+/* Expired versions are not swept yet, and rightly lack their data. A retired location is still readable. */
+static int count_gap(void *context, const struct replica_content_id *content)
+{
+    const struct gaps *gaps = context;
+    const struct replica_volume *volume = gaps->replica->attached->volume;
+    const struct replica_map *map = replica_volume_map(volume);
+    struct replica_stamp first;
+    bool is_covered = false;
+    int rv = replica_catalog_covers(map, replica_volume_state(volume)->applied_seq, content, gaps->reads,
+                                    is_any_location, NULL, &is_covered);
+    if (rv == 0 && !is_covered)
+        rv = replica_backlog_first_use(volume, content, gaps->reads, &first);
+    if (rv != 0 || is_covered || REPLICA_MUTANT(RECOVER_HIDES_GAPS))
+        return rv;
+    rv = first.hlc > gaps->replica->point.archive.oldest.hlc
+             ? 1
+             : replica_map_reference_current_names(map, content, stop_at_name, NULL);
+    gaps->replica->missing_versions += rv > 0;
+    return rv > 0 ? 0 : rv;
+}
+
+uint64_t bucket_recover_replica_missing_versions(const struct bucket_recover_replica *replica)
+{
+    return replica->missing_versions;
+}
+
 static int checkpoint(struct gossip_bucket *bucket, struct bucket_recover_replica *replica)
 {
     struct attached_volume *attached = replica->attached;
@@ -313,7 +359,8 @@ static int checkpoint(struct gossip_bucket *bucket, struct bucket_recover_replic
         rv = apply_checkpoint(bucket->replication, attached, bucket->update);
         return rv != 0 ? rv : wait_for_store(bucket);
     }
-    rv = bucket_backlog_seed(bucket, attached->volume, &replica->seed_position);
+    rv = bucket_backlog_seed(bucket, attached->volume, &replica->seed_position, count_gap,
+                             &(struct gaps){replica, &bucket->update->reads});
     if (rv != 0)
         return rv == REPLICA_E_AGAIN ? go_on(bucket) : rv;
     rv = replica_archive_import_finish(replica->import, attached->volume, &bucket->update->log);

@@ -37,8 +37,9 @@ def recover_drill(
     source = {"from": bucket, "allow_unencrypted": allow_unencrypted}
     answer = call(socket or default_socket(), "volume.recover_drill", name="drill", at=time, **source)
     tagged = tuple((file["tag"], file["path"]) for file in answer.get("unreadable_tagged", ()))
+    gaps = ("missing_objects", "missing_versions", "lost_files", "unreadable_files")
     return Drill(
-        complete=not (answer["missing_objects"] or answer["lost_files"] or answer["unreadable_files"] or tagged),
+        complete=not (tagged or any(answer.get(key) for key in gaps)),
         recovery_point=datetime.fromtimestamp(answer["point_ms"] / 1000, timezone.utc),
         files=answer["files"],
         size=answer["bytes"],
@@ -67,6 +68,8 @@ def recover(
     answer = call(socket or default_socket(), "volume.recover", name=name, at=time, force=force, **source)
     if answer["forked"]:
         warnings.warn(f"the former owner of {bucket} was alive, so volume {name} may be a fork", stacklevel=2)
+    if answer.get("missing_versions"):
+        warnings.warn(f"the recovery point in {bucket} lacks the data of some file versions", stacklevel=2)
     if answer.get("missing_objects") or answer.get("lost_files"):
         warnings.warn(
             f"data objects are missing or damaged in {bucket}; `remora volume fsck {name}` lists the affected files",

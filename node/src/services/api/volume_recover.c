@@ -83,6 +83,7 @@ static void reply_recovered(struct api_call *call)
     api_pack_uint(&call->result, "files", result.files);
     api_pack_uint(&call->result, "bytes", result.bytes);
     api_pack_uint(&call->result, "missing_objects", result.missing_objects);
+    api_pack_uint(&call->result, "missing_versions", result.missing_versions);
     api_pack_uint(&call->result, "lost_files", result.lost_files);
     api_pack_bool(&call->result, "data_listed", result.is_listed);
     if (recovering->recovery.is_drill)

@@ -3,6 +3,14 @@
 #include "tools/cli/cli.h"
 #include "tools/cli/output/format.h"
 
+static void warn_of_missing_versions(const struct cli_value *result)
+{
+    const unsigned long long n = cli_value_number(result, "missing_versions");
+    if (n > 0)
+        cli_warn("the recovery point lacks the data of %llu file %s; reading or restoring %s will fail", n,
+                 replica_plural(n, "version", "versions"), replica_plural(n, "it", "them"));
+}
+
 static void print_recovered(const struct cli *cli, const struct cli_value *result)
 {
     uint64_t missing;
@@ -25,6 +33,7 @@ static void print_recovered(const struct cli *cli, const struct cli_value *resul
     else if (!cli_value_bool(result, "data_listed"))
         cli_warn("the data objects could not be listed; run `remora volume fsck %s` to check them",
                  cli->args.words[0]);
+    warn_of_missing_versions(result);
     if (cli_value_number(result, "lost_files") > 0)
         cli_warn("the data of some files was already missing; `remora volume fsck %s` lists them",
                  cli->args.words[0]);
@@ -60,8 +69,10 @@ static int print_drill(const struct cli *cli, const struct cli_value *result)
             CLI_TIME(cli_value_number(result, "point_ms")), files, replica_plural(files, "file", "files"),
             CLI_SIZE(cli_value_number(result, "bytes")), files > unreadable ? files - unreadable : 0);
     print_unreadable(cli, result);
+    warn_of_missing_versions(result);
     cli_print_answer(cli, result);
-    if (unreadable == 0 && missing == 0 && lost == 0 && cli_value_count(result, "unreadable_tagged") == 0)
+    if (unreadable == 0 && missing == 0 && lost == 0 && cli_value_number(result, "missing_versions") == 0 &&
+        cli_value_count(result, "unreadable_tagged") == 0)
         return 0;
     return cli_fail(
         CLI_FAILED,

@@ -72,6 +72,20 @@ class Url(ImportTest):
             self.assertIsNone(self.imports(url, path, *checksum)["commit"])
         self.assert_tree({"f": data, "renamed": data})
 
+    def test_a_cache_imports_a_file_again_that_the_voters_have_lost(self):
+        data = os.urandom(100_000)
+        words = self.serve(lambda _: (200, {}, data)), "/f", "--sha256", hashlib.sha256(data).hexdigest()
+        with remora.Cluster(1) as cluster:
+            voter, self.node = cluster[1], cluster.add("cache").start()
+            self.node.cli("volume", "create", self.volume)
+            voter.cli("import", self.volume, *words, env=self.env)
+            self.assertIsNone(self.imports(*words)["commit"])
+            damage.rot(voter, data)
+            voter.cli("volume", "verify", self.volume, check=1)
+            remora.wait_for("an answer of the voter", lambda: self.imports(*words)["downloaded"] == len(data))
+            self.node.stop()
+            self.assertEqual(voter.cli("cat", self.volume, "/f").stdout, data)
+
     def test_checksums(self):
         url = self.serve(lambda request: with_ranges(request, {"Repr-Digest": f"sha-256=:{base64.b64encode(SHA256.digest()).decode()}:"}))
         self.fails(1, "does not match", url, "/f", "--sha256", "0" * 64)

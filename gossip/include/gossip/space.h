@@ -49,6 +49,15 @@ struct gossip_space_retention {
     uint32_t percent;
 };
 
+#define GOSSIP_SPACE_DAMAGED_MAX 64
+
+/* The contents of a volume without a bucket that a voter has found damaged, and has not repaired yet. */
+struct gossip_space_damage {
+    struct replica_content_id contents[GOSSIP_SPACE_DAMAGED_MAX];
+    size_t n;
+    bool has_more;
+};
+
 /* The answer to GOSSIP_PEER_FREE_HISTORY is an array of these structs, which may be unaligned. */
 struct gossip_space_voter {
     struct replica_id store;
@@ -58,6 +67,7 @@ struct gossip_space_voter {
     uint64_t progress;  /* It changes for as long as the voter copies the volume; 0: unknown. */
     bool has_retention; /* A voter of release 0.3 does not report it. */
     struct gossip_space_retention retention;
+    struct gossip_space_damage damage;
 };
 
 struct gossip_space_status {

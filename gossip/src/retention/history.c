@@ -6,6 +6,7 @@
 #include "retention/retention.h"
 
 #include "gossip/access.h"
+#include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_cut.h"
@@ -23,6 +24,7 @@
 #define FREE_SILENT_MS    10000
 #define CATCH_UP_MS       3000 /* A job waits this long for the commits that its asker has. */
 #define JOB_POLL_MS       10
+#define DAMAGE_SCAN_MAX   256 /* damaged contents of all volumes that are examined for one answer */
 
 struct history_question {
     struct replica_id volume;
@@ -43,6 +45,7 @@ struct history_answer {
     uint64_t progress; /* as in gossip_space_voter */
     bool has_retention;
     struct gossip_space_retention retention;
+    struct gossip_space_damage damage;
 };
 
 struct history_request {
@@ -97,6 +100,11 @@ static void code_answer(struct replica_codec *c, struct history_answer *answer)
         if (replica_codec_is_decoding(c))
             answer->has_retention = true;
     }
+    if (replica_codec_has_more(c, answer->damage.n > 0 || answer->damage.has_more)) {
+        REPLICA_CODEC_EACH (c, i, &answer->damage.n, GOSSIP_SPACE_DAMAGED_MAX)
+            replica_codec_content_id(c, &answer->damage.contents[i]);
+        replica_codec_bool(c, &answer->damage.has_more);
+    }
     replica_codec_end(c);
 }
 
@@ -117,20 +125,43 @@ static uint64_t progress_of(const struct gossip_retention *retention, const stru
            gossip_mix(quorum_learn_progress(attached, retention->running->time.now_ms));
 }
 
+/* With a bucket, the catalog tells all nodes what is lost. */
+static void list_damage(const struct gossip_retention *retention, const struct attached_volume *attached,
+                        struct gossip_update *update, struct gossip_space_damage *damage)
+{
+    struct replica_content_id content, after;
+    if (quorum_cover_applies(retention->quorum, attached))
+        return;
+    for (size_t i = 0;
+         !damage->has_more &&
+         replica_contents_damaged_next(retention->table->contents, i == 0 ? NULL : &after, &content) == 0;
+         i++) {
+        bool refers = false;
+        damage->has_more = i == DAMAGE_SCAN_MAX || damage->n == GOSSIP_SPACE_DAMAGED_MAX ||
+                           replica_map_refers(retention->table->map, &attached->id, &content, &refers) != 0;
+        if (refers)
+            damage->contents[damage->n++] = content;
+        update->reads += 2;
+        after = content;
+    }
+}
+
 static void send_answer(const struct gossip_retention *retention, const struct history_job *job,
                         struct gossip_update *update)
 {
     const struct attached_volume *attached = attached_volume_find(retention->table, &job->volume);
     if (attached == NULL)
         return;
-    const struct history_answer answer = {.volume = job->volume,
-                                          .round = job->round,
-                                          .is_final = job->state == JOB_DONE,
-                                          .horizon = replica_volume_horizon_own(attached->volume),
-                                          .freed = job->freed,
-                                          .holders = job->holders,
-                                          .progress = progress_of(retention, attached, job),
-                                          .retention = trim_retention(retention->replication, attached)};
+    struct history_answer answer = {.volume = job->volume,
+                                    .round = job->round,
+                                    .is_final = job->state == JOB_DONE,
+                                    .horizon = replica_volume_horizon_own(attached->volume),
+                                    .freed = job->freed,
+                                    .holders = job->holders,
+                                    .progress = progress_of(retention, attached, job),
+                                    .retention = trim_retention(retention->replication, attached)};
+    if (job->state == JOB_DONE && update->reads < GOSSIP_STEP_READS_MAX)
+        list_damage(retention, attached, update, &answer.damage);
     GOSSIP_RPC_SEND(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, code_answer, &answer,
                     job->freed > 0);
 }
@@ -308,8 +339,8 @@ static void answer_caller(const struct history_request *request, struct gossip_u
     for (size_t i = 0; i < request->seats.n; i++) {
         const struct history_answer *answer = answer_of(request, i);
         const struct gossip_space_voter voter = {
-            request->seats.stores[i], answer->is_final,      answer->freed,    answer->holders,
-            answer->progress,         answer->has_retention, answer->retention};
+            request->seats.stores[i], answer->is_final,      answer->freed,     answer->holders,
+            answer->progress,         answer->has_retention, answer->retention, answer->damage};
         replica_buffer_append(&payload, &voter, sizeof voter);
     }
     gossip_update_answer(update, request->token, 0, &payload, false);

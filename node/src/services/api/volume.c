@@ -406,6 +406,25 @@ static void pack_retention(struct api_pack *out, const struct gossip_space_voter
     api_pack_end(out);
 }
 
+/* The list is incomplete if a voter has more, or if none has answered. */
+static void pack_voters_damage(struct api_call *call)
+{
+    struct gossip_space_voter voter;
+    bool is_answered = false, has_more = false;
+    api_pack_map(&call->result, "voters_damage");
+    api_pack_list(&call->result, "contents");
+    for (size_t at = 0; call->code == 0 && at + sizeof voter <= call->answer_n; at += sizeof voter) {
+        memcpy(&voter, call->answer + at, sizeof voter);
+        is_answered |= voter.has_answered;
+        has_more |= voter.damage.has_more;
+        for (size_t i = 0; i < voter.damage.n; i++)
+            api_pack_hex(&call->result, NULL, voter.damage.contents[i].root, REPLICA_HASH_SIZE);
+    }
+    api_pack_end(&call->result);
+    api_pack_bool(&call->result, "more", has_more || !is_answered);
+    api_pack_end(&call->result);
+}
+
 /* status: the answer of the archiver, of status_n bytes; empty if there is none. */
 static void reply_info(struct api_call *call, int code, const uint8_t *status, size_t status_n)
 {
@@ -479,9 +498,11 @@ void api_volume_info(struct api_call *call)
         }
         API_AWAIT(call, api_volume_refresh_horizon(call));
         choose_retention(call, longest);
-        if (volume != NULL && volume->bucket.address[0] != '\0')
+        if (volume != NULL && volume->bucket.address[0] != '\0') {
             api_volume_bucket_ask_status(call, &volume->id, on_bucket_status, NULL);
-        else
-            reply_info(call, 0, NULL, 0);
+            return;
+        }
+        pack_voters_damage(call);
+        reply_info(call, 0, NULL, 0);
     }
 }

@@ -249,6 +249,9 @@ static int plan_against_volume(struct import *import)
     if (code == 0)
         code = import_plan_make(import->cli, &import->listing, false, plan);
     warn_of_smaller_snapshot(import);
+    if (code == 0 && plan->has_unchecked)
+        cli_warn("the voters did not list all their damaged files, so a lost file may count as up to date; "
+                 "repeat the import on a voter");
     cli_format_tame(plan->outdated);
     if (code == 0 && plan->outdated[0] != '\0')
         cli_warn("/%s is from an earlier import, and is not in this source; --delete removes all that the "

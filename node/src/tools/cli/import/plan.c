@@ -14,7 +14,7 @@ struct comparison {
     struct import_listing *listing;
     struct import_plan *plan;
     bool is_resumed;
-    bool may_have_damage;                /* Otherwise no file needs to be checked for it. */
+    struct cli_value *info;              /* the result of volume.info */
     struct import_item **by_id;          /* all items */
     char kept[REPLICA_PATH_MAX + 1];     /* the last surplus entry that stays, so its parents stay too */
     char obstacle[REPLICA_PATH_MAX + 1]; /* the last entry whose item is of the other kind */
@@ -30,22 +30,39 @@ static bool has_size_of(const struct remora_entry *entry, const struct import_it
     return entry->size == item->size || item->size == IMPORT_SIZE_UNKNOWN;
 }
 
-/* A node of release 0.3 lacks the key. A failure counts as damage, which costs only a download. */
-static bool ask_for_damage(struct cli *cli, const char *method, const struct field *params, const char *key)
+/* A node of release 0.3 lacks the keys. Only a bucket's losses are known without asking the voters. */
+static int ask_for_damage(struct comparison *comparison)
 {
-    struct cli_value *answer = NULL;
-    const bool has_damage = cli_call_try(cli, method, params, &answer) != 0 || cli_value_bool(answer, key);
-    cli_value_destroy(&answer);
-    return has_damage;
+    const struct field name = field_text("name", comparison->listing->words->volume);
+    const int code = cli_call_method(comparison->cli, "volume.info",
+                                     FIELDS(name, field_bool("reload", false)), &comparison->info);
+    if (code != 0 || cli_value_has(comparison->info, "bucket"))
+        return code;
+    cli_value_destroy(&comparison->info);
+    return cli_call_method(comparison->cli, "volume.info", FIELDS(name), &comparison->info);
 }
 
+/* A failure counts as damage, which costs only a download. */
 static bool is_damaged(const struct comparison *comparison, const char *path,
                        const struct remora_entry *entry)
 {
+    const struct cli_value *voters = cli_value_get(comparison->info, "voters_damage");
     struct cli *cli = comparison->cli;
-    return comparison->may_have_damage && !entry->complete &&
-           ask_for_damage(cli, "fs.stat", FIELDS(field_id("view", cli->view.id), field_text("path", path)),
-                          "damaged");
+    struct cli_value *answer = NULL;
+    if (entry->complete || entry->content[0] == '\0')
+        return false;
+    CLI_EACH (content, voters, "contents")
+        if (strcmp(cli_value_text(content, NULL), entry->content) == 0)
+            return true;
+    comparison->plan->has_unchecked |= cli_value_bool(voters, "more");
+    if (!cli_value_bool(comparison->info, "damage"))
+        return false;
+    const bool has_damage =
+        cli_call_try(cli, "fs.stat", FIELDS(field_id("view", cli->view.id), field_text("path", path)),
+                     &answer) != 0 ||
+        cli_value_bool(answer, "damaged");
+    cli_value_destroy(&answer);
+    return has_damage;
 }
 
 /* A file that the source has renamed, or that an earlier snapshot of a Hub cache holds, is copied instead of downloaded. */
@@ -273,12 +290,12 @@ int import_plan_make(struct cli *cli, struct import_listing *listing, bool is_re
         comparison.by_id[i] = item;
     }
     qsort(comparison.by_id, listing->n, sizeof(struct import_item *), compare_item_ids);
-    comparison.may_have_damage = ask_for_damage(
-        cli, "volume.info", FIELDS(field_text("name", listing->words->volume), field_bool("reload", false)),
-        "damage");
-    code = compare_root(&comparison);
+    code = ask_for_damage(&comparison);
+    if (code == 0)
+        code = compare_root(&comparison);
     if (code == 0)
         code = compare_blobs(&comparison);
+    cli_value_destroy(&comparison.info);
     free(comparison.by_id);
     count_items(listing, plan);
     return code;

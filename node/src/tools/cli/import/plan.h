@@ -22,6 +22,7 @@ struct import_plan {
     char outdated[REPLICA_PATH_MAX +
                   1]; /* a file of an earlier import that only --delete would remove, or "" */
     bool has_stage;   /* The view of an interrupted import has its staging directory. */
+    bool has_unchecked; /* The voters may have lost a file that counts as unchanged. */
     bool has_strays;  /* That view has uncommitted entries which the source no longer has. */
 };
 

@@ -483,6 +483,26 @@ static struct bucket_backlog_status backlog_of(struct test_bucket *test, size_t 
     return bucket_backlog_status(bucket, bucket->volumes[0]);
 }
 
+/* A voter does not fetch a version that was replaced, so it could never upload it. */
+static void absent_history_is_no_backlog(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 12 /* seed */, NODES);
+    world_bucket_set_filter(test.three.world, refuse_data_of_voters, NULL);
+    const struct replica_content_id old = test_bucket_publish(&test, WRITER, "a", SMALL, 1 /* seed */);
+    test_bucket_publish(&test, WRITER, "a", SMALL, 2 /* seed */);
+    world_run_for(test.three.world, 2000);
+    assert_int_equal(backlog_of(&test, 0).contents, 2);
+    assert_int_equal(replica_contents_remove(world_peer(test.three.world, 0)->contents, &old), 0);
+    test_publish(&test.three, WRITER, "b", "inline");
+    world_run_for(test.three.world, 2000);
+    assert_int_equal(backlog_of(&test, 0).contents, 1);
+    world_bucket_set_filter(test.three.world, NULL, NULL);
+    await_archived(&test, &old);
+    test_bucket_end(&test);
+}
+
 /* An archiver that cannot reach the bucket backs off and says why. Another voter uploads instead. */
 static void another_voter_helps_a_stalled_archiver(void **state)
 {
@@ -608,6 +628,7 @@ int main(void)
         cmocka_unit_test(existing_data_is_archived),
         cmocka_unit_test(a_claim_frees_no_counted_bytes),
         cmocka_unit_test(a_new_voter_fetches_the_backlog),
+        cmocka_unit_test(absent_history_is_no_backlog),
         cmocka_unit_test(another_voter_helps_a_stalled_archiver),
         cmocka_unit_test(voters_take_more_than_their_capacity),
         cmocka_unit_test(only_the_backlog_is_healed),

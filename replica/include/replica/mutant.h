@@ -269,6 +269,7 @@
     X(BUCKET_COUNT_RETIRED, "a retired object counts for no new proposal")                                   \
     X(BUCKET_COUNT_BY_STALE_MAP, "a new seat counts no location until it has caught up")                     \
     X(BUCKET_LEARN_LATER_CLAIM, "a new voter counts no claim that is younger than the file")                 \
+    X(BUCKET_BACKLOG_OF_HISTORY, "the backlog omits old versions whose data the voter lacks")                \
     X(BUCKET_PRUNE_BY_CLAIM, "a claim takes no content out of the backlog")                                  \
     X(BUCKET_EVICT_BACKLOG, "a voter keeps its backlog")                                                     \
     X(BUCKET_CATALOG_BY_ANYBODY, "only a voter proposes changes of the catalog")                             \

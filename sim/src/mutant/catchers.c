@@ -130,6 +130,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_BUCKET_COUNT_RETIRED] = "test_bucket_voters/a_retired_object_does_not_count",
     [REPLICA_MUTANT_BUCKET_COUNT_BY_STALE_MAP] = "test_bucket_voters/a_new_seat_distrusts_its_map",
     [REPLICA_MUTANT_BUCKET_LEARN_LATER_CLAIM] = "test_bucket_voters/a_new_voter_fetches_the_backlog",
+    [REPLICA_MUTANT_BUCKET_BACKLOG_OF_HISTORY] = "test_bucket_voters/absent_history_is_no_backlog",
     [REPLICA_MUTANT_BUCKET_PRUNE_BY_CLAIM] = "test_bucket_voters/a_claim_frees_no_counted_bytes",
     [REPLICA_MUTANT_BUCKET_EVICT_BACKLOG] = "test_bucket_voters/a_claim_frees_no_counted_bytes",
     [REPLICA_MUTANT_BUCKET_CATALOG_BY_ANYBODY] = "test_bucket_voters/only_voters_write_the_catalog",

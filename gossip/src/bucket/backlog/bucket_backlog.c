@@ -132,20 +132,31 @@ static int add_gap(void *context, const struct bucket_span *gap)
     return 0;
 }
 
-/* Lost data does not wait for an upload. */
+/* Whether this voter will get absent data, to upload it. It fetches only current files, unless they are lost. */
+static int is_expected(const struct replica_volume *replica, const struct replica_content_id *content,
+                       bool *ret_is)
+{
+    const struct replica_map *map = replica_volume_map(replica);
+    bool is_lost = false;
+    int rv = replica_catalog_is_lost(map, replica_volume_state(replica)->applied_seq, content, &is_lost);
+    if (rv == 0 && !is_lost)
+        rv = REPLICA_MUTANT(BUCKET_BACKLOG_OF_HISTORY)
+                 ? 1
+                 : replica_map_reference_current_names(map, content, stop_at_name, NULL);
+    *ret_is = rv > 0;
+    return rv > 0 ? 0 : rv;
+}
+
 static int count_record(const struct gossip_bucket *bucket, struct bucket_backlog *backlog,
                         const struct replica_volume *replica, const struct replica_content_id *content,
                         uint64_t bytes)
 {
     struct pass *pass = &backlog->pass;
     const bool is_stored = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
-    bool is_lost = false;
-    const int rv =
-        is_stored ? 0
-                  : replica_catalog_is_lost(replica_volume_map(replica),
-                                            replica_volume_state(replica)->applied_seq, content, &is_lost);
-    pass->found.contents += !is_lost;
-    pass->found.bytes += is_lost ? 0 : bytes;
+    bool awaits_upload = is_stored;
+    const int rv = is_stored ? 0 : is_expected(replica, content, &awaits_upload);
+    pass->found.contents += awaits_upload;
+    pass->found.bytes += awaits_upload ? bytes : 0;
     if (!is_stored)
         return rv;
     pass->found.stored_bytes += bytes;

@@ -281,12 +281,10 @@ add_dependencies(threaded remora hostile)
 set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^integration.test_(cache|cli_get|cli_waiting|cluster|commits|full|full_moments|hostile|limits|store_damage|voters|warm)$|^browser.test_live$|^integration.python$|^unit.test_node_runs$")
 
 # Only the long run has these: the mutants, the reproductions of published figures, the largest cluster, the other build types, and a
-# second pass over the larger simulations under ASan. CMake allows nine groups in an expression.
+# second pass under ASan over the simulations, apart from the seeds. CMake allows nine groups in an expression.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_fanout|test_world_scale)$|^build_types$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.(first_seeds|scoped_seeds|test_saved_plans|test_bucket_(append|collect|commit|points|read|read_small))$"
-                          "|^sim.test_world_(age|bounds|bulk|collect|forget|group_faults|image|mass_failure|open|reclaim|restored|writer)$"
-                          "|^sim.test_world_(bundle|change|cut|early|faults|isolation|replace)$"
+  string(APPEND FULL_ONLY "|^sim.(first_seeds|scoped_seeds|test_.*)$|^unit.test_(contents_crash|draft_crash|cut|control_hostile)$"
                           "|^unit.test_(swarm|swarm_(chaos|first|group|runs)|control_(begin|change|members|raft)|commit_property)$")
 endif()
 if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a minute or more here.
@@ -303,16 +301,21 @@ if(TARGET remora-csi)
   add_dependencies(quick remora-csi)
 endif()
 
+# The target `short` omits the benchmarks' programs, and those of the tests that only the long run has.
+get_property(SHORT_TARGETS DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
+list(FILTER SHORT_TARGETS EXCLUDE REGEX "^bench_|_object$|^threaded$")
+
 get_property(ALL_TESTS DIRECTORY PROPERTY TESTS)
 foreach(test ${ALL_TESTS})
+  string(REGEX REPLACE "^(unit|sim)\\." "" program ${test})
   if(test MATCHES "${TIMED}")
     set_property(TEST ${test} APPEND PROPERTY LABELS timed)
   endif()
   if(test MATCHES "${FULL_ONLY}")
     set_property(TEST ${test} APPEND PROPERTY LABELS full)
+    list(REMOVE_ITEM SHORT_TARGETS ${program})
   elseif(test MATCHES "^(unit|sim|feature)\\." AND NOT test MATCHES "${NOT_QUICK}")
     set_property(TEST ${test} APPEND PROPERTY LABELS quick)
-    string(REGEX REPLACE "^(unit|sim)\\." "" program ${test})
     if(TARGET ${program})
       add_dependencies(quick ${program})
     endif()
@@ -334,9 +337,10 @@ foreach(test ${ALL_TESTS})
   endif()
   if(test MATCHES "${THREADED}" AND NOT test MATCHES "${SINGLE_THREADED}")
     set_property(TEST ${test} APPEND PROPERTY LABELS threaded)
-    string(REPLACE "unit." "" program ${test})
     if(TARGET ${program})
       add_dependencies(threaded ${program})
     endif()
   endif()
 endforeach()
+add_custom_target(short)
+add_dependencies(short ${SHORT_TARGETS})

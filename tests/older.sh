@@ -9,7 +9,7 @@ if [ ! -x "$program" ]; then
     git cat-file -e "$1^{commit}" || { echo "$0: this clone lacks commit $1; run git fetch --unshallow" >&2 && exit 1; }
     mkdir -p "$tree"
     git archive "$1" | tar -x -C "$tree"
-    cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O1 >&2
+    cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE=-O0 >&2
     cmake --build "$tree/build" --target remora >&2
 fi
 echo "$program"

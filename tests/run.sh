@@ -8,12 +8,13 @@ set -eu
 cd "$(dirname "$0")/.."
 
 ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
-ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems portable ecosystem"
+ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles headers systems portable ecosystem"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
-    python3-pytest"
-OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pyte python3-pandas python3-yaml
+    python3-pyte python3-pytest"
+OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pandas python3-yaml
     python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver
-    python3-selenium"
+    python3-selenium debian-archive-keyring"
+PREVIOUS_RELEASE=17988280
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 log=build/tests.log # the output of all tests of this run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
@@ -59,11 +60,12 @@ run_part() {
     lint)
         build_ahead release all
         sh tests/format.sh
-        sh tests/lint.sh
+        # The short run gives clang-tidy the files that have changed since the release, whose long run checked them all.
+        { [ $full = yes ] || git diff --name-only --diff-filter=d $PREVIOUS_RELEASE -- '*.c'; } | xargs sh tests/lint.sh
         ;;
     release)
         build release
-        build_ahead asan all
+        build_ahead asan short
         except=quick
         [ $full = yes ] || export REMORA_SEEDS_CI=1
         if [ $full = yes ]; then check release -LE 'integration|feature'; else check release; fi
@@ -72,12 +74,13 @@ run_part() {
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
     commits | hostile) check release -R "^integration.test_$1\$" ;;
     asan)
-        build asan
+        [ $full = yes ] || target=short
+        build asan "${target:-}"
         build_ahead tsan threaded
         # Recording 30 frames for each allocation takes a sixth of the time. A test that is run by hand shows them all.
         export ASAN_OPTIONS="${ASAN_OPTIONS:-malloc_context_size=6}"
         check asan -L 'unit|sim|fuzz|slice'
-        sh tests/coverage.sh build/asan
+        [ $full = no ] || sh tests/coverage.sh build/asan
         ;;
     asan-?) check asan -L integration -I "${1#*-},,3" ;;
     fuzz)
@@ -97,7 +100,7 @@ run_part() {
             LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
         ;;
     older)
-        REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh 17988280)}
+        REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $PREVIOUS_RELEASE)}
         export REMORA_PREVIOUS
         files=test_previous
         if [ $full = yes ]; then
@@ -114,6 +117,11 @@ run_part() {
             export REMORA_S3_PROFILE="$profile"
             check release -R '^integration.test_(bucket_|import_s3|export)'
         done
+        ;;
+    headers)
+        configure release
+        sh tests/headers.sh bullseye
+        sh tests/headers.sh trixie
         ;;
     systems)
         [ $full = no ] || export REMORA_TEST_LONG=1

@@ -144,7 +144,9 @@ class Server:
             self.url = f"http://127.0.0.1:{self.ports[0]}"
             command, variables = self.command()
             log = stack.enter_context(open(f"{self.directory}/log", "wb"))
-            process = subprocess.Popen(command, env={"PATH": os.environ["PATH"], "HOME": self.directory, **variables}, cwd=self.directory, stdout=log, stderr=log)
+            # Linux divides CPU time among sessions. Each node has its own, and would starve a server in the tests' common one.
+            process = subprocess.Popen(command, env={"PATH": os.environ["PATH"], "HOME": self.directory, **variables}, cwd=self.directory, stdout=log, stderr=log,
+                                       start_new_session=True)
             self.process = process
             stack.callback(process.wait)
             stack.callback(process.kill)

@@ -22,6 +22,7 @@ class CacheGroup(unittest.TestCase):
             self.skipTest("a member timed out")
         self.assertLessEqual(sent, most)
 
+    @remora.full("eight epochs on five members")
     def test_epochs_a_join_and_a_kill(self):
         group = self.group(FILES)
         group.add("a", "b", "c", "d")

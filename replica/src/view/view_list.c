@@ -307,14 +307,12 @@ static int list_beneath(struct page *page, struct map_place *place, size_t max, 
                                  reads, ret_more, visit, context);
     } else if (view_graft_moves(page->graft)) {
         rv = view_graft_past(page->view, page->graft, &past);
-        if (rv == 0)
-            rv = view_graft_origin(page->graft, page->dir, text, &origin);
-        if (rv == 0)
+        if (rv == 0 && view_graft_origin(page->graft, page->dir, text, &origin) == 0)
             rv = view_list_page(past, origin, place, max, page->looks, reads, ret_more, visit, context);
     } else {
         rv = REPLICA_E_NOTFOUND;
     }
-    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR || rv == REPLICA_E_TOOBIG ? 0 : rv;
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
 }
 
 static int list_merged(struct page *page, size_t *reads, bool *ret_more)

@@ -366,8 +366,12 @@ int view_graft_derived_base(struct replica_view *view, const struct replica_targ
  * TOOBIG. */
 int view_graft_follow(const struct view_graft *graft, char text[REPLICA_PATH_MAX + 1],
                       struct replica_path *path);
-/* Whether the path of what was there became too long on its way, up to that generation. */
-bool view_graft_loses(const struct replica_view *view, uint64_t high, struct replica_path path);
+/* Whether a path that this graft of the commit in flight removes became too long where it was moved. Only an earlier release
+ * can have recorded such a move. */
+bool view_graft_loses(const struct replica_view *view, const struct view_graft *graft,
+                      struct replica_path path);
+/* Whether all paths below a directory are certain to fit if its own path gets that size. It reads a key per subdirectory. */
+int view_graft_fits(struct replica_view *view, struct replica_path dir, size_t size, bool *ret_fits);
 /* Whether there is about that much below a directory: what is written has a generation of its own. */
 int view_graft_holds_more(struct replica_view *view, struct replica_path dir, uint64_t max, bool *ret_more);
 bool view_graft_record_has_place(const struct replica_view *view, size_t n);

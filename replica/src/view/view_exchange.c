@@ -13,6 +13,7 @@
 #include <string.h>
 
 #define GRAFTS_MAX 4 /* of one exchange */
+#define WAY_SIZE_MAX 33 /* of the third name */
 
 struct side {
     char text[REPLICA_PATH_MAX + 1];
@@ -47,8 +48,8 @@ static int find_way(struct replica_view *view, struct side *ret_way)
 {
     int rv = 0;
     for (uint64_t number = view->generation; rv == 0; number++) {
-        const int n = snprintf(ret_way->text, sizeof ret_way->text, ".remora-exchange-%llx",
-                               (unsigned long long)number);
+        const int n =
+            snprintf(ret_way->text, WAY_SIZE_MAX + 1, ".remora-exchange-%llx", (unsigned long long)number);
         ret_way->full = (struct replica_path){ret_way->text, (size_t)n};
         rv = view_lookup_nofollow(view, ret_way->full, &ret_way->shown);
     }
@@ -113,6 +114,11 @@ static int exchange(struct replica_view *view, const struct side *a, const struc
     rv = view_stage_is_too_large(view, a->full, max, &whole);
     if (rv == 0 && !whole && is_directory(b))
         rv = view_stage_is_too_large(view, b->full, max, &whole);
+    if (rv == 0 && whole)
+        rv =
+            view_graft_fits(view, a->full, b->full.size > WAY_SIZE_MAX ? b->full.size : WAY_SIZE_MAX, &whole);
+    if (rv == 0 && whole && is_directory(b))
+        rv = view_graft_fits(view, b->full, a->full.size, &whole);
     if (rv != 0)
         return rv;
     return whole && view_graft_record_has_place(view, GRAFTS_MAX)

@@ -11,6 +11,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -270,17 +271,93 @@ int view_graft_follow(const struct view_graft *graft, char text[REPLICA_PATH_MAX
     return 0;
 }
 
-bool view_graft_loses(const struct replica_view *view, uint64_t high, struct replica_path path)
+bool view_graft_loses(const struct replica_view *view, const struct view_graft *graft,
+                      struct replica_path path)
 {
     char text[REPLICA_PATH_MAX + 1], once[REPLICA_PATH_MAX + 1];
     struct replica_path moved = path;
-    for (size_t i = 0; i < view->grafts_n && view->grafts[i]->generation <= high; i++) {
+    for (size_t i = 0; i < view->grafts_n && view->grafts[i]->generation <= view->frozen.high; i++) {
         struct replica_path alone = path;
+        if (view->grafts[i]->generation + VIEW_GRAFT_PARTS <= graft->before) /* of an earlier rename */
+            continue;
         if (view_graft_follow(view->grafts[i], text, &moved) == REPLICA_E_TOOBIG ||
             view_graft_follow(view->grafts[i], once, &alone) == REPLICA_E_TOOBIG)
             return true;
     }
     return false;
+}
+
+/* How long the paths are. The search counts directories of all snapshots and generations, so it errs on the safe side. */
+
+#define DEPTH_SEARCHES_MAX (4 * VIEW_GRAFTS_MAX) /* Nested grafts could lead to exponentially many. */
+#define DEPTH_STEPS_MAX    8                     /* keys of one directory, after which a seek is faster */
+
+/* The keys continue after `start` with a directory's path and a zero byte. Errors: TOOBIG (one is more than `room` bytes longer
+ * than dir). */
+static int check_keys(struct replica_kv *kv, struct map_key *start, struct replica_path dir, size_t room)
+{
+    struct map_key last = {.size = 0};
+    size_t steps = 0;
+    map_key_append(start, dir.text, dir.size);
+    map_key_append(start, "/", 1);
+    struct replica_scan scan = MAP_SCAN(kv, *start, MAP_VERSION_SIZE);
+    while (replica_scan_next(&scan)) {
+        const uint8_t *end = memchr(scan.rest, 0, scan.rest_n);
+        if (end == NULL || (size_t)(end - scan.rest) >= room) {
+            scan.rv = REPLICA_E_TOOBIG;
+        } else if (replica_bytes_compare(last.bytes, last.size, scan.key, (size_t)(end - scan.key)) != 0) {
+            map_key_set(&last, scan.key, (size_t)(end - scan.key));
+            steps = 0;
+        } else if (++steps == DEPTH_STEPS_MAX) {
+            map_key_append(&last, "\x01", 1);
+            replica_scan_seek(&scan, last.bytes, last.size);
+        }
+    }
+    return replica_scan_end(&scan);
+}
+
+static int check_stored(struct replica_view *view, struct replica_path dir, size_t room)
+{
+    const struct replica_map map = view_map(view);
+    struct map_key start;
+    map_key_start(&start, 'd', &map.volume);
+    const int rv = check_keys(map.kv, &start, dir, room);
+    map_key_start(&start, 'x', &view->info.options.id);
+    map_key_append(&start, "\x01", 1);
+    return rv != 0 ? rv : check_keys(view->views->log, &start, dir, room);
+}
+
+/* Errors: TOOBIG (a path below dir may be too long if dir's own has that size). */
+static int check_depth(struct replica_view *view, struct replica_path dir, size_t size, size_t *searches)
+{
+    const size_t size_max = REPLICA_PATH_MAX - 1 - REPLICA_NAME_MAX;
+    if (size <= dir.size)
+        return 0;
+    if (size > size_max || ++*searches > DEPTH_SEARCHES_MAX)
+        return REPLICA_E_TOOBIG;
+    int rv = check_stored(view, dir, size_max - size);
+    for (size_t i = present(view)->grafts_n; i > 0 && rv == 0; i--) {
+        struct view_graft *graft = present(view)->grafts[i - 1];
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_view *past;
+        struct replica_path origin;
+        if (!view_graft_moves(graft) || graft->generation <= view->floor ||
+            graft->generation > view->generation || (!is_in(dir, graft->to) && !is_in(graft->to, dir)) ||
+            (rv = view_graft_past(view, graft, &past)) != 0)
+            continue;
+        if (graft->to.size > dir.size)
+            rv = check_depth(past, graft->from, size + graft->to.size - dir.size, searches);
+        else if ((rv = view_graft_origin(graft, dir, text, &origin)) == 0)
+            return check_depth(past, origin, size, searches); /* It hides the older grafts. */
+    }
+    return rv;
+}
+
+int view_graft_fits(struct replica_view *view, struct replica_path dir, size_t size, bool *ret_fits)
+{
+    const int rv = REPLICA_MUTANT(GRAFT_ANY_LENGTH) ? 0 : check_depth(view, dir, size, &(size_t){0});
+    *ret_fits = rv == 0;
+    return rv == REPLICA_E_TOOBIG ? 0 : rv;
 }
 
 /* How much there is */

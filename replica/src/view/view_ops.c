@@ -222,7 +222,7 @@ static int is_left(struct adding *adding, struct replica_path path, bool *ret_le
     struct replica_version version;
     int rv;
     *ret_left = false;
-    if (view_graft_loses(adding->view, adding->view->frozen.high, path)) {
+    if (view_graft_loses(adding->view, adding->state->graft, path)) {
         *ret_left = true; /* it stays: where it went its path would be too long */
         return 0;
     }

@@ -1,5 +1,5 @@
 /* Renaming. A non-directory moves at once; so does a large directory, by one record (view_graft.c). A small
- * one moves name by name (view_stage.c). */
+ * one moves name by name (view_stage.c), and so does one in which a path may become too long. */
 #include "view/view.h"
 
 #include "replica/error.h"
@@ -84,6 +84,8 @@ static int move_directory(struct replica_view *view, struct replica_path from, s
 {
     bool whole;
     int rv = view_stage_is_too_large(view, from, max, &whole);
+    if (rv == 0 && whole)
+        rv = view_graft_fits(view, from, to.size, &whole);
     if (rv != 0)
         return rv;
     return whole && view_graft_record_has_place(view, 2)

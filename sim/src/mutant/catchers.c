@@ -375,6 +375,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_ALONE_WITHOUT_MAP] = "test_saved_plans/sole-voter-without-map.plan",
     [REPLICA_MUTANT_IMAGE_HIDES_PURGED] = "test_image/skipping_a_delta_from_before_a_purge*",
     [REPLICA_MUTANT_FETCH_WHAT_IS_CARRIED] = "test_saved_plans/carried-content-lost-with-its-writer.plan",
+    [REPLICA_MUTANT_GRAFT_ANY_LENGTH] = "test_view_whole/no_path_becomes_too_long",
     [REPLICA_MUTANT_IMAGE_OVER_UNAPPLIED] = "test_saved_plans/image-during-replay.plan",
     [REPLICA_MUTANT_AWAIT_LOST_DATA] = "test_saved_plans/stamped-commit-without-data.plan",
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_saved_plans/second-dot-cut-off.plan",

@@ -268,6 +268,74 @@ static void no_part_is_forgotten(void **state)
     assert_int_equal(replica_view_info(view)->dirty, 0);
 }
 
+/* Returns the file's path, which is 3 bytes below the limit. */
+static char *make_deep_file(struct fixture *fixture, struct replica_view *view, char top)
+{
+    static char path[REPLICA_PATH_MAX];
+    memset(path, 'x', sizeof path);
+    path[0] = top;
+    path[REPLICA_PATH_MAX - 3] = '\0';
+    for (size_t end = 1; end < REPLICA_PATH_MAX - 3; end += 1 + REPLICA_NAME_MAX) {
+        path[end] = '\0';
+        assert_int_equal(mkdir_at(fixture, view, path), 0);
+        path[end] = '/';
+    }
+    assert_int_equal(put(fixture, view, path, "x"), 0);
+    return path;
+}
+
+static int exchange_whole(struct fixture *fixture, struct replica_view *view, const char *a, const char *b)
+{
+    int rv;
+    do
+        rv = done(fixture, replica_view_exchange(view, support_path(a), support_path(b), 0, &fixture->log));
+    while (rv == REPLICA_E_AGAIN);
+    return rv;
+}
+
+/* The deep file is in the overlay, in the snapshot, behind a graft, and behind a graft in a subdirectory. */
+static void no_path_becomes_too_long(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    const char *path = make_deep_file(fixture, view, 'a');
+    assert_int_equal(mkdir_at(fixture, view, "other"), 0);
+    assert_int_equal(mkdir_at(fixture, view, "p"), 0);
+    assert_int_equal(rename_by(fixture, view, "a", "12345", 0), REPLICA_E_TOOBIG);
+    commit(fixture, view);
+    reload(fixture, view);
+    assert_int_equal(rename_by(fixture, view, "a", "12345", 0), REPLICA_E_TOOBIG);
+    assert_int_equal(exchange_whole(fixture, view, "a", "other"), REPLICA_E_TOOBIG);
+    assert_int_equal(exchange_whole(fixture, view, "other", "a"), REPLICA_E_TOOBIG);
+    assert_int_equal(rename_by(fixture, view, "a", "b", 0), 0);
+    assert_int_equal(rename_by(fixture, view, "b", "12345", 0), REPLICA_E_TOOBIG);
+    assert_int_equal(rename_by(fixture, view, "b", "1234", 0), 0);
+    assert_int_equal(rename_by(fixture, view, "1234", "p/b", 0), 0);
+    assert_int_equal(rename_by(fixture, view, "p", "123", 0), REPLICA_E_TOOBIG);
+    assert_int_equal(mkdir_at(fixture, view, "a"), 0);
+    assert_int_equal(exchange_whole(fixture, view, "p/b", "a"), 0); /* Only the third name is too long. */
+    commit(fixture, view);
+    reload(fixture, view);
+    assert_string_equal(list(view, ""), "a/ other/ p/ ");
+    assert_string_equal(shown(view, path), "x*1");
+}
+
+static void an_earlier_rename_keeps_no_deep_file_in_place(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    assert_int_equal(mkdir_at(fixture, view, "a"), 0);
+    assert_int_equal(
+        done(fixture, replica_view_rename(view, support_path("a"), support_path("longer"), 0, &fixture->log)),
+        0);
+    make_deep_file(fixture, view, 'a');
+    commit(fixture, view);
+    assert_int_equal(rename_by(fixture, view, "a", "b", 0), 0);
+    commit(fixture, view);
+    reload(fixture, view);
+    assert_string_equal(list(view, ""), "b/ longer/ ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -279,6 +347,8 @@ int main(void)
         TEST(moves_without_end),
         TEST(drafts_move_with_their_directory),
         TEST(no_part_is_forgotten),
+        TEST(no_path_becomes_too_long),
+        TEST(an_earlier_rename_keeps_no_deep_file_in_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,7 +16,7 @@ import threading
 import unittest
 
 from mountd import descriptors_of, unmount_below
-from remora import READY_S, REMORA, Alone, Cluster, Node, free_ports, scratch, wait_for
+from remora import READY_S, REMORA, Alone, ApiError, Cluster, Node, free_ports, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 from test_mount import FUSE, mounted
 from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
@@ -172,6 +172,39 @@ class State(ServiceTest):
         self.assertIn(b"were not stored", self.node.cli("commit", self.top, check=None).stderr)
         self.service.restart()
         self.node.cli("commit", self.top)
+
+    def test_after_a_lost_map_no_mount_shows_another_snapshot(self):
+        cluster = self.enterContext(Cluster(1))
+        voter, self.top = cluster[1], cluster.directory
+        voter.cli("volume", "create", "v")
+        for name in "d/f", "purged":
+            voter.cli("put", "v", "-", name, input=name.encode())
+        voter.cli("tag", "v", "t")
+        service = Service(cluster.add("cache"))
+        cache = service.node
+        cache.cli("ls", "v@t")
+        voter.cli("purge", "v", "purged", "--force")  # It truncates the logs, so only an image can replace a map.
+        for name, *words in ("plain", "v", "--commit", "manual"), ("follows", "v", "--follow"), ("shared", "v", "--shared"), ("tag", "v@t"):
+            cache.cli("mount", words[0], f"{self.top}/{name}", *words[1:])
+        write(f"{self.top}/plain/own", b"uncommitted")
+        opened, pid = self.open("plain/d/f", "rb"), service.pid()
+        with cache.api() as api, voter.api() as writer:
+            view, other = api.view("v", label="job", auto=False), writer.view("v")
+            os.kill(pid, signal.SIGSTOP)
+            writer.write(other, "d/later", b"later")
+            writer.commit(other)
+        os.rename(f"{cache.data}/map", f"{cache.data}.map")
+        os.kill(pid, signal.SIGKILL)
+        for name in "follows", "shared":
+            self.assertEqual(read(f"{self.top}/{name}/d/later"), b"later")
+        self.assertEqual(os.listdir(f"{self.top}/tag/d"), ["f"])
+        for call, path in (read, "d/later"), (os.listdir, "d"), (os.listdir, ""), (os.mkdir, "new"):
+            self.assertRaisesRegex(OSError, "Input/output", call, f"{self.top}/plain/{path}")
+        self.assertEqual(uncached(opened), b"d/f")
+        with cache.api() as api:
+            self.assertRaisesRegex(ApiError, "reload the view", api.read, view, "d/later")
+        cache.cli("reload", f"{self.top}/plain")
+        self.assertEqual([read(f"{self.top}/plain/{name}") for name in ("d/later", "own")], [b"later", b"uncommitted"])
 
     def test_a_cache_fetches_and_follows_as_soon_as_it_is_back(self):
         cluster = self.enterContext(Cluster(1))

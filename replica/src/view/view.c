@@ -27,7 +27,8 @@ static void code_later_fields(struct replica_codec *c, struct replica_view *view
     struct replica_view_version *version = &view->info.options.version;
     const bool is_version = version->kind != REPLICA_VIEW_LATEST;
     const bool is_purged = view->info.has_purged_commit && !REPLICA_MUTANT(RESTART_PASSES_PURGE);
-    const bool has_tail = is_purged || !replica_id_is_zero(&view->info.options.partial);
+    const bool has_loss = view->is_snapshot_lost || view->blind_generation != 0;
+    const bool has_tail = is_purged || has_loss || !replica_id_is_zero(&view->info.options.partial);
     const bool is_tentative = view->tentative.low != 0;
     replica_codec_bool(c, &view->info.parted);
     replica_codec_uint(c, &view->parts_low, UINT64_MAX);
@@ -44,8 +45,12 @@ static void code_later_fields(struct replica_codec *c, struct replica_view *view
     }
     if (replica_codec_has_more(c, has_tail))
         replica_codec_id(c, &view->info.options.partial);
-    if (replica_codec_has_more(c, is_purged))
+    if (replica_codec_has_more(c, is_purged || has_loss))
         replica_codec_bool(c, &view->info.has_purged_commit);
+    if (replica_codec_has_more(c, has_loss)) {
+        replica_codec_bool(c, &view->is_snapshot_lost);
+        replica_codec_uint(c, &view->blind_generation, UINT64_MAX);
+    }
 }
 
 static void code_view(struct replica_codec *c, struct replica_view *view)
@@ -382,6 +387,7 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
     view->info.options.vector = *vector;
     view_lookup_forget_all(view);
     view_graft_record_forget(view, view_graft_record_floor(view), log);
+    view_snapshot_reloaded(view);
     if (view->sweeping)
         rv = sweep(view, view_graft_record_floor(view), max, log, &left);
     view->sweeping = left || view_graft_record_floor(view) < view->floor;

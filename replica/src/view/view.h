@@ -24,6 +24,7 @@
 #include "replica/view_limit.h"
 #include "replica/view_partial.h"
 #include "replica/view_shown.h"
+#include "replica/view_snapshot.h"
 
 struct view_commit {
     uint64_t low, high; /* generations */
@@ -155,6 +156,8 @@ struct replica_view {
     uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
     bool is_writing;                  /* The records that are put now are writes (replica/view_shared.h). */
     bool closing;
+    bool is_snapshot_lost;             /* replica/view_snapshot.h */
+    uint64_t blind_generation;         /* Grafts that were made before it have lost their snapshot. */
     struct replica_layer layer;        /* Zero without REPLICA_VIEW_LAYERED. */
     struct replica_partial_kv partial; /* view_map sets it up. */
 };
@@ -231,7 +234,8 @@ static inline struct replica_target_name view_name_of(struct replica_path full)
     return (struct replica_target_name){.target = REPLICA_TARGET_PATH, .path = full};
 }
 
-/* Whole paths: the view's sub-path before the caller's. Errors: TOOBIG; NOTFOUND for a reserved path (replica/tag.h). */
+/* Whole paths: the view's sub-path before the caller's. Errors: TOOBIG; NOTFOUND for a reserved path (replica/tag.h);
+ * EXPIRED (replica/view_snapshot.h), except for the root, through which a mount is reloaded. */
 int view_full_path(const struct replica_view *view, struct replica_path path,
                    char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_full);
 
@@ -386,6 +390,9 @@ int view_graft_record_remove(struct replica_view *view, struct replica_path dir,
  * the first directory; NOMEM. */
 int view_graft_record_part(struct replica_view *view, struct view_graft *graft, struct replica_path dir,
                            struct replica_kv_batch *log);
+/* Replaces the snapshot and the floor of the view right before it. */
+void view_graft_record_rebase(struct replica_view *view, struct view_graft *graft, uint64_t snapshot,
+                              uint64_t floor, struct replica_kv_batch *log);
 /* max: how many there are, if that is known. To look behind them may cost a step over each record that was
  * ever deleted there. */
 int view_graft_record_load(struct replica_view *view, size_t max);
@@ -545,6 +552,10 @@ int view_shared_has_committed(struct replica_view *view, const struct replica_ta
 /* view_partial.c: finds the tree that the view's tag names at a snapshot, in the map or in a layer, and makes the view read from
  * there. Errors: as replica_tag_find. */
 int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct replica_id *ret_tree);
+
+/* view_snapshot.c. A blind graft may remove or replace versions that the view has never shown. */
+bool view_snapshot_is_blind(const struct replica_view *view, const struct view_graft *graft);
+void view_snapshot_reloaded(struct replica_view *view);
 
 /* view_group.c */
 void view_group_forget(const struct replica_view *view, struct replica_kv_batch *log);

@@ -7,7 +7,10 @@ int replica_view_files(const struct replica_view *view, struct replica_path path
                        void *context)
 {
     const struct replica_map map = view_map(view);
-    return map_files_at(&map, view->info.options.snapshot, path, position, max, reads, visit, context);
+    const int rv = replica_view_snapshot_check(view);
+    return rv != 0
+               ? rv
+               : map_files_at(&map, view->info.options.snapshot, path, position, max, reads, visit, context);
 }
 
 int replica_view_files_names(const struct replica_view *view, const struct replica_content_id *content,

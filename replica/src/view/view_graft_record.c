@@ -147,6 +147,16 @@ int view_graft_record_part(struct replica_view *view, struct view_graft *graft, 
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
 
+void view_graft_record_rebase(struct replica_view *view, struct view_graft *graft, uint64_t snapshot,
+                              uint64_t floor, struct replica_kv_batch *log)
+{
+    free(graft->past);
+    graft->past = NULL;
+    graft->snapshot = snapshot;
+    graft->floor = floor;
+    write_graft(view, graft, log);
+}
+
 static int read_graft(const uint8_t *data, size_t n, struct view_graft **ret_graft)
 {
     struct view_graft read, *graft;

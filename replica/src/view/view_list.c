@@ -387,6 +387,8 @@ int replica_view_list(struct replica_view *view, struct replica_path dir, struct
     int rv;
     if (after.size > REPLICA_NAME_MAX)
         return REPLICA_E_INVALID;
+    if (replica_view_snapshot_check(view) != 0)
+        return REPLICA_E_EXPIRED;
     if (after.size > 0)
         memcpy(place.name, after.text, after.size);
     replica_version_init(&version);

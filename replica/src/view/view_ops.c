@@ -7,6 +7,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -154,6 +155,8 @@ static int add_op(struct adding *adding, struct replica_path path, bool tombston
         .target = REPLICA_TARGET_PATH, .path = path, .base = *base, .tombstone = tombstone};
     if (!tombstone || entry->kind == REPLICA_KIND_DIRECTORY)
         op.entry = *entry;
+    if (view_snapshot_is_blind(adding->view, adding->state->graft) && !REPLICA_MUTANT(BLIND_GRAFT_HAS_BASES))
+        op.base = (struct replica_stamp){0}; /* What it replaces is reported as a lost version. */
     replica_op_pack(adding->ops, &op);
     ++*adding->op_count;
     if (!tombstone && entry->kind == REPLICA_KIND_FILE)

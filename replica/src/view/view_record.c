@@ -53,6 +53,8 @@ int view_full_path(const struct replica_view *view, struct replica_path path,
 {
     if (view->info.options.sub.size == 0 && replica_tag_is_reserved(path))
         return REPLICA_E_NOTFOUND;
+    if (path.size > 0 && replica_view_snapshot_check(view) != 0)
+        return REPLICA_E_EXPIRED;
     return replica_path_join(view->info.options.sub, path, ret_text, ret_full);
 }
 

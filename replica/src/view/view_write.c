@@ -86,7 +86,8 @@ int view_write_refuse_alias(struct replica_view *view, struct replica_path full)
 
 int view_write_check(const struct replica_view *view)
 {
-    return view->info.options.flags & REPLICA_VIEW_READ_ONLY ? REPLICA_E_READONLY : 0;
+    return view->info.options.flags & REPLICA_VIEW_READ_ONLY ? REPLICA_E_READONLY
+                                                             : replica_view_snapshot_check(view);
 }
 
 int view_write_full_path(const struct replica_view *view, struct replica_path path,

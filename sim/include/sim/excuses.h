@@ -28,7 +28,7 @@ struct world;
     X(GROUP_FORGOTTEN, 1, "a member left a minted group commit whose verdict was forgotten")                 \
     X(GROUP_UNREAD, 1, "the op list of a group commit or of a part could not be compared")                   \
     X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
-    X(SNAPSHOT_LOST, 1, "a view was not compared, because its map was lost or its reload had failed")        \
+    X(RELOAD_FAILED, 1, "a view was not compared, because its store had failed during its reload")           \
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
     X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \
     X(BUCKET_EXPIRED_HISTORY, 1, "a recovery replayed a version whose data had expired")                     \

@@ -376,6 +376,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_IMAGE_HIDES_PURGED] = "test_image/skipping_a_delta_from_before_a_purge*",
     [REPLICA_MUTANT_FETCH_WHAT_IS_CARRIED] = "test_saved_plans/carried-content-lost-with-its-writer.plan",
     [REPLICA_MUTANT_GRAFT_ANY_LENGTH] = "test_view_whole/no_path_becomes_too_long",
+    [REPLICA_MUTANT_VIEW_OF_LOST_MAP] = "test_world_snapshot/a_lost_map_fails_views_until_they_reload",
+    [REPLICA_MUTANT_VIEW_OF_REUSED_PLACE] =
+        "test_world_snapshot/a_failed_replay_fails_views_until_they_reload",
+    [REPLICA_MUTANT_BLIND_GRAFT_HAS_BASES] =
+        "test_view_whole/changes_of_whole_directories_outlive_their_snapshot",
     [REPLICA_MUTANT_IMAGE_OVER_UNAPPLIED] = "test_saved_plans/image-during-replay.plan",
     [REPLICA_MUTANT_AWAIT_LOST_DATA] = "test_saved_plans/stamped-commit-without-data.plan",
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_saved_plans/second-dot-cut-off.plan",

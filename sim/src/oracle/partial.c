@@ -6,6 +6,7 @@
 #include "gossip/peer_failed.h"
 #include "oracle/promises.h"
 #include "replica/view_partial.h"
+#include "replica/view_snapshot.h"
 
 #define BULK_STRIDE 37 /* After the first ops of a delta, only one in so many is looked up. */
 
@@ -169,12 +170,16 @@ static bool find_tagged_voter(struct sight *sight)
     return false;
 }
 
-/* An image that replaces a lost map has no earlier states, so all older views show it. */
-static bool has_lost_snapshot(const struct world *world, size_t node, const struct replica_view_options *view)
+/* Only damage may cost a view its snapshot, and the view must then refuse reads. */
+static void check_lost_snapshot(const struct sight *sight)
 {
-    const struct replica_volume *replica = oracle_replica(world, node, oracle_index(world, &view->volume));
-    return world->nodes[node].disk.has_lost_map && !replica_view_is_partial(view) && replica != NULL &&
-           view->snapshot < replica_volume_state(replica)->swept_seq;
+    const struct disk *disk = &sight->world->nodes[sight->node].disk;
+    struct replica_version version = {0};
+    if (!disk->has_lost_map && !disk->lies)
+        world_fail(sight->world, "node %zu: a view has lost its snapshot without any damage", sight->node);
+    if (replica_view_lookup(sight->view, (struct replica_path){"any", 3}, &version) != REPLICA_E_EXPIRED)
+        world_fail(sight->world, "node %zu reads a view that has lost its snapshot", sight->node);
+    replica_version_close(&version);
 }
 
 /* The shell refuses a view that a failed step has moved. Only a reload may have that effect. */
@@ -196,11 +201,13 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
                           .view = world_view_find(world, node, view),
                           .paths = {.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(struct path_seen)}};
     const struct replica_view_info *info = sight.view == NULL ? NULL : replica_view_info(sight.view);
+    if (replica_view_snapshot_is_lost(sight.view)) {
+        check_lost_snapshot(&sight);
+        return;
+    }
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
         oracle_is_deleted(world, node, &info->options.volume) ||
-        oracle_excuse(world, WORLD_EXCUSE_SNAPSHOT_LOST,
-                      has_lost_snapshot(world, node, &info->options) ||
-                          is_refused_after_reload(world, node, sight.view)))
+        oracle_excuse(world, WORLD_EXCUSE_RELOAD_FAILED, is_refused_after_reload(world, node, sight.view)))
         return;
     if (gossip_peer_behind(world_peer(world, node), &info->options.volume) > 0)
         return; /* The shell serves no reads until the replay after a restart has ended. */

@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/view_snapshot.h"
 #include "sim/condition.h"
 #include "sim/partial.h"
 #include "sim/purge.h"
@@ -409,6 +410,11 @@ static int use(struct run *run, size_t node, const struct replica_id *view)
     int code;
     snprintf(path, sizeof path, "last/%zu", node);
     code = world_edit_put(run->world, node, view, path, path, strlen(path));
+    if (code == REPLICA_E_EXPIRED && replica_view_snapshot_is_lost(world_view_find(run->world, node, view))) {
+        world_partial_check(run->world, node, view);
+        code = world_view_reload(run->world, node, view);
+        return code != 0 ? code : REPLICA_E_STALE;
+    }
     if (code == 0)
         code = world_view_commit(run->world, node, view);
     return code != 0 ? code : world_view_reload(run->world, node, view);

@@ -5,6 +5,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/resolve.h"
+#include "replica/view_snapshot.h"
 #include "replica/view_sub.h"
 #include "replica/volume_mark.h"
 #include "volume/quorum/quorum_partial.h"
@@ -279,7 +280,7 @@ static int follow_tag(struct gossip_quorum *quorum, struct reload *reload, struc
     char reason[REPLICA_TAG_NAME_MAX + 96];
     bool moved;
     const int rv = replica_view_sub_follow_tag(view, snapshot, &moved);
-    reload->root_moved = reload->root_moved || moved;
+    reload->root_moved = reload->root_moved || moved || replica_view_snapshot_is_lost(view);
     if (rv == 0)
         return 0;
     snprintf(reason, sizeof reason, "the tag \"%s\" was deleted; the view still shows the files that it had",

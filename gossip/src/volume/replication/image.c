@@ -21,6 +21,7 @@
 #include "replica/mutant.h"
 #include "replica/rewind.h"
 #include "replica/spare.h"
+#include "replica/view_snapshot.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/lean.h"
@@ -197,6 +198,9 @@ static int begin_image(struct gossip_replication *replication, struct attached_v
     if (rv == 0 && following)
         rv = rescue_open(replication, attached,
                          gossip_control_volume(replication->control, &attached->id)->name, update, &rescue);
+    if (rv == 0 && !replica_volume_state(attached->volume)->map_lost)
+        replica_view_snapshot_lose_later(replication->views, attached->volume, &offered->applied,
+                                         &update->log);
     if (rv == 0)
         rv = replica_image_begin(attached->volume, offered, &image->progress, &update->reads, &update->log);
     if (rv != 0) {
@@ -491,6 +495,8 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
     assert(image->phase == IMAGE_SYNCING);
     if (image->spare_part > 0) {
         rv = replica_spare_adopt(attached->volume, &image->image, &image->progress, &update->log);
+        if (rv == 0)
+            replica_view_snapshot_lose_earlier(replication->views, attached->volume, &update->log);
         end_image(attached, update);
         gossip_update_note(update, GOSSIP_NOTE_APPLIED, &attached->id, NULL, NULL);
         return rv;
@@ -498,6 +504,7 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
     if (replica_volume_state(attached->volume)
             ->is_lean) /* An older seat could not match these after a fill. */
         memset(attached->audit.recent, 0, sizeof attached->audit.recent);
+    const bool was_map_lost = replica_volume_state(attached->volume)->map_lost;
     rv = replica_image_adopt(attached->volume, &image->image, &image->progress, &update->log);
     attached->may_have_strays = true;
     if (rv == REPLICA_E_MISMATCH || rv == REPLICA_E_TOOBIG) {
@@ -507,6 +514,8 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
         give_up(attached, update); /* not what was promised: begin anew */
         return 0;
     }
+    if (rv == 0 && was_map_lost)
+        replica_view_snapshot_lose_earlier(replication->views, attached->volume, &update->log);
     if (rv == 0 && replaces(image)) {
         audit_rewound(replication, attached, update);
         rv = rescue_move(replication->views, &image->progress.rescue, image->rescue_seq, update);

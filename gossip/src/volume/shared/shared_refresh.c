@@ -5,6 +5,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/view_shared.h"
+#include "replica/view_snapshot.h"
 
 #include <assert.h>
 
@@ -24,7 +25,8 @@ bool shared_refresh_is_ahead(const struct shared_view *state)
         attached_volume_find(state->shared->quorum->table, &options->volume);
     const struct replica_volume_state *volume =
         attached == NULL ? NULL : replica_volume_state(attached->volume);
-    return volume != NULL && volume->applied_seq < options->snapshot &&
+    return volume != NULL &&
+           (volume->applied_seq < options->snapshot || replica_view_snapshot_is_lost(state->view)) &&
            !replica_vector_covers(&volume->applied, &options->vector);
 }
 
@@ -39,7 +41,8 @@ int shared_refresh_move(struct shared_view *state)
         return 0;
     }
     const struct replica_volume_state *volume = replica_volume_state(attached->volume);
-    if (volume->applied_seq == options->snapshot && !state->is_sweeping)
+    if (volume->applied_seq == options->snapshot && !state->is_sweeping &&
+        !replica_view_snapshot_is_lost(state->view))
         return 0;
     const int rv = replica_view_reload(state->view, volume->applied_seq, &volume->applied, BUILD_OPS_MAX,
                                        covers, attached, &update->log);

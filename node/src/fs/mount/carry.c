@@ -258,6 +258,11 @@ static int resume_mount(struct node_mount *mount)
         mount_stale_find(mount, false);
     node_log(NODE_LOG_INFO, "mount_resumed", "path=\"%s\" volume=%s inodes=%zu handles=%zu", mount->path,
              mount->volume_name, mount->inodes.n, (size_t)mount->handles.n);
+    if (!mount->options.shared && mount_reload_is_needed(mount))
+        node_log(NODE_LOG_WARNING, "mount",
+                 "path=\"%s\" text=\"its snapshot was lost with damaged metadata, so calls fail with EIO "
+                 "until `remora reload`; its changes are kept\"",
+                 mount->path);
     mount_shared_locks_holder_open(mount);
     rv = mount_session_resume(mount);
     mount_cache_end_change(mount, mount->options.shared ? &(struct replica_buffer){0} : NULL);
@@ -284,8 +289,13 @@ void mount_carry_resume(struct node_mounts *mounts)
             mount_requests_expire(mount);
         if (mount->state != MOUNT_LIVE || mount->picture != NULL)
             continue;
-        rv = gossip_peer_behind(node_get_peer(mounts->node), &mount->origin.volume) > 0 ? wait_for_map(mount)
-                                                                                        : resume_mount(mount);
+        const bool awaits_reload = mount->options.follow != NODE_MOUNT_FOLLOW_OFF && !mount->follow.is_held &&
+                                   mount->follow.problem[0] == '\0' && mount_reload_is_needed(mount);
+        if (awaits_reload)
+            mount_follow_wake(mount);
+        rv = awaits_reload || gossip_peer_behind(node_get_peer(mounts->node), &mount->origin.volume) > 0
+                 ? wait_for_map(mount)
+                 : resume_mount(mount);
         if (rv == 0)
             continue;
         log_disconnected(mount->path, rv);

@@ -38,7 +38,17 @@ static const struct replica_volume *volume_of(const struct node_mount *mount)
 /* Commits of the catalog change nothing that a mount shows. */
 static bool is_behind(const struct node_mount *mount, const struct replica_volume *volume)
 {
-    return replica_bookkeeping_last_commit_seq(volume) > mount->snapshot;
+    return replica_bookkeeping_last_commit_seq(volume) > mount->snapshot || mount_reload_is_needed(mount);
+}
+
+/* After a restart, the map is behind the view until the log has been applied again. */
+static bool is_ahead_of_map(const struct node_mount *mount, const struct replica_volume *volume)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    return mount_reload_is_needed(mount)
+               ? !replica_vector_covers(&state->applied, &replica_view_info(view)->options.vector)
+               : state->applied_seq < mount->snapshot;
 }
 
 static bool is_held(const struct node_mount *mount)
@@ -221,7 +231,7 @@ static void begin_round(struct node_mount *mount, const struct replica_volume *v
     if (!check_tag(mount, volume))
         return;
     if (mount_partial_view(mount) == NULL)
-        warm_and_reload(mount, true);
+        warm_and_reload(mount, !mount_reload_is_needed(mount));
     else if (mount->options.follow == NODE_MOUNT_FOLLOW_WARM)
         await_layer(mount, (struct gossip_peer_request){.kind = GOSSIP_PEER_NAMES, .needs_whole = true},
                     on_shown_layer);
@@ -256,9 +266,8 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
     if (follow->request == 0)
         follow->request = node_request(mount->node, &request, on_news, mount);
     follow->is_held = is_held(mount);
-    /* After a restart, the map is behind the view until the log has been applied again. */
     if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held || mount_partial_is_ahead(mount) ||
-        replica_volume_state(volume)->applied_seq < mount->snapshot)
+        is_ahead_of_map(mount, volume))
         return;
     if (!is_behind(mount, volume) && (now_ms < follow->grow_ms || !mount_grow_is_due(mount)))
         recover(mount);

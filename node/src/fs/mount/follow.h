@@ -35,6 +35,8 @@ int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_fol
 void mount_follow_warm_end(struct node_mount *mount);
 
 /* reload.c */
+/* Whether the view has lost its snapshot (replica/view_snapshot.h). */
+bool mount_reload_is_needed(const struct node_mount *mount);
 /* Moves the view to `target` (copied), or with NULL to the newest state that this node has applied. `answer` gets the peer's
  * answer to the reload, perhaps from within this call. Errors: NOMEM. */
 int mount_reload_local(struct node_mount *mount, const struct gossip_snapshot *target, node_answer_fn answer);

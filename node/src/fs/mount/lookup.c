@@ -285,7 +285,7 @@ void mount_lookup_on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file
         return;
     }
     rv = mount_lookup_at(mount, inode, NULL);
-    if (rv == 0 || rv == REPLICA_E_STALE) {
+    if (rv == 0 || rv == REPLICA_E_STALE || rv == REPLICA_E_EXPIRED /* The snapshot is lost. */) {
         mount_attributes_stat(mount, inode, &status);
         fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, term, inode));
     } else {

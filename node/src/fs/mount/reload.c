@@ -21,6 +21,7 @@
 #include "fs/mount/partial.h"
 #include "replica/error.h"
 #include "replica/list.h"
+#include "replica/view_snapshot.h"
 #include "replica/volume.h"
 
 #include <assert.h>
@@ -46,6 +47,11 @@ struct mount_reload {
 static const struct replica_volume *volume_of(const struct node_mount *mount)
 {
     return gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume);
+}
+
+bool mount_reload_is_needed(const struct node_mount *mount)
+{
+    return replica_view_snapshot_is_lost(replica_view_find(mounts_views(mount->mounts), &mount->origin.view));
 }
 
 /* What may change */
@@ -132,7 +138,9 @@ static bool has_tag_moved(const struct mount_reload *reload, const struct replic
 static void find_changes(struct mount_reload *reload, const struct replica_volume *volume)
 {
     struct mount_reload_visitor visitor = {.visit = add_op, .context = reload};
-    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG)
+    if (mount_reload_is_needed(reload->mount))
+        reload->is_everything = true;
+    else if (reload->mount->options.version.kind == REPLICA_VIEW_TAG)
         reload->is_everything = has_tag_moved(reload, volume);
     else
         reload->is_everything |= !mount_reload_each_op(reload->mount, reload->target.apply_seq, &visitor);
@@ -274,7 +282,8 @@ static void on_kept(void *context, int code, const uint8_t *result, size_t n, bo
 static void keep_and_move(void *context)
 {
     struct mount_reload *reload = context;
-    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG && reload->is_everything && is_wanted(reload))
+    if (reload->mount->options.version.kind == REPLICA_VIEW_TAG && reload->is_everything &&
+        is_wanted(reload) && !mount_reload_is_needed(reload->mount))
         mount_versions_keep(reload->mount, on_kept, reload);
     else
         move_view(reload);

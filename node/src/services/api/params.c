@@ -5,6 +5,7 @@
 #include "daemon/revocation/exclusion.h"
 #include "gossip/peer_failed.h"
 #include "gossip/scope.h"
+#include "replica/view_snapshot.h"
 #include "services/api/fs.h"
 #include "services/api/rescue.h"
 
@@ -116,6 +117,19 @@ static int need_whole_snapshot(struct api_call *call, const struct replica_view 
                          replica_error_text(code));
 }
 
+/* The methods of the view itself, such as its reload and its commit, read no files. */
+static int need_kept_snapshot(struct api_call *call, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    if (replica_view_snapshot_check(view) == 0 || strncmp(call->method->name, "view.", strlen("view.")) == 0)
+        return 0;
+    return api_call_fail(call, REPLICA_E_STALE,
+                         "this view's snapshot was lost when the node replaced damaged metadata; %s",
+                         replica_view_is_cut(options) || (options->flags & REPLICA_VIEW_FIXED) != 0
+                             ? "close the view, and open it again"
+                             : "reload the view, which keeps its changes");
+}
+
 /* Rules go by the volume's present name. One that is gone for good has none, so only the node's own users may
  * still use its views. */
 static int need_of_view(struct api_call *call, struct replica_view *view, enum node_right right,
@@ -131,6 +145,8 @@ static int need_of_view(struct api_call *call, struct replica_view *view, enum n
         code = api_need_map(call, &replica_view_info(view)->options.volume);
     if (code == 0)
         code = need_whole_snapshot(call, view);
+    if (code == 0)
+        code = need_kept_snapshot(call, view);
     if (code == 0)
         *ret_view = view;
     return code;

@@ -22,7 +22,9 @@ int tree_page_side_init(struct tree_side *side, const struct replica_tree *tree)
     int rv;
     if (tree->view == NULL)
         return 0;
-    rv = replica_path_join(tree->view->info.options.sub, tree->path, side->root, &root);
+    rv = replica_view_snapshot_check(tree->view);
+    if (rv == 0)
+        rv = replica_path_join(tree->view->info.options.sub, tree->path, side->root, &root);
     if (rv != 0)
         return rv;
     side->root_n = root.size;

@@ -1,5 +1,6 @@
 /* Directories that move or go whole, by one record, and what a commit makes of that. */
 #include "move_fixture.h"
+#include "replica/view_snapshot.h"
 
 /* A directory that moves whole: at once, whatever is in it. */
 static void a_large_directory_moves_at_once(void **state)
@@ -284,15 +285,6 @@ static char *make_deep_file(struct fixture *fixture, struct replica_view *view, 
     return path;
 }
 
-static int exchange_whole(struct fixture *fixture, struct replica_view *view, const char *a, const char *b)
-{
-    int rv;
-    do
-        rv = done(fixture, replica_view_exchange(view, support_path(a), support_path(b), 0, &fixture->log));
-    while (rv == REPLICA_E_AGAIN);
-    return rv;
-}
-
 /* The deep file is in the overlay, in the snapshot, behind a graft, and behind a graft in a subdirectory. */
 static void no_path_becomes_too_long(void **state)
 {
@@ -305,15 +297,15 @@ static void no_path_becomes_too_long(void **state)
     commit(fixture, view);
     reload(fixture, view);
     assert_int_equal(rename_by(fixture, view, "a", "12345", 0), REPLICA_E_TOOBIG);
-    assert_int_equal(exchange_whole(fixture, view, "a", "other"), REPLICA_E_TOOBIG);
-    assert_int_equal(exchange_whole(fixture, view, "other", "a"), REPLICA_E_TOOBIG);
+    assert_int_equal(exchange_by(fixture, view, "a", "other", 0), REPLICA_E_TOOBIG);
+    assert_int_equal(exchange_by(fixture, view, "other", "a", 0), REPLICA_E_TOOBIG);
     assert_int_equal(rename_by(fixture, view, "a", "b", 0), 0);
     assert_int_equal(rename_by(fixture, view, "b", "12345", 0), REPLICA_E_TOOBIG);
     assert_int_equal(rename_by(fixture, view, "b", "1234", 0), 0);
     assert_int_equal(rename_by(fixture, view, "1234", "p/b", 0), 0);
     assert_int_equal(rename_by(fixture, view, "p", "123", 0), REPLICA_E_TOOBIG);
     assert_int_equal(mkdir_at(fixture, view, "a"), 0);
-    assert_int_equal(exchange_whole(fixture, view, "p/b", "a"), 0); /* Only the third name is too long. */
+    assert_int_equal(exchange_by(fixture, view, "p/b", "a", 0), 0); /* Only the third name is too long. */
     commit(fixture, view);
     reload(fixture, view);
     assert_string_equal(list(view, ""), "a/ other/ p/ ");
@@ -336,6 +328,35 @@ static void an_earlier_rename_keeps_no_deep_file_in_place(void **state)
     assert_string_equal(list(view, ""), "b/ longer/ ");
 }
 
+/* The second rename builds on a commit that the image has. The removal takes a file that its view has never shown. */
+static void changes_of_whole_directories_outlive_their_snapshot(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0), *other;
+    assert_int_equal(mkdir_at(fixture, view, "a"), 0);
+    assert_int_equal(mkdir_at(fixture, view, "d"), 0);
+    assert_int_equal(put(fixture, view, "a/f", "x"), 0);
+    commit(fixture, view);
+    reload(fixture, view);
+    assert_int_equal(rename_by(fixture, view, "a", "b", 0), 0);
+    commit(fixture, view);
+    assert_int_equal(rename_by(fixture, view, "b", "c", 0), 0);
+    assert_int_equal(remove_whole_at(fixture, view, "d"), 0);
+    other = open_view(fixture, 2, "", 0);
+    assert_int_equal(put(fixture, other, "d/unseen", "y"), 0);
+    commit(fixture, other);
+    replica_view_snapshot_lose_earlier(fixture->views, fixture->volume, &fixture->log);
+    done(fixture, 0);
+    view = recover(fixture, view);
+    assert_int_equal(put(fixture, view, "new", "x"), REPLICA_E_EXPIRED);
+    reload(fixture, view);
+    commit(fixture, view);
+    reload(fixture, view);
+    assert_string_equal(list(view, ""), "c/ ");
+    assert_string_equal(list(view, "c"), "f ");
+    assert_int_equal(lost_versions(fixture), 2 /* d/unseen and b/f */);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -347,6 +368,7 @@ int main(void)
         TEST(moves_without_end),
         TEST(drafts_move_with_their_directory),
         TEST(no_part_is_forgotten),
+        TEST(changes_of_whole_directories_outlive_their_snapshot),
         TEST(no_path_becomes_too_long),
         TEST(an_earlier_rename_keeps_no_deep_file_in_place),
     };

@@ -50,8 +50,8 @@ static int choose_mounted(struct cli *cli, const char *path, char ret_label[CLI_
                         "%s: this node has nothing mounted there; if another node serves the mount, select "
                         "that node with --socket",
                         path);
-    if (error != 0)
-        return cli_call_fail(cli, error, path);
+    if (error != 0) /* A view that has lost its snapshot can still be reloaded and committed. */
+        return error == REMORA_E_STALE ? 0 : cli_call_fail(cli, error, path);
     remora_entry_free(&root);
     return 0;
 }

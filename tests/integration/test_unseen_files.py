@@ -44,6 +44,19 @@ class UnseenFiles(unittest.TestCase):
         remora.wait_for("nothing is logged", lambda: 'unseen_files volume=v path="step.tmp"' in self.node.tail())
         self.assertEqual(self.api.commit(first)["unseen"], ["step.tmp"])
 
+    def test_a_split_is_reported_after_a_crash(self):
+        first = self.api.view("v", label="first", auto=False)
+        self.api.write(self.api.view("v", label="second", auto=False), "step.tmp/shard1", b"of another rank")
+        self.api.write(first, "step.tmp/shard0", b"of this rank")
+        time.sleep(0.01)  # Times are compared in milliseconds.
+        self.api.call("fs.rename", view=first, **{"from": "step.tmp", "to": "step"})
+        self.assertEqual(self.api.commit(first)["unseen"], [])
+        self.node.kill()
+        with self.node.start().api() as api:
+            api.commit(api.view("v", label="second", auto=False))
+            remora.wait_for("nothing is logged", lambda: 'unseen_files volume=v path="step.tmp"' in self.node.tail())
+            self.assertEqual(api.commit(api.view("v", label="first", auto=False))["unseen"], ["step.tmp"])
+
     def test_the_late_writer_is_warned(self):
         self.node.cli("put", "v", "-", "/step.tmp/shard0", input=b"of another rank")
         self.api.write(self.api.view("v", label="job"), "step.tmp/shard1", b"of this rank")

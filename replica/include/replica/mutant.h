@@ -106,6 +106,7 @@
     X(VIEW_OF_LOST_MAP, "a view does not show the image that replaces a lost map")                           \
     X(VIEW_OF_REUSED_PLACE, "a view does not show the image that takes its place")                           \
     X(BLIND_GRAFT_HAS_BASES, "a removal whose snapshot is lost reports what it removes")                     \
+    X(RESTART_FORGETS_SPLITS, "the search for split directories survives a restart")                         \
     X(IMAGE_WITHOUT_FORGOTTEN, "an image says which commit ids its giver may have forgotten")                \
     X(GROUP_KEEP_ABORTED, "a voter releases the proposal of an aborted attempt")                             \
     X(GROUP_KEEP_PARTS, "a voter releases the part of a dead member")

@@ -8,7 +8,7 @@
  * directory that a view has created and removed between two commits leaves no removal in the volume. It is split if another
  * writer's directory of that name is older than the commit.
  *
- * All of this is in memory, and a restart forgets it. Pure. */
+ * The notes are in memory, and a node keeps a copy of them in its log kv. Pure. */
 #ifndef REPLICA_VIEW_UNSEEN_H
 #define REPLICA_VIEW_UNSEEN_H
 
@@ -25,7 +25,16 @@
 struct replica_unseen {
     struct replica_table table;
     struct replica_list list; /* newest first */
+    uint64_t last_number;     /* of the notes in the kv */
+    struct replica_list unsaved; /* new and changed notes, also of views */
+    struct replica_buffer ended; /* the numbers of notes that are to be deleted */
 };
+
+/* Loads the saved notes, and tracks the notes of these views from now on. `unseen` is empty, and outlives the views.
+ * Errors: CORRUPT, IO, NOMEM. */
+int replica_view_unseen_load(struct replica_unseen *unseen, struct replica_views *views);
+/* Adds the changes of all notes to a batch. Each batch that changes a view needs this call. */
+void replica_view_unseen_save(struct replica_unseen *unseen, struct replica_kv_batch *log);
 
 struct replica_unseen_check {
     struct replica_views *views;

@@ -300,6 +300,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
         return REPLICA_E_BUSY;
     if (!view->closing) { /* after a restart half way it is empty, and can be closed again */
         view->closing = true;
+        view_unseen_leave(view);
         view->floor = view->generation++;
         view->dirty_low = view->info.generation = view->generation;
         view->info.dirty = 0;

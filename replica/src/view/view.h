@@ -143,10 +143,11 @@ struct replica_view {
     struct view_unseen {               /* replica/view_unseen.h */
         struct replica_list notes;     /* of commits, until the node takes them */
         size_t finished_n;             /* The first so many are not of the commit in flight. */
-        size_t written_n;              /* So many after those were noted before it began. */
+        bool is_resumed;               /* Their commit began before a restart, so no caller waits for it. */
         struct replica_list dirty;     /* notes of changes that no commit has taken yet */
         struct replica_path_set whole; /* directories that this commit creates or removes */
         struct replica_path_set found; /* split directories that are to be reported */
+        struct replica_list reports;   /* their notes */
     } unseen;
     struct view_bases bases;
     struct view_limit limit;
@@ -192,6 +193,7 @@ struct replica_views {
     uint64_t wall_ms;                  /* as it was last told */
     replica_view_limit_fn find_limits; /* may be NULL */
     void *limits_context;
+    struct replica_unseen *unseen; /* It saves the notes of the views; may be NULL. */
 };
 
 /* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */
@@ -432,6 +434,8 @@ void view_unseen_create(struct replica_view *view, struct replica_path directory
 void view_unseen_revive(struct replica_view *view, struct replica_path directory);
 void view_unseen_freeze(struct replica_view *view);
 void view_unseen_thaw(struct replica_view *view);
+/* The view is being closed, so the node takes the notes of its commits. */
+void view_unseen_leave(struct replica_view *view);
 void view_unseen_close(struct replica_view *view);
 
 /* What overlay records are found by. view_index.c */

@@ -381,6 +381,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_snapshot/a_failed_replay_fails_views_until_they_reload",
     [REPLICA_MUTANT_BLIND_GRAFT_HAS_BASES] =
         "test_view_whole/changes_of_whole_directories_outlive_their_snapshot",
+    [REPLICA_MUTANT_RESTART_FORGETS_SPLITS] = "test_view_unseen/a_restart_at_any_point_keeps_the_report",
     [REPLICA_MUTANT_IMAGE_OVER_UNAPPLIED] = "test_saved_plans/image-during-replay.plan",
     [REPLICA_MUTANT_AWAIT_LOST_DATA] = "test_saved_plans/stamped-commit-without-data.plan",
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_saved_plans/second-dot-cut-off.plan",

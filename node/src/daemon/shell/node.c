@@ -138,6 +138,8 @@ static int make_peer(struct node *node, char **ret_message)
     if (rv == 0)
         rv =
             gossip_peer_new(&options, node->store->log, node->store->map, node->store->contents, &node->peer);
+    if (rv == 0)
+        rv = replica_view_unseen_load(&node->unseen, gossip_peer_views(node->peer));
     switch (rv) {
     case 0:
         set_peer_hooks(node);

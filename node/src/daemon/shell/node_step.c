@@ -185,6 +185,9 @@ static int apply(struct node *node)
     assert(node->failed == 0);
     NODE_SERVICES_EACH (node, before_write)
         service->hooks->before_write(self, &update->log);
+    if (update->log.count > 0 ||
+        node->stopping) /* A restart repeats the checks, so they need no write of their own. */
+        replica_view_unseen_save(&node->unseen, &update->log);
     if (update->log.failed || update->map.failed) /* Its first write may have failed, so it can look empty. */
         return REPLICA_E_NOMEM;
     if (update->log.count > 0)

@@ -226,6 +226,49 @@ static void own_commits_are_not_counted_as_unseen(void **state)
     assert_int_equal(replica_view_unseen_commits(reader, fixture->volume), 1);
 }
 
+static void save_notes(struct fixture *fixture)
+{
+    replica_view_unseen_save(&node.unseen, &fixture->log);
+    done(fixture, 0);
+}
+
+static struct replica_view *restart_node(struct fixture *fixture, struct replica_view *view)
+{
+    save_notes(fixture);
+    view = restart(fixture, view);
+    replica_view_unseen_close(&node.unseen);
+    assert_int_equal(replica_view_unseen_load(&node.unseen, fixture->views), 0);
+    return view;
+}
+
+/* Only the late writer can find this split. It restarts before, during and after its commit, and before the report. */
+static void a_restart_at_any_point_keeps_the_report(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *first = open_view(fixture, 1, "", 0), *late = open_view(fixture, 2, "", 0);
+    write_shard(fixture, first, "tmp/deep/0");
+    commit(fixture, first);
+    assert_int_equal(rename_at(fixture, first, "tmp/deep", "done"), 0);
+    commit(fixture, first);
+    late = restart_node(fixture, late);
+    write_shard(fixture, late, "tmp/deep/1");
+    late = restart_node(fixture, late);
+    assert_int_equal(freeze(fixture, late), 0);
+    late = restart_node(fixture, late);
+    assert_string_equal(check_after(fixture, 1), "");
+    publish(fixture, late);
+    late = restart_node(fixture, late);
+    assert_string_equal(check_after(fixture, 1), "tmp/deep ");
+    late = restart_node(fixture, late);
+    assert_int_equal(count_reported(late), 1);
+    assert_int_equal(count_reported(restart_node(fixture, late)), 0);
+    for (size_t i = 0; i < 2; i++)
+        assert_string_equal(check_after(fixture, REPLICA_VIEW_UNSEEN_WATCH_MS), "");
+    save_notes(fixture);
+    assert_int_equal(support_count(fixture->log_kv, "u", 1), 1 /* the fence */);
+    assert_nothing_more(fixture);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +280,7 @@ int main(void)
         TEST(a_writer_that_goes_on_after_a_reload_has_shown_the_removal_finds_it),
         TEST(a_name_that_is_used_again_after_its_removal_is_not_split),
         TEST(a_search_that_runs_out_of_reads_continues),
+        TEST(a_restart_at_any_point_keeps_the_report),
         TEST(own_commits_are_not_counted_as_unseen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

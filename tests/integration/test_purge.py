@@ -1,4 +1,5 @@
 """`remora purge`: afterwards no file of any store has the data."""
+import concurrent.futures
 import glob
 import json
 import os
@@ -92,6 +93,30 @@ class InCluster(unittest.TestCase):
         cluster = remora.Cluster(3)
         cluster[3].program = PREVIOUS
         self.race(cluster)
+
+    def test_a_write_that_loses_against_the_deletion_of_a_copy_is_reported(self):
+        with remora.Cluster(1) as cluster, cluster[1].api() as api, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            node = cluster[1]
+            node.cli("volume", "create", "v")
+            view = api.view("v")
+            for attempt in range(50):  # A write must fall between the purge's plan and its commit.
+                secret, copies, written = os.urandom(5000), [f"{attempt}/{i}" for i in range(200)], set()
+                for path in *copies, f"secret{attempt}":
+                    api.write(view, path, secret)
+                api.commit(view)
+                purge = pool.submit(node.cli, "purge", "v", f"secret{attempt}", "--force", "--no-wait", "--json")
+                while copies and not purge.done():
+                    path = copies.pop()
+                    api.write(view, path, b"new")
+                    written |= {path} - set(api.commit(view)["lost"])
+                reported = {one["path"] for one in json.loads(purge.result().stdout)["lost"]}
+                api.reload(view)
+                for path in written - reported:
+                    self.assertEqual(api.read(view, path), b"new")
+                if reported:
+                    self.assertIn(b"was written while the purge", purge.result().stderr)
+                    return
+            self.skipTest("no write has raced with a purge")
 
     def race(self, cluster):
         with cluster:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
@@ -24,6 +24,7 @@ class Purge:
     staying: list[str]  # possible copies that are not purged
     unsearched: dict[str, str]  # the volumes that were not fully searched, with the reasons
     volumes: list[str]  # in which a purge was committed
+    lost: list[str] = field(default_factory=list)  # copies whose deletion has replaced a concurrent write
 
 
 @dataclass(frozen=True)
@@ -44,7 +45,7 @@ def purge(
 ) -> Purge:
     """[Erases](../guides/purge.md) a file with all its versions, which cannot be undone. If tags, other volumes or other paths
     share the data, it raises FileExistsError, or with `force` purges them too. The result has `versions`, `size`,
-    `shared`, `staying` (possible copies that are not purged), `unsearched` and `volumes`.
+    `shared`, `staying` (possible copies that are not purged), `lost` (concurrent writes to deleted copies), `unsearched` and `volumes`.
     The options are those of `remora purge`. The nodes erase the data in the background; see `purge_status`.
 
         print(volume.purge("patients/4711.dcm", dry_run=True).shared)
@@ -60,6 +61,7 @@ def purge(
         staying=[_name(one) for one in answer["shared"] if one["stays"]],
         unsearched={one["volume"]: one["reason"] for one in answer["unsearched"]},
         volumes=answer["volumes"],
+        lost=[f"{one['volume']}:/{one['path']}" for one in answer.get("lost", ())],
     )
 
 

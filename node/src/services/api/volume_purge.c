@@ -8,6 +8,7 @@
  * thus be repeated. The volume is planned twice, because the search can take minutes. */
 #include "backends/credential/credential.h"
 #include "daemon/audit/audit.h"
+#include "gossip/answer.h"
 #include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "replica/purge.h"
@@ -28,6 +29,7 @@
 
 struct purged_volume {
     struct replica_id id;
+    struct replica_id commit; /* of the last round; zero if that has failed */
     bool awaits_barrier;
 };
 
@@ -48,7 +50,7 @@ struct purging {
     bool has_timed_out;           /* at a barrier */
     uint64_t shared_n, staying_n;
     int audit_error;
-    struct api_pack shared, unsearched, volumes;
+    struct api_pack shared, unsearched, volumes, lost;
 };
 
 static void free_purging(void *state)
@@ -62,6 +64,7 @@ static void free_purging(void *state)
     replica_buffer_close(&purging->shared.bytes);
     replica_buffer_close(&purging->unsearched.bytes);
     replica_buffer_close(&purging->volumes.bytes);
+    replica_buffer_close(&purging->lost.bytes);
     free(purging);
 }
 
@@ -147,6 +150,35 @@ static void list_unreachable(struct purging *purging, const struct gossip_volume
     list_unsearched(purging, volume->deleted ? reason : "most of its voters are offline");
 }
 
+/* A write to the purged path is meant to be erased. */
+static int list_lost(void *context, struct replica_path path, const struct replica_version *version)
+{
+    struct purging *purging = context;
+    const struct replica_path purged = purging->path.path;
+    struct api_pack *out = &purging->lost;
+    (void)version;
+    if (is_at_home(purging) && (replica_path_is_below(path, purged) ||
+                                replica_bytes_compare(path.text, path.size, purged.text, purged.size) == 0))
+        return 0;
+    if (api_pack_count(out) == API_ENTRIES_MAX || out->bytes.size > API_REPLY_MAX / 4)
+        return 1;
+    api_pack_map(out, NULL);
+    api_pack_cstr(out, "volume", purging->call->volume_name);
+    api_pack_str(out, "path", path.text, path.size);
+    api_pack_end(out);
+    return 0;
+}
+
+/* The commit's own answer does not wait for long, but after the barrier this node has all writes that it has replaced. */
+static void list_lost_writes(struct purging *purging, const struct purged_volume *purged)
+{
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(purging->call), &purged->id);
+    const int rv = volume == NULL ? 0
+                                  : replica_map_history_lost_by(replica_volume_map(volume), &purged->commit,
+                                                                list_lost, purging);
+    purging->has_timed_out |= rv < 0;
+}
+
 static void reply_purged(struct api_call *call)
 {
     struct purging *purging = call->state;
@@ -158,6 +190,7 @@ static void reply_purged(struct api_call *call)
     api_pack_uint(&call->result, "staying", purging->staying_n);
     api_pack_page(&call->result, "unsearched", &purging->unsearched);
     api_pack_page(&call->result, "volumes", &purging->volumes);
+    api_pack_page(&call->result, "lost", &purging->lost);
     api_call_reply(call);
 }
 
@@ -178,6 +211,9 @@ static void note_purged(struct api_call *call)
         api_pack_cstr(&purging->volumes, NULL, call->volume_name);
     }
     purging->purged[at] = (struct purged_volume){.id = call->volume_id, .awaits_barrier = true};
+    if (call->code == 0)
+        purging->purged[at].commit =
+            GOSSIP_ANSWER(struct gossip_committed, call->answer, call->answer_n).commit;
 }
 
 static void purge_volume(struct api_call *call)
@@ -399,6 +435,7 @@ static void await_barriers(struct api_call *call)
             purging->since_ms = node_now_ms();
             while (!purging->has_timed_out && (pause_ms = poll_barrier(call)) > 0)
                 API_AWAIT(call, api_task_sleep(call, pause_ms));
+            list_lost_writes(purging, &purging->purged[purging->barrier_at]);
         }
         enter_home(call);
     }

@@ -100,7 +100,7 @@ static void print_report(const struct cli *cli, const struct cli_value *purge, s
     cli_print_json(cli, FIELDS(cli_value_pick(purge, "versions"), cli_value_pick(purge, "bytes"),
                                cli_value_pick(purge, "shared"), cli_value_pick(purge, "shared_total"),
                                cli_value_pick(purge, "staying"), cli_value_pick(purge, "unsearched"),
-                               cli_value_pick(purge, "volumes"),
+                               cli_value_pick(purge, "volumes"), cli_value_pick(purge, "lost"),
                                field_pairs("status", &report->pairs, report->n)));
     replica_buffer_close(&report->pairs);
 }
@@ -169,6 +169,12 @@ static void print_purge(const struct cli *cli, const struct cli_value *purge, bo
         print_shared(purge);
     }
     warn_unsearched(purge);
+    CLI_EACH (item, purge, "lost") {
+        const char *volume = cli_value_label(item, "volume");
+        cli_warn("%s:/%s was written while the purge deleted the copy there; `remora log %s --lost` lists "
+                 "that version: restore it, or purge the path if it is an edit of the copy",
+                 volume, cli_value_label(item, "path"), volume);
+    }
 }
 
 /* Returns 0 or an error of the API. */

@@ -12,6 +12,10 @@ def waiting(node):
         return api.call("node.info")["waiting"]
 
 
+def count_ready(node):
+    return node.tail(1 << 20).count("remora node ready:")
+
+
 def tried_alone(node):
     """Runs the node without a cluster once, and writes /f into its volume `trial`."""
     joining, node.arguments = node.arguments, []
@@ -32,6 +36,7 @@ class Private(unittest.TestCase):
         with node.api() as api, self.assertRaisesRegex(remora.ApiError, cause):
             api.call("mount.create", volume="trial", path=os.path.join(node.directory, "mount"), timeout_ms=200)
         self.assertEqual(node.cli("cat", "trial", "/f").stdout, b"tried")
+        self.assertEqual(count_ready(node), 1)  # The line is that of its trial.
 
     def test_a_refused_node_serves_only_what_it_has(self):
         with remora.Cluster(1) as cluster:
@@ -55,6 +60,7 @@ class Private(unittest.TestCase):
             remora.run("keygen", key, check=True)
             own, other = remora.free_ports(2)
             node = remora.Node(directory, "first", own, ["--key", key, "--vote", "--join", f"tcp://127.0.0.1:{other}"]).start()
+            remora.wait_for("a node that only waits for its peers is ready", lambda: count_ready(node) == 1)
             node.cli("cluster", "init")
             node.cli("volume", "create", "v")
 
@@ -70,6 +76,7 @@ class Private(unittest.TestCase):
             second.start()
             first.start().cli("put", "trial", "-", "/h", input=b"once it has answered")
             self.assertEqual(second.cli("cat", "trial", "/f").stdout, b"tried")
+            remora.wait_for("a node that has joined is ready", lambda: count_ready(second) == 1)
 
 
 @contextlib.contextmanager

@@ -338,13 +338,8 @@ int node_new(const struct node_assembly *assembly, const struct node_config *con
 
 int node_run(struct node *node, bool again, size_t *ret_unfinished)
 {
-    char store[33];
     int rv;
-    replica_id_format(&node->store->id, store);
-    if (!again)
-        printf("remora node ready: socket %s endpoint %s store %s\n", node->config->socket, node->endpoint,
-               store);
-    fflush(stdout);
+    node_standing_announce(node, !again);
     supervisor_notify("READY=1\nSTATUS=socket %s endpoint %s", node->config->socket, node->endpoint);
     rv = node_loop_run(node->loop);
     if (node_is_to_reopen(node))

@@ -339,6 +339,7 @@ struct node {
         char admitter[GOSSIP_ENDPOINT_MAX + 1]; /* a node of --join that has accepted the hello; "": none */
         unsigned admitted_rounds;               /* in a row */
         char logged[NODE_STANDING_TEXT];
+        uint64_t verdict_by_ms; /* A node that has no answer by then is only waiting for its peers. */
     } standing;
 
     struct node_http *metrics; /* NULL: not asked for */
@@ -502,6 +503,8 @@ void node_drafts_close(struct node *node);
 /* node_join.c */
 int node_join_init(struct node *node);
 void node_standing_init(struct node *node);
+/* Prints the "ready" line once, as soon as that is true. is_start: the process has just begun to serve. */
+void node_standing_announce(struct node *node, bool is_start);
 /* The names of --join have been resolved to these addresses of other nodes. Logs a new problem. */
 void node_standing_update(struct node *node, const char *const *endpoints, size_t n);
 

@@ -2,11 +2,14 @@
  * that has met its cluster is never affected by a refusal, which is not signed, or by an outage. */
 #include "daemon/shell/node_internal.h"
 
+#include "platform/process/supervisor.h"
+
 #include <stdio.h>
 #include <string.h>
 
 /* The names are resolved every second, and a peer needs milliseconds to answer. */
 #define SILENT_ROUNDS 3
+#define VERDICT_MS    2000
 #define ADVICE_PRIVATE                                                                                       \
     "to join, copy its files out and restart it with an empty --data directory; to stay alone, remove "      \
     "--join"
@@ -91,10 +94,42 @@ void node_standing_update(struct node *node, const char *const *endpoints, size_
         at++;
     node->standing.admitted_rounds = at < n ? node->standing.admitted_rounds + 1 : 0;
     snprintf(node->standing.admitter, sizeof node->standing.admitter, "%s", at < n ? endpoints[at] : "");
+    if (n == 0 && node->standing.lists_self) /* No other node can answer. */
+        node->standing.verdict_by_ms = node_now_ms();
+    node_standing_announce(node, false);
     /* Refusals come in varying order, so only the kind of problem, which follows the address, is compared. */
     if (++node->standing.rounds < SILENT_ROUNDS || !describe_problem(node, text) ||
         strcmp(strchr(text, ' '), node->standing.logged) == 0)
         return;
     snprintf(node->standing.logged, sizeof node->standing.logged, "%s", strchr(text, ' '));
     node_log(NODE_LOG_ERROR, "not_joined", "text=\"%s\"", text);
+    supervisor_notify("STATUS=not joined: %.*s", (int)strcspn(text, "\n") /* A peer has written a part. */,
+                      text);
+}
+
+static bool is_ready(const struct node *node)
+{
+    char text[NODE_STANDING_TEXT];
+    return !is_unheard(node) || (node_now_ms() >= node->standing.verdict_by_ms &&
+                                 node->standing.admitted_rounds == 0 && !describe_problem(node, text));
+}
+
+void node_standing_announce(struct node *node, bool is_start)
+{
+    static bool is_due; /* It outlives a node that reopens its store. */
+    char store[2 * REPLICA_ID_SIZE + 1];
+    is_due |= is_start;
+    if (is_due && node->standing.verdict_by_ms == 0)
+        node->standing.verdict_by_ms = node_now_ms() + VERDICT_MS;
+    if ((!is_due && node->standing.logged[0] == '\0') || node->stopping || node->ending || !is_ready(node))
+        return;
+    if (node->standing.logged[0] != '\0')
+        supervisor_notify("STATUS=socket %s endpoint %s", node->config->socket, node->endpoint);
+    node->standing.logged[0] = '\0';
+    replica_id_format(&node->store->id, store);
+    if (is_due)
+        printf("remora node ready: socket %s endpoint %s store %s\n", node->config->socket, node->endpoint,
+               store);
+    fflush(stdout);
+    is_due = false;
 }

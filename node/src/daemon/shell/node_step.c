@@ -373,6 +373,7 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     if (node->failed != 0 && !was_failed)
         tell_failed(node);
     node_notice_cluster(node);
+    node_standing_announce(node, false);
     node_space_watch(node);
 }
 

@@ -11,6 +11,7 @@ static void on_tick(void *context)
 {
     struct node *node = context;
     uint64_t now_ms = node_now_ms();
+    node_standing_announce(node, false);
     node_notice_members(node);
     NODE_SERVICES_EACH (node, tick)
         service->hooks->tick(self);

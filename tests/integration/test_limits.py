@@ -8,6 +8,7 @@ import socket
 import subprocess
 import time
 import unittest
+import unittest.mock
 
 import msgpack
 
@@ -21,6 +22,17 @@ CUT_BUT_KEPT = 256 * MIB  # by LevelDB: its first three levels, of 48, 10 and 10
 VIEWS_OF_USER = 2048
 NOBODY = 65534
 SOON_S = 10 * remora.SLOW  # on a machine where two thousand others want something at the same time
+
+
+def connect_apps(stack, node, n):
+    """A child process makes each connection, so the node counts n programs."""
+    def connect(self, path):
+        if (child := os.fork()) == 0:
+            os._exit(self.connect_ex(path))
+        assert os.waitpid(child, 0)[1] == 0
+
+    with unittest.mock.patch("socket.socket.connect", connect):
+        return [stack.enter_context(node.api()) for _ in range(n)]
 
 
 def connect_many(n, port):
@@ -295,7 +307,7 @@ class Limits(unittest.TestCase):
             node.cli("volume", "create", "v")
             node.cli("put", "v", "-", "/f", input=os.urandom(MIB))
             view = stack.enter_context(node.api()).view("v", label="work")
-            apps = [stack.enter_context(node.api()) for _ in range(apps_n)]
+            apps = connect_apps(stack, node, apps_n)
             message = message(view)
             with remora.Largest(node.anonymous) as largest:
                 send_all([app.socket for app in apps], message * repeat, remora.scale(6, 30))
@@ -337,14 +349,14 @@ class Limits(unittest.TestCase):
             slow = stack.enter_context(node.api())  # a byte at a time
             request = b"\x94\x00\x07\xa9node.info\x90"
             slow.socket.send(request[:-1])
-            apps = [stack.enter_context(node.api()) for _ in range(1000)]
+            apps = connect_apps(stack, node, 1000)
             ids = [app.send("view.open", volume="v") for app in apps]
             views = [app.wait(i)["view"] for app, i in zip(apps, ids)]
             self.assertEqual(len(set(views)), 1000)
             for app, i in [(app, app.send("fs.list", view=view, path="", limit=3)) for app, view in zip(apps, views)]:
                 self.assertEqual(len(app.wait(i)["entries"]), 3)
             self.served(node)
-            more = [stack.enter_context(node.api()) for _ in range(APPS_MAX - 1000 + 10)]
+            more = connect_apps(stack, node, APPS_MAX - 1000 + 10)
             self.assertIn(b"1200 connections", node.cli("ls", "v", check=6).stderr)
             for app in apps + more:
                 app.close()

@@ -60,12 +60,12 @@ LIMITS = {
     # Programs on this machine
     "API connections": "NODE_API_CONNECTIONS_MAX; descriptors.NO_APPS / 16",
     "mounts per node": "NODE_MOUNTS_MAX; 1 / descriptors.MOUNTS_SHARE",
-    "writable or uncommitted files that are open in mounts":
-        "1 / descriptors.PLACES_SHARE; NODE_PLACES_MAX; THREAD_FACTOR / (THREAD_FACTOR + 1); MOUNT_FACTOR / (MOUNT_FACTOR + 1)",
+    "writable or uncommitted files that are open in mounts": "1 / descriptors.PLACES_SHARE; NODE_PLACES_MAX",
     "other open files that keep a descriptor in the node": "READER_HANDLES_MAX; 1 / READER_HANDLES_SHARE",
     "descriptors in unread responses, per connection": "1 / descriptors.UNREAD_SHARE",
     "descriptors that uncommitted files never take": "1 / disk_posix.RESERVED_SHARE",
     "concurrent calls per connection": "API_BUSY_MAX; API_BUSY_BYTES_MAX",
+    "concurrent calls per program: changes": "CHANGING_CALLS * 3 / 4; READING_CALLS * 3 / 4",
     "message size": "FRAME_SIZE_MAX; API_FDS_MAX; API_DATA_MAX",
     "one listing": "API_ENTRIES_MAX; API_REPLY_MAX",
     "requests above 128 KiB, across all clients": "API_LARGE_MAX",

@@ -629,10 +629,54 @@ static void a_new_voter_keeps_an_open_file_in_the_bucket(void **state)
     test_bucket_end(&test);
 }
 
+struct crowd {
+    uint32_t files, volumes;        /* of the greedy program, in volumes that do not exist */
+    struct gossip_open_file modest; /* It is open once it has an owner. */
+};
+
+static void list_crowd(void *context, gossip_open_file_fn *visit, void *peer_context)
+{
+    const struct crowd *crowd = context;
+    struct gossip_open_file file = {.content.length = SIZE, .owners = {1 /* program */, 9 /* view */}};
+    for (uint32_t i = 0; i < crowd->files; i++) {
+        const uint32_t volume = 1 + i % crowd->volumes;
+        memcpy(file.volume.bytes, &volume, sizeof volume);
+        memcpy(file.content.root, &i, sizeof i);
+        visit(peer_context, &file);
+    }
+    if (crowd->modest.owners[GOSSIP_OPEN_PROGRAM] != 0)
+        visit(peer_context, &crowd->modest);
+}
+
+/* A program opens as many files as the node can lease, or one file in as many volumes. */
+static void one_program_leaves_leases_for_the_others(void **state)
+{
+    struct crowd crowds[] = {{.files = OPENED_LEASES_MAX * LEASE_FILES_MAX, .volumes = 1},
+                             {.files = OPENED_LEASES_MAX, .volumes = OPENED_LEASES_MAX}};
+    const uint32_t scans_ms = 40000; /* two scans of that many files */
+    (void)state;
+    for (struct crowd *crowd = crowds; crowd < crowds + 2; crowd++) {
+        const struct world_options options = options_of(1, NULL);
+        struct test_three three;
+        test_three_begin(&three, &options);
+        const struct replica_content_id content = publish(&three, "model", 1);
+        const struct gossip_peer *peer = world_peer(three.world, SERVER);
+        gossip_open_files_set_lister(gossip_open_files_of(peer), list_crowd, crowd);
+        world_run_for(three.world, scans_ms);
+        crowd->modest =
+            (struct gossip_open_file){.volume = three.volume, .content = content, .owners = {2, 9}};
+        world_run_for(three.world, scans_ms);
+        assert_int_equal(gossip_open_files_state(peer, &three.volume, &content), GOSSIP_OPEN_LEASED);
+        assert_int_equal(gossip_open_files_excess(peer), crowd->files / 4);
+        test_three_end(&three);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_open_file_outlives_its_version_until_it_is_closed),
+        cmocka_unit_test(one_program_leaves_leases_for_the_others),
         cmocka_unit_test(brief_opens_cost_no_message_and_long_ones_few),
         cmocka_unit_test(freeing_history_spares_a_file_that_has_just_been_opened),
         cmocka_unit_test(a_lease_outlasts_the_patience_of_a_dead_node_and_then_ends),

@@ -6,10 +6,14 @@
 
 #include <stdbool.h>
 
+enum { GOSSIP_OPEN_PROGRAM, GOSSIP_OPEN_VIEW, GOSSIP_OPEN_OWNERS };
+
 struct gossip_open_file {
     struct replica_id volume;
     struct replica_content_id content;
     uint32_t patience_s; /* The lease outlasts a silence of this node that is so long. */
+    /* Any numbers that identify whose shares of the node's leases the file uses (replica/fair_share.h); 0: unknown. */
+    uint64_t owners[GOSSIP_OPEN_OWNERS];
 };
 
 typedef void gossip_open_file_fn(void *peer_context, const struct gossip_open_file *file);

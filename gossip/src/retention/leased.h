@@ -117,6 +117,8 @@ struct gossip_open_files {
     void *list_context;
     struct replica_table files;
     struct replica_list leases;
+    struct opened_owner *owners; /* sorted */
+    size_t owners_n, owners_capacity;
     uint64_t scans, scan_ms; /* their number so far, and the time of the next */
     size_t excess;
 };

@@ -6,10 +6,12 @@
 #include "retention/retention.h"
 
 #include "replica/array.h"
+#include "replica/fair_share.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SCAN_MS           1000
 #define SCAN_FILES_PER_MS 8 /* Scans are rarer if many files are open. */
@@ -33,9 +35,59 @@ struct opened_lease {
     uint64_t version, epoch, sent_ms, retry_ms;
     bool is_changed;              /* since it was sent */
     bool is_broken, is_announced; /* The shell has been told that it is broken. */
+    uint64_t owners[GOSSIP_OPEN_OWNERS]; /* of its first file */
     size_t n;
     struct opened_file *files[LEASE_FILES_MAX];
 };
+
+/* Shares. Files in many volumes use up the leases long before the table of files, so both are counted. */
+
+enum opened_table { OPENED_FILES, OPENED_LEASES, OPENED_TABLES };
+
+struct opened_owner {
+    uint64_t id;
+    size_t held[OPENED_TABLES];
+};
+
+static bool find_owner(const struct gossip_open_files *opened, uint64_t id, size_t *ret_at)
+{
+    return replica_array_find(opened->owners, opened->owners_n, sizeof *opened->owners, &id,
+                              replica_array_by_u64, ret_at);
+}
+
+static bool has_share(const struct gossip_open_files *opened, const uint64_t *owners, enum opened_table table)
+{
+    const size_t left =
+        table == OPENED_FILES ? OPENED_FILES_MAX - opened->files.n : OPENED_LEASES_MAX - opened->leases.n;
+    for (size_t i = 0, at; i < GOSSIP_OPEN_OWNERS; i++)
+        if (find_owner(opened, owners[i], &at) &&
+            !replica_fair_share_allows(i == GOSSIP_OPEN_PROGRAM ? REPLICA_PROGRAM_FACTOR
+                                                                : REPLICA_MOUNT_FACTOR,
+                                       opened->owners[at].held[table], left) &&
+            !REPLICA_MUTANT(LEASE_WITHOUT_SHARES))
+            return false;
+    return left > 0;
+}
+
+/* Without memory, an owner is not counted until the next scan. */
+static void charge_owners(struct gossip_open_files *opened, const uint64_t *owners, enum opened_table table)
+{
+    for (size_t i = 0, at; i < GOSSIP_OPEN_OWNERS; i++)
+        if (owners[i] != 0 &&
+            (find_owner(opened, owners[i], &at) ||
+             replica_array_insert(&opened->owners, &opened->owners_n, &opened->owners_capacity,
+                                  sizeof *opened->owners, at, &(struct opened_owner){.id = owners[i]}) == 0))
+            opened->owners[at].held[table]++;
+}
+
+static void count_shares(struct gossip_open_files *opened)
+{
+    opened->owners_n = 0;
+    REPLICA_TABLE_EACH (struct opened_file, file, &opened->files, slot)
+        charge_owners(opened, file->open.owners, OPENED_FILES);
+    REPLICA_LIST_EACH (struct opened_lease, lease, &opened->leases, link)
+        charge_owners(opened, lease->owners, OPENED_LEASES);
+}
 
 /* Files */
 
@@ -59,10 +111,11 @@ static struct opened_file *find_opened(const struct gossip_retention *retention,
 static struct opened_file *add_opened(struct gossip_retention *retention, const struct gossip_open_file *open)
 {
     struct gossip_open_files *opened = &retention->opened;
-    struct opened_file *file = opened->files.n < OPENED_FILES_MAX ? malloc(sizeof *file) : NULL;
+    struct opened_file *file = has_share(opened, open->owners, OPENED_FILES) ? malloc(sizeof *file) : NULL;
     if (file == NULL)
         return NULL;
     *file = (struct opened_file){.open = *open, .first_scan = opened->scans};
+    charge_owners(opened, open->owners, OPENED_FILES);
     if (replica_table_add(&opened->files, &file->slot, hash_of(retention, &open->content)) == 0)
         return file;
     free(file);
@@ -131,26 +184,30 @@ static const struct gossip_rpc_kind LEASE = {.module = GOSSIP_MODULE_REPLICATION
 
 /* NULL: there are too many leases, or there is no memory. */
 static struct opened_lease *lease_with_room(struct gossip_retention *retention,
-                                            const struct replica_id *volume)
+                                            const struct gossip_open_file *open)
 {
+    const struct replica_id *volume = &open->volume;
     struct replica_list *leases = &retention->opened.leases;
     REPLICA_LIST_EACH (struct opened_lease, lease, leases, link)
         if (lease->n < LEASE_FILES_MAX && !lease->is_broken && replica_id_equal(&lease->call.volume, volume))
             return lease;
-    struct opened_lease *lease = leases->n < OPENED_LEASES_MAX ? calloc(1, sizeof *lease) : NULL;
+    struct opened_lease *lease =
+        has_share(&retention->opened, open->owners, OPENED_LEASES) ? calloc(1, sizeof *lease) : NULL;
     if (lease == NULL)
         return NULL;
     lease->call = (struct gossip_rpc_call){.kind = &LEASE,
                                            .id = gossip_rpc_id(gossip_random_next(retention->random)),
                                            .volume = *volume,
                                            .silence_ms = SILENT_MS};
+    memcpy(lease->owners, open->owners, sizeof lease->owners);
+    charge_owners(&retention->opened, lease->owners, OPENED_LEASES);
     replica_list_prepend(leases, &lease->link);
     return lease;
 }
 
 static void join_lease(struct gossip_retention *retention, struct opened_file *file)
 {
-    struct opened_lease *lease = lease_with_room(retention, &file->open.volume);
+    struct opened_lease *lease = lease_with_room(retention, &file->open);
     if (lease == NULL) {
         retention->opened.excess++;
         return;
@@ -240,6 +297,7 @@ static int scan_opened(struct gossip_retention *retention, bool takes_all)
         return 0;
     opened->scans++;
     opened->excess = 0;
+    count_shares(opened);
     opened->list(opened->list_context, note_open, retention);
     REPLICA_TABLE_EACH (struct opened_file, file, &opened->files, slot)
         if (file->last_scan != opened->scans)
@@ -393,4 +451,5 @@ void retention_opened_close(struct gossip_open_files *opened)
         free(file);
     }
     replica_table_close(&opened->files);
+    free(opened->owners);
 }

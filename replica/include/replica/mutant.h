@@ -220,6 +220,7 @@
     X(FREE_BEFORE_LEASES_FLUSHED, "a node leases all its open files before it lets a voter free history")    \
     X(FREE_BEFORE_LEASES_ARRIVE, "a voter frees no history until the leases that a node has sent are there") \
     X(LEASE_WITHOUT_PATIENCE, "a lease on open files outlasts the timeouts of its mounts")                   \
+    X(LEASE_WITHOUT_SHARES, "one program leaves leases on open files for the others")                        \
     X(LEASE_WITHOUT_RENEWAL, "a node renews its leases on open files")                                       \
     X(LEASE_WITHOUT_END, "a dead node's leases on open files end")                                           \
     X(LEASE_IN_MEMORY_ONLY, "leases on open files survive a restart of the voter")                           \

@@ -220,6 +220,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_open/freeing_history_spares_a_file_that_has_just_been_opened",
     [REPLICA_MUTANT_FREE_BEFORE_LEASES_ARRIVE] =
         "test_world_open/freeing_history_spares_a_file_that_has_just_been_opened",
+    [REPLICA_MUTANT_LEASE_WITHOUT_SHARES] = "test_world_open/one_program_leaves_leases_for_the_others",
     [REPLICA_MUTANT_LEASE_WITHOUT_PATIENCE] =
         "test_world_open/a_lease_outlasts_the_patience_of_a_dead_node_and_then_ends",
     [REPLICA_MUTANT_LEASE_WITHOUT_RENEWAL] =

@@ -32,7 +32,8 @@ void world_open_file(struct world *world, size_t at, const struct replica_id *vo
 {
     struct node *node = node_at(world, at);
     node->open = world_grow(node->open, node->open_n, &node->open_capacity, sizeof *node->open);
-    node->open[node->open_n++] = (struct gossip_open_file){*volume, *content, WORLD_OPEN_PATIENCE_S};
+    node->open[node->open_n++] = (struct gossip_open_file){
+        .volume = *volume, .content = *content, .patience_s = WORLD_OPEN_PATIENCE_S};
     world_trace(world, "node %zu opens %02x%02x", at, content->root[0], content->root[1]);
 }
 

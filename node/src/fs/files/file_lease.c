@@ -1,4 +1,5 @@
 /* The list of open files, from which the peer takes its leases (gossip/open_files.h). */
+#include "fs/files/file_lease.h"
 #include "fs/files/files_internal.h"
 
 #include "platform/config/config.h"
@@ -20,6 +21,11 @@ void file_lease_remove(struct node_file *file)
     pthread_mutex_unlock(&file->files->open_lock);
 }
 
+void node_file_lease_charge(struct node_file *file, uint64_t program)
+{
+    file->program = program;
+}
+
 /* Only the loop exchanges a file's version, so this needs no lock of the file. */
 static void list_open_files(void *context, gossip_open_file_fn *visit, void *peer_context)
 {
@@ -28,8 +34,10 @@ static void list_open_files(void *context, gossip_open_file_fn *visit, void *pee
     pthread_mutex_lock(&files->open_lock);
     REPLICA_LIST_EACH (struct node_file, file, &files->open, among_open) {
         const uint32_t read_s = file->origin.timeout_ms / 1000;
-        struct gossip_open_file open = {.volume = file->origin.volume,
-                                        .patience_s = read_s > restart_s ? read_s : restart_s};
+        struct gossip_open_file open = {
+            .volume = file->origin.volume,
+            .owners = {file->program, replica_u64_decode(file->origin.view.bytes)},
+            .patience_s = read_s > restart_s ? read_s : restart_s};
         if (files_content_of(file->version, &open.content))
             visit(peer_context, &open);
     }

@@ -108,6 +108,7 @@ struct node_file {
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
     struct replica_link link, among_open;
     struct replica_list begins; /* loop only; the first is under way */
+    _Atomic uint64_t program;   /* file_lease.h */
     _Atomic uint64_t missed;    /* a bit for the offset of each read that waits for data */
 };
 

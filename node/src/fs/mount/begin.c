@@ -19,6 +19,7 @@
 #include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/fair_share.h"
 #include "replica/view_aside.h"
 #include "replica/view_sub.h"
 
@@ -380,6 +381,18 @@ static void begin_view(struct node_mount *mount)
 
 /* Beginning */
 
+/* A mount can outlive its program, so the share is the user's. Root and the node's user mount for everybody. */
+static bool has_share(const struct node_mount *mount)
+{
+    const uint32_t user = mount->options.user;
+    size_t held = 0;
+    REPLICA_LIST_EACH (const struct node_mount, other, &mount->mounts->all, link)
+        held += other != mount && other->options.user == user;
+    return user == 0 || user == geteuid() ||
+           replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, held,
+                                     node_descriptors_mounts_max() + 1 - mount->mounts->all.n);
+}
+
 /* What is wrong with a mount that was just listed, with mount->message; 0: nothing. */
 static int check(struct node_mount *mount, bool exists)
 {
@@ -397,6 +410,12 @@ static int check(struct node_mount *mount, bool exists)
                  node_descriptors_mounts_max() < NODE_MOUNTS_MAX
                      ? ", or raise its limit of open files (LimitNOFILE)"
                      : "");
+        return REPLICA_E_NOSPACE;
+    }
+    if (!has_share(mount)) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: this user has its share of the node's %zu mounts; unmount some", mount->path,
+                 node_descriptors_mounts_max());
         return REPLICA_E_NOSPACE;
     }
     const struct replica_view *lent =

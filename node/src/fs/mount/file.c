@@ -1,5 +1,6 @@
 /* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
  * reloaded, removed or renamed. */
+#include "fs/files/file_lease.h"
 #include "fs/files/file_source.h"
 #include "fs/mount/audited.h"
 #include "fs/mount/grow.h"
@@ -263,6 +264,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info));
     if (rv == 0) {
         mount_open_drafts_add(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
+        node_file_lease_charge(inode->file, (uint64_t)fuse_req_ctx(req)->pid);
         if (!mount_file_may_write(info))
             node_file_use_open(inode->file);
         if (!mount_file_may_write(info) && !(info->flags & O_DIRECT))

@@ -4,14 +4,13 @@
 #include "platform/process/lock.h"
 #include "platform/process/log.h"
 #include "replica/array.h"
+#include "replica/fair_share.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
-#define THREAD_FACTOR 3
-#define MOUNT_FACTOR  7
-#define LOG_MS        60000 /* between warnings about one mount */
+#define LOG_MS 60000 /* between warnings about one mount */
 
 struct mount_opener {
     pid_t thread;
@@ -35,7 +34,8 @@ static bool has_share(const struct mount_open_drafts *drafts, pid_t thread)
 {
     const size_t left = node_descriptors_places_left();
     const struct mount_opener *opener = find_opener(drafts, thread);
-    return drafts->places < MOUNT_FACTOR * left && (opener == NULL || opener->places < THREAD_FACTOR * left);
+    return replica_fair_share_allows(REPLICA_MOUNT_FACTOR, drafts->places, left) &&
+           replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, opener != NULL ? opener->places : 0, left);
 }
 
 int mount_open_drafts_admit(struct node_mount *mount, const struct mount_inode *inode, bool is_writer,

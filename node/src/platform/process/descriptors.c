@@ -44,12 +44,15 @@ static rlim_t limit(void)
     return replica_min(process_limit(), NODE_DESCRIPTORS_MAX);
 }
 
-static bool is_below(int fd, unsigned sixteenths)
+static rlim_t threshold(unsigned sixteenths)
 {
     const rlim_t ceiling = process_limit() / 16 * replica_min(sixteenths + RAISED, NO_APPS);
-    return fd >= 0 &&
-           (rlim_t)fd <
-               replica_min(limit() / 16 * sixteenths + 2 * places + MOUNT_DESCRIPTORS * mounts, ceiling);
+    return replica_min(limit() / 16 * sixteenths + 2 * places + MOUNT_DESCRIPTORS * mounts, ceiling);
+}
+
+static bool is_below(int fd, unsigned sixteenths)
+{
+    return fd >= 0 && (rlim_t)fd < threshold(sixteenths);
 }
 
 int node_descriptors_init(char **ret_message)
@@ -82,6 +85,11 @@ bool node_descriptors_for_peers(int fd)
 bool node_descriptors_for_apps(int fd)
 {
     return is_below(fd, NO_APPS);
+}
+
+size_t node_descriptors_left_for_apps(int fd)
+{
+    return replica_excess(threshold(NO_APPS), (uint64_t)fd);
 }
 
 /* -1: there is none. */

@@ -26,6 +26,7 @@ int node_descriptors_init(char **ret_message);
 /* Whether somebody new may have the descriptor of that number, which he has just been given. */
 bool node_descriptors_for_peers(int fd);
 bool node_descriptors_for_apps(int fd);
+size_t node_descriptors_left_for_apps(int fd); /* including that one */
 /* How many peers may wait to be let in: they are, whatever happens meanwhile. A thousand nodes may start at
  * once; with libzmq's default of 100 they would take seconds. */
 int node_descriptors_backlog(void);

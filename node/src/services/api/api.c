@@ -11,6 +11,7 @@
 #include "platform/process/unmapped.h"
 #include "services/api/job.h"
 #include "services/api/pin_keeper.h"
+#include "services/api/program.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -144,6 +145,7 @@ static void free_session(struct api_session *session)
     api_fs_intake_free_all(session);
     free(session->held);
     free(session->views);
+    free(session->labelled);
     free(session);
 }
 
@@ -239,6 +241,7 @@ static void welcome(struct node_api *api, int fd)
         return;
     }
     session->pid = peer.pid;
+    api_program_identify(session, fd);
     if (!known || !node_policy_admits(&session->caller))
         refuse_stranger(session, &peer);
     else if (api->sessions.n > NODE_API_CONNECTIONS_MAX)
@@ -248,6 +251,10 @@ static void welcome(struct node_api *api, int fd)
         api_connection_refuse(
             session->connection, "BUSY",
             "the node is close to its limit of open files; try again, or raise the limit (LimitNOFILE)");
+    else if (!api_program_may_connect(session, fd))
+        api_connection_refuse(
+            session->connection, "BUSY",
+            "this program has its share of the node's connections; close some and try again");
 }
 
 int node_api_connect(struct node_api *api, const struct node_visitor *visitor, int *ret_fd)

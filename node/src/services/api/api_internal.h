@@ -12,6 +12,10 @@ struct api_session {
     uid_t uid;
     gid_t gid;
     pid_t pid; /* 0: unknown */
+    uint64_t program;            /* program.h; 0: a service of the node */
+    size_t calls[2];             /* in progress: those that read, and those that change something */
+    struct replica_id *labelled; /* views that it has created */
+    size_t labelled_n, labelled_capacity;
     struct node_caller caller;
     struct replica_id *views; /* private ones */
     size_t views_n, views_capacity;

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define REASON_MAX (REPLICA_PATH_MAX + 512) /* of a sentence that names a file */
+#define SWEEPS_MAX 256 /* at once: the views of an ended program must not fill the peer's queue of edits */
 
 /* What could not be published */
 
@@ -146,7 +147,10 @@ void background_sweep(struct node_api *api)
     struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
     if (views == NULL || api->stopping)
         return;
-    for (size_t i = 0; i < replica_view_table_count(views);
+    size_t errands_max = SWEEPS_MAX;
+    REPLICA_LIST_EACH (const struct api_errand, errand, &api->errands, link)
+        errands_max += errand->kind == API_ERRAND_COMMIT || errand->kind == API_ERRAND_DELETE;
+    for (size_t i = 0; api->errands.n < errands_max && i < replica_view_table_count(views);
          i++) { /* counted anew: a request may take its view away at once */
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         const struct gossip_volume *volume = owned_volume(api, info);

@@ -16,6 +16,7 @@
 #include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "services/api/partial.h"
+#include "services/api/program.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -40,12 +41,18 @@ static void close_fds(const struct node_api *api, const int *fds, size_t n)
     node_workers_close(node_get_app_workers(api_node(api)), fds, n);
 }
 
+static void leave_session(const struct api_call *call)
+{
+    api_program_count_call(call, -1);
+    api_connection_end(api_session_connection(call->session), call->message.size);
+}
+
 void api_call_destroy(struct api_call *call)
 {
     replica_list_remove(&call->api->calls, &call->link);
     api_memory_give(&call->api->memory, call->message.size);
     if (call->session != NULL)
-        api_connection_end(api_session_connection(call->session), call->message.size);
+        leave_session(call);
     if (call->free_state != NULL)
         call->free_state(call->state);
     close_fds(call->api, call->fds, call->fds_n);
@@ -198,7 +205,7 @@ bool api_call_reply_and_go_on(struct api_call *call)
     reply = take_result(call);
     api_connection_send(connection, &reply, NULL, 0);
     api_bound_queued(call->api);
-    api_connection_end(connection, call->message.size);
+    leave_session(call);
     call->session = NULL;
     call->detached = true;
     return true;
@@ -569,6 +576,7 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     begin_reply(call, &call->result.bytes);
     api_pack_map(&call->result, NULL);
     call->method = api_methods_find(name, name_n);
+    api_program_count_call(call, 1);
     api_connection_begin(api_session_connection(session), n);
     call->params =
         (struct replica_pack_reader){.data = call->message.data, .size = n, .offset = reader.offset};
@@ -584,7 +592,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
                       call->method->name);
     else if (!has_params)
         api_call_fail(call, REPLICA_E_INVALID, "%s: params must be an array of one map", call->method->name);
-    else if (API_PARAMS(call, API_UINT("timeout_ms", &call->timeout_ms, UINT32_MAX)) == 0)
+    else if (API_PARAMS(call, API_UINT("timeout_ms", &call->timeout_ms, UINT32_MAX)) == 0 &&
+             api_program_admit_call(call) == 0)
         api_task_call(call, admit);
 }
 

@@ -4,7 +4,7 @@
 #include "services/api/fs.h"
 #include "services/api/methods.h"
 
-#include "fs/files/files.h"
+#include "fs/files/file_lease.h"
 #include "replica/array.h"
 #include "replica/merkle.h"
 
@@ -45,6 +45,7 @@ static void hold_entry(struct api_call *call, const struct api_path *path, const
         api_fs_fail_path(call, path->path, code, NULL, 0);
         return;
     }
+    node_file_lease_charge(held.file, session->program);
     session->held[session->held_n++] = held;
     api_pack_uint(&call->result, "handle", held.handle);
 }

@@ -5,6 +5,7 @@
 #include "services/api/api_internal.h"
 #include "services/api/members.h"
 #include "services/api/methods.h"
+#include "services/api/program.h"
 #include "services/api/rescue.h"
 #include "services/api/view_keep.h"
 
@@ -154,6 +155,8 @@ static void request_view(struct api_call *call)
                       REPLICA_VIEWS_MAX / 2);
         return;
     }
+    if (view == NULL && api_program_admit_view(call) != 0)
+        return;
     api_random_id(&call->view_id);
     if (opening->private)
         api_view_owner_set(
@@ -189,6 +192,8 @@ void api_view_open(struct api_call *call)
             return;
         }
         call->view_id = reload.view = API_ANSWER(call, struct gossip_opened).view;
+        if (!opening->private && !opening->attached)
+            api_program_note_labelled(call);
         /* An existing view keeps its snapshot, but a caller without `local` expects to see what is new. */
         if (opening->attached && !opening->local)
             API_AWAIT(call, api_request_need(call, &reload, NULL));

@@ -5,16 +5,21 @@ import sys
 import unittest
 
 import remora
-from damage import MIB, content, put_source, rot, wait_held
+from damage import MIB, content, holds, put_source, rot, wait_held
 from test_mount import FUSE, mounted
 from test_mount_writing import read
 
 AT = 2 * MIB + 5
 
 
+def reads_of(node):
+    """The number of MiB that the node has read from any descriptor."""
+    return int(read(f"/proc/{node.process.pid}/io").split()[1]) // MIB
+
+
 class Repair(unittest.TestCase):
     def setUp(self):
-        cluster = self.enterContext(remora.Cluster(1))
+        cluster = self.cluster = self.enterContext(remora.Cluster(1))
         self.source = put_source(cluster)
         self.data = content(self.source, "whole")
         self.voter, self.cache = cluster[1], cluster.add("cache").start()
@@ -48,6 +53,44 @@ class Repair(unittest.TestCase):
             self.damage(*paths)
             repair()
             self.assertEqual([path for path in paths if read(path) != self.data], [], name)
+
+    def test_an_eviction_is_not_forgotten_in_a_restart(self):
+        path = self.mount()
+        self.damage(path)
+        self.evict()
+        self.cache.kill()
+        self.cache.start().cli("wait", "--volume", "v")
+        with open(path, "rb") as file:
+            self.assertTrue(file.read() == self.data == read(path))
+
+            def keeps_pages():
+                before = reads_of(self.cache)
+                return read(path) and reads_of(self.cache) == before
+            remora.wait_for("later opens use the page cache", keeps_pages)
+
+    def test_the_eviction_of_a_part_drops_its_pages(self):
+        data = os.urandom(96 * MIB)
+        self.voter.cli("put", "v", "-", "/t/whole", "--force", input=data)
+        self.cache = self.cluster.add("small", "--cache-size", "64M", "--no-prefetch").start()
+        path, start = self.mount(), data[:4096]
+        with open(path, "rb", buffering=0) as file:
+            file.read(1)
+            rot(self.cache, start, 0)
+
+            def read_damage():
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                return os.pread(file.fileno(), 1, 0) != start[:1]
+            remora.wait_for("the damaged byte", read_damage)
+        with self.cache.api() as api:
+            view = api.view("v")
+
+            def evict_start():
+                for offset in range(16 * MIB, len(data), MIB):
+                    api.call("fs.read", view=view, path="t/whole", offset=offset, length=1)
+                return not holds(self.cache, start[1:])
+            remora.wait_for("the eviction", evict_start)
+        with open(path, "rb") as file:
+            self.assertEqual(file.read(1), start[:1])
 
     def test_an_open_file_and_its_mapping_are_repaired(self):
         path = self.mount()

@@ -21,8 +21,17 @@ void replica_contents_reader_rest(struct replica_contents_reader *reader);
 
 const struct replica_content_id *replica_contents_reader_id(const struct replica_contents_reader *reader);
 
-/* The number of the content's own data file, or 0 if it has none. It changes when this copy is removed and fetched again. */
-uint64_t replica_contents_reader_file(struct replica_contents_reader *reader);
+/* This tells a caller that keeps unverified bytes whether the copy from which it read them is still there. */
+struct replica_contents_copy {
+    bool is_unverified; /* The content is so large that reads do not always verify it. */
+    uint64_t
+        stamp; /* of a whole copy, which has another after any part was fetched again; 0: it is not whole */
+    uint64_t evictions; /* in the whole store, since it was opened */
+    uint64_t evicted;   /* `evictions` after the last one that may have taken a part of this content */
+};
+/* id may be NULL, which stands for data that is not in the store. */
+struct replica_contents_copy replica_contents_reader_copy(struct replica_contents *contents,
+                                                          const struct replica_content_id *id);
 
 /* Up to n bytes from offset; *ret_n < n only at the end. Errors: ABSENT (not all of the range is here: fetch
  * it), STALE (somebody touched the file: replica_contents_verify tells what became of it, then read

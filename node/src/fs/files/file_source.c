@@ -22,13 +22,13 @@ void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLI
     files_version_release(version);
 }
 
-uint64_t node_file_source_data_file(struct node_file *file)
+struct replica_contents_copy node_file_source_copy(struct node_file *file)
 {
     struct file_version *version = files_version(file);
-    const uint64_t number =
-        version->source == FILE_CONTENT ? replica_contents_reader_file(version->reader) : 0;
+    struct replica_content_id content;
+    const bool has_content = files_content_of(version, &content);
     files_version_release(version);
-    return number;
+    return replica_contents_reader_copy(file->files->contents, has_content ? &content : NULL);
 }
 
 void node_file_source_disown(struct node_file *file)

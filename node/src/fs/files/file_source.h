@@ -4,12 +4,13 @@
 #define NODE_FILES_FILE_SOURCE_H
 
 #include "fs/files/files.h"
+#include "replica/contents_reader.h"
 
 /* Returns the blob that the file reads now. Inline data is copied to ret_bytes. */
 void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLINE_MAX],
                           struct replica_blob *ret_blob);
-/* As replica_contents_reader_file; 0 for a draft or inline data. */
-uint64_t node_file_source_data_file(struct node_file *file);
+/* The copy of the file's content, or of the base of its draft. */
+struct replica_contents_copy node_file_source_copy(struct node_file *file);
 /* Closing the file will not delete its draft, even if no view names the draft. */
 void node_file_source_disown(struct node_file *file);
 /* Whether the ids on this node show that two files have the same chunk at `offset`. */

@@ -150,11 +150,12 @@ static void keep_size(struct mount_inode *inode)
 
 void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer)
 {
-    const uint64_t data_file = inode->file != NULL ? node_file_source_data_file(inode->file) : 0;
+    const struct replica_contents_copy stored =
+        inode->file != NULL ? node_file_source_copy(inode->file) : (struct replica_contents_copy){0};
     struct node_file *file = NULL;
     int32_t copy = 0;
     pthread_mutex_lock(&mount->inodes.lock);
-    mount_repair_check_copy(inode, data_file);
+    mount_repair_check_copy(inode, &stored);
     if (writer)
         uncount_writer(&mount->inodes, inode);
     if (--inode->opens == 0) {
@@ -208,13 +209,14 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
 /* Of one that the kernel opens: else it drops them, once it has the answer. */
 static bool has_current_pages(struct node_mount *mount, struct mount_inode *inode)
 {
-    const uint64_t data_file = node_file_source_data_file(inode->file);
+    const struct replica_contents_copy stored = node_file_source_copy(inode->file);
     bool is_current;
     pthread_mutex_lock(&mount->inodes.lock);
     assert(inode->opens > 0);
-    mount_repair_check_copy(inode, data_file);
+    mount_repair_check_copy(inode, &stored);
     if (inode->pages == PAGES_OLD && !mount_repair_has_damaged_backing(inode))
         inode->pages = PAGES_DROPPED;
+    inode->dropper = mount_request;
     is_current = inode->pages == PAGES_CURRENT;
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_current;
@@ -275,9 +277,9 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         info->noflush = mount->options.read_only && !mount->options.shared;
         info->direct_io = mount_shared_bypasses_cache(mount, info);
         if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
-            mount_handles_close(mount, info->fh);
             if (!info->keep_cache)
                 mount_file_outdate(mount, inode);
+            mount_handles_close(mount, info->fh);
         }
     } else {
         fuse_reply_err(req, mount_attributes_errno(

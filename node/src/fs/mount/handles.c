@@ -200,6 +200,8 @@ void mount_handles_close(struct node_mount *mount, uint64_t id)
         mount_lock_calls_release(mount, handle->inode, id);
     pthread_mutex_lock(&mount->inodes.lock);
     closed = *handle;
+    if (closed.inode->pages == PAGES_DROPPED && closed.inode->dropper == id)
+        closed.inode->pages = PAGES_CURRENT;
     remove_handle(mount, handle);
     mount_journal_append(&mount->inodes.journal, RECORD_CLOSE, &id, sizeof id, NULL, 0);
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -118,12 +118,14 @@ struct mount_inode {
     struct mount_source *source;           /* while it has handles (handles.h) */
     uint64_t saved_hash;                   /* of its last record in the journal */
     struct mount_inode_growth growth;
-    /* An app has changed its bytes through the API. Until all are closed that were opened since, each open has the kernel
-     * drop its pages: nobody tells when it has done so. */
+    /* Its bytes have changed without the kernel. Each open then has the kernel drop its pages, and only the close of such
+     * a handle proves that it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
-    /* The low bits of found.bytes and of the data file's number at the last open or close (repair.h). */
+    uint64_t dropper; /* the newest of those handles */
+    /* found.bytes and the replica_contents_copy at the last open or close (repair.h) */
     struct {
-        uint32_t bytes, file;
+        uint32_t bytes, stamp; /* their low bits */
+        uint64_t evictions;    /* UINT64_MAX: that was before the node restarted. */
     } paged;
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */

@@ -146,6 +146,7 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
     inode->is_overwritten = record.flags & RECORD_IS_OVERWRITTEN;
     inode->is_set_aside = record.flags & RECORD_IS_SET_ASIDE;
     inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
+    inode->paged.evictions = UINT64_MAX;
     INODE_FIELDS(RECORD_RESTORE)
 }
 

@@ -11,15 +11,21 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* A file that has been written or has grown has another data file, but its pages stay valid. */
-void mount_repair_check_copy(struct mount_inode *inode, uint64_t data_file)
+/* Stamps are exact, but only whole copies of the same content have comparable ones. */
+static bool may_be_evicted(const struct mount_inode *inode, const struct replica_contents_copy *copy)
 {
-    const uint32_t bytes = (uint32_t)inode->found.bytes, file = (uint32_t)data_file;
-    if (inode->copy == 0 && inode->paged.bytes == bytes && inode->paged.file != 0 &&
-        inode->paged.file != file)
+    if (inode->paged.stamp != 0 && inode->paged.bytes == (uint32_t)inode->found.bytes && !inode->found.draft)
+        return inode->paged.stamp != (uint32_t)copy->stamp;
+    return inode->paged.evictions == UINT64_MAX || copy->evicted > inode->paged.evictions;
+}
+
+void mount_repair_check_copy(struct mount_inode *inode, const struct replica_contents_copy *copy)
+{
+    if (inode->copy == 0 && copy->is_unverified && may_be_evicted(inode, copy))
         inode->pages = PAGES_OLD;
-    inode->paged.bytes = bytes;
-    inode->paged.file = file;
+    inode->paged.bytes = (uint32_t)inode->found.bytes;
+    inode->paged.stamp = (uint32_t)copy->stamp;
+    inode->paged.evictions = copy->evictions;
 }
 
 /* The journal has all three fields, so the next node knows this too. */

@@ -90,15 +90,21 @@ const struct replica_content_id *replica_contents_reader_id(const struct replica
     return &reader->item->id;
 }
 
-uint64_t replica_contents_reader_file(struct replica_contents_reader *reader)
+struct replica_contents_copy replica_contents_reader_copy(struct replica_contents *contents,
+                                                          const struct replica_content_id *id)
 {
-    uint64_t number;
-    if (reader->item->id.length <= REPLICA_CONTENTS_PACKED_MAX)
-        return 0;
-    pthread_mutex_lock(&reader->store->lock);
-    number = reader->item->head.own;
-    pthread_mutex_unlock(&reader->store->lock);
-    return number;
+    struct store *store = store_of(contents);
+    struct replica_contents_copy copy = {.is_unverified =
+                                             id != NULL && id->length > REPLICA_CONTENTS_PACKED_MAX,
+                                         .evictions = store->evictions};
+    struct store_item *item;
+    if (!copy.is_unverified || store_item_enter(store, id, &item) != 0)
+        return copy;
+    if (item->head.state == REPLICA_CONTENTS_COMPLETE && store_is_whole(&item->head))
+        copy.stamp = item->head.own + item->head.mtime_ns;
+    copy.evicted = *store_evicted_slot(store, id);
+    store_item_leave(store, item);
+    return copy;
 }
 
 /* Errors: AGAIN (there is no handle), STALE (it has become invalid), and those of the disk. */

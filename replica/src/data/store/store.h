@@ -49,6 +49,7 @@
 #define STORE_DIRECTORY_FILES 4096 /* Files with consecutive numbers share a directory, and so its sync. */
 /* Pages stay in memory up to this many chunks (12 MiB), beside those that are being written. */
 #define STORE_LOADED_CHUNKS_MAX (256u << 10)
+#define STORE_EVICTED_SLOTS     4096 /* Contents that share a slot only cost each other cached pages. */
 
 enum {
     /* These three are recorded. */
@@ -193,11 +194,18 @@ struct store {
     bool needs_flush;
     bool has_damaged; /* A content may be recorded as damaged. */
     uint64_t quarantined;
+    _Atomic uint64_t evictions; /* These two are for replica_contents_copy. */
+    uint64_t evicted[STORE_EVICTED_SLOTS];
 };
 
 static inline struct store *store_of(struct replica_contents *contents)
 {
     return (struct store *)contents;
+}
+
+static inline uint64_t *store_evicted_slot(struct store *store, const struct replica_content_id *id)
+{
+    return &store->evicted[(id->root[0] << 8 | id->root[1]) % STORE_EVICTED_SLOTS];
 }
 
 extern const struct replica_unproven_ops store_unproven_ops;

@@ -64,10 +64,17 @@ static void demote(struct store_item *item)
     }
 }
 
+static void note_eviction(struct store *store, const struct store_item *item)
+{
+    if (item->id.length > REPLICA_CONTENTS_PACKED_MAX)
+        *store_evicted_slot(store, &item->id) = ++store->evictions;
+}
+
 int store_evict_item(struct store *store, struct store_item *item)
 {
     int rv;
     assert(item->head.state == REPLICA_CONTENTS_PARTIAL || item->head.state == REPLICA_CONTENTS_COMPLETE);
+    note_eviction(store, item);
     rv = store_map_drop_all(store, item);
     if (rv == 0)
         rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, unindex_page, NULL);
@@ -137,6 +144,7 @@ static int drop(struct store *store, struct store_item *item, struct store_page 
             eviction->low = chunk < eviction->low ? chunk : eviction->low;
             eviction->end = chunk >= eviction->end ? chunk + 1 : eviction->end;
         }
+    note_eviction(store, item);
     return store_map_drop(store, item, page, chunks);
 }
 

@@ -5,6 +5,7 @@
 #include "fs/mount/handles.h"
 #include "fs/mount/requests.h"
 #include "fs/mount/session.h"
+#include "fs/mount/shared_pages.h"
 #include "fs/mount/state.h"
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/stuck.h"
@@ -31,6 +32,7 @@ __typeof__(mount_handles_open) __real_mount_handles_open;
 __typeof__(mount_handles_close) __real_mount_handles_close;
 __typeof__(mount_requests_can_resend) __real_mount_requests_can_resend;
 __typeof__(mount_session_begin) __real_mount_session_begin;
+__typeof__(mount_shared_pages_begin_drop) __real_mount_shared_pages_begin_drop;
 __typeof__(mountd_kernel_resend) __real_mountd_kernel_resend;
 
 static bool is_armed(const char *point)
@@ -123,6 +125,13 @@ void __wrap_mount_handles_close(struct node_mount *mount, uint64_t id)
     crash_at("closing");
     __real_mount_handles_close(mount, id);
     crash_at("closed");
+}
+
+uint64_t __wrap_mount_shared_pages_begin_drop(struct node_mount *mount)
+{
+    mount_state_commit(mount);
+    crash_at("dropping");
+    return __real_mount_shared_pages_begin_drop(mount);
 }
 
 bool __wrap_mount_requests_can_resend(const struct wire_init_request *init)

@@ -10,9 +10,10 @@ import threading
 import unittest
 from collections.abc import Callable
 
-from remora import Threads, full, scale, wait_for
+from remora import Cluster, Threads, full, scale, wait_for
+from restarts import CRASHING, Service, needs_resend
 from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, read, rename2, write
-from test_mount import FUSE
+from test_mount import FUSE, mounted
 from test_mount_shared_locks import lock_range
 
 
@@ -134,6 +135,47 @@ class Bytes(SharedMounts):
         os.fsync(fds[1])
         found = read(f"{self.c}/{rounds}")
         self.assertEqual([found[:half].count(b"x"), found[half:].count(b"x")], counts)
+
+
+@needs_resend
+class Crashes(unittest.TestCase):
+    """A node dies while a dirty page of a mapping lacks the bytes of another node."""
+
+    def setUp(self) -> None:
+        cluster = self.enterContext(Cluster(1))
+        cluster[1].cli("volume", "create", "v")
+        self.node = cluster.add("cache")
+        self.node.program = CRASHING
+        self.service = Service(self.node)
+        self.theirs, self.ours = (self.enterContext(mounted(node, "v", "--shared", name=f"m-{node.name}")) + "/f" for node in cluster.nodes)
+        write(self.theirs, b"....")
+        self.file = self.enterContext(open(self.ours, "r+b", buffering=0))
+        self.mapping = self.enterContext(mmap.mmap(self.file.fileno(), 0))
+
+    def store_beside(self) -> None:
+        write(self.theirs, b"A", "r+b")
+        os.listdir(os.path.dirname(self.ours))
+        self.mapping[3:] = b"B"
+
+    def test_the_stores_are_merged_if_the_file_has_not_switched(self) -> None:
+        self.store_beside()
+        self.service.restart()
+        self.mapping.flush()
+        self.assertEqual(read(self.theirs), b"A..B")
+
+    def test_the_stores_fail_if_the_file_has_switched(self) -> None:
+        self.store_beside()
+        write(f"{self.node.data}-dropping", b"")
+        os.stat(self.ours)
+        wait_for("the crash", self.service.statuses)
+        outcome = errno_of(self.mapping.flush), read(self.theirs)
+        self.assertIn(outcome, [(errno.EIO, b"A..."), (0, b"A..B")])  # The kernel may write the page back at any time.
+
+        def store_again() -> bool:
+            self.mapping[3:] = b"B"
+            return errno_of(self.mapping.flush) == 0
+        wait_for("the page is dropped", store_again)
+        self.assertEqual(read(self.theirs), b"A..B")
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 #include "fs/mount/open_drafts.h"
 #include "fs/mount/opened.h"
 #include "fs/mount/shared.h"
+#include "fs/mount/shared_pages.h"
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 #include "fs/mount/versions.h"
@@ -275,7 +276,25 @@ static int open_source(struct node_mount *mount, const struct mount_source *sour
     return rv;
 }
 
-/* The view comes first: the last node may have died between naming a new draft and saving it as the source. */
+/* The view comes first: the last node may have died between naming a new draft and saving it as the source. But another
+ * node's version needs a switch (shared_pages.h), so the file stays behind, unless it is a draft, which may be gone. */
+static void choose_source(struct node_mount *mount, struct mount_inode *inode,
+                          const struct replica_blob *shown)
+{
+    const struct replica_blob *saved = &inode->source->blob;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool differs = mount->options.shared && shown->kind != REPLICA_BLOB_DRAFT &&
+                         mount_attributes_hash_blob(&mount->origin.volume, shown) !=
+                             mount_attributes_hash_blob(&mount->origin.volume, saved);
+    inode->is_behind = differs && saved->kind != REPLICA_BLOB_DRAFT;
+    if (!inode->is_behind) {
+        inode->has_switched |= differs;
+        mount_inodes_saved_update(&mount->inodes, inode);
+        set_source(mount, inode->source, shown);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
 static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
 {
     struct replica_version version;
@@ -283,11 +302,8 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
     if (inode->source == NULL || inode->file != NULL)
         return;
     replica_version_init(&version);
-    if (mount_lookup_at(mount, inode, &version) == 0) {
-        pthread_mutex_lock(&mount->inodes.lock);
-        set_source(mount, inode->source, &version.entry.blob);
-        pthread_mutex_unlock(&mount->inodes.lock);
-    }
+    if (mount_lookup_at(mount, inode, &version) == 0)
+        choose_source(mount, inode, &version.entry.blob);
     replica_version_close(&version);
     if (inode->writers > 0 && inode->found.draft) { /* Writes do not save these two times. */
         mount_inodes_ctime_touch(&mount->inodes, inode);
@@ -295,7 +311,11 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
     }
     if (mount->options.shared && inode->writers > 0)
         mount_shared_files_adopt(mount, inode, MOUNT_WRITE_APPEND /* is_overwritten was saved. */);
-    rv = open_source(mount, inode->source);
+    rv = inode->has_switched ? mount_shared_pages_inherit(mount, inode) : 0;
+    if (rv == 0)
+        rv = open_source(mount, inode->source);
+    if (inode->has_switched || (inode->pages == PAGES_OLD && !inode->is_behind))
+        mount_pages_drop_on_resume(mount, inode);
     mount_open_drafts_add(mount, inode, inode->writers > 0, 0 /* The thread is not saved. */);
     if (rv != 0)
         node_log(NODE_LOG_ERROR, "mount",

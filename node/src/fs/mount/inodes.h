@@ -94,6 +94,7 @@ struct mount_inode {
     bool may_merge;            /* The same: the view has its uncommitted version. */
     _Atomic bool is_set_aside; /* Its writes were made under a lost lock (shared_locks.h). */
     _Atomic bool is_behind; /* Another node has changed the file, and `file` is the old version (shared.h). */
+    bool has_switched;      /* The kernel may have pages of an earlier version (shared_pages.h). */
     bool saved_parity;      /* equal to mount_inodes.saved_parity once a rewrite has saved it */
     uint16_t restored_flags;  /* of its record, until mount_inodes_saved_release */
     bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */

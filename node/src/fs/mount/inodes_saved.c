@@ -40,6 +40,7 @@ static uint16_t saved_flags(const struct mount_inode *inode)
                       (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
                       (inode->is_overwritten ? RECORD_IS_OVERWRITTEN : 0) |
                       (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) |
+                      (inode->has_switched ? RECORD_HAS_SWITCHED : 0) |
                       (inode->is_retained ? RECORD_IS_RETAINED : 0) |
                       (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0));
 }
@@ -145,6 +146,7 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
     inode->is_mtime_moving = record.flags & RECORD_IS_MTIME_MOVING;
     inode->is_overwritten = record.flags & RECORD_IS_OVERWRITTEN;
     inode->is_set_aside = record.flags & RECORD_IS_SET_ASIDE;
+    inode->has_switched = record.flags & RECORD_HAS_SWITCHED;
     inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
     inode->paged.evictions = UINT64_MAX;
     INODE_FIELDS(RECORD_RESTORE)
@@ -277,6 +279,7 @@ void mount_inodes_saved_release(struct mount_inodes *inodes, struct replica_buff
     size_t open_n = 0;
     for (size_t i = 0; i < n; i++) { /* The open inodes move to the front. */
         struct mount_inode *inode = all[i];
+        inode->has_switched &= inode->opens > 0;
         if (inode->opens == 0)
             continue;
         all[i] = all[open_n];

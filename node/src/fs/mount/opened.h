@@ -39,6 +39,8 @@ void mount_defer_on_write(struct mount_inode *inode, const struct fuse_file_info
 void mount_pages_fill(struct node_mount *mount, struct mount_inode *inode);
 /* Any thread. The kernel's pages of a file (held by the caller) differ from its bytes. */
 void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode);
+/* The same for a session that resumes later in this turn of the loop. */
+void mount_pages_drop_on_resume(struct node_mount *mount, struct mount_inode *inode);
 
 /* refused.c */
 /* Any thread. The kernel has written back pages of a mapping, and that fails with this code of the replica library. */

@@ -7,6 +7,7 @@
 #include "fs/mount/opened.h"
 #include "fs/mount/session.h"
 #include "fs/mount/shared_pages.h"
+#include "fs/mount/state.h"
 
 #include <stdlib.h>
 
@@ -55,6 +56,7 @@ static void run_drop(struct node_job *job)
         mount_session_notify(drop->mount, &notices);
         mount_shared_pages_end_drop(drop->mount, drop->inode, began);
     } while (atomic_fetch_sub(&drop->inode->drops, due) != due);
+    mount_state_commit(drop->mount);
     replica_buffer_close(&notices);
 }
 
@@ -79,11 +81,11 @@ static void submit_drop(void *context)
 }
 
 /* Without memory, a program that has the file open goes on with the pages that the kernel has. */
-void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode)
+static void drop_pages(struct node_mount *mount, struct mount_inode *inode, bool is_resuming)
 {
     struct page_drop *drop;
     mount_file_outdate(mount, inode);
-    if (atomic_load(&mount->is_closed) || !mount_file_is_open(mount, inode) ||
+    if ((atomic_load(&mount->is_closed) && !is_resuming) || !mount_file_is_open(mount, inode) ||
         (drop = malloc(sizeof *drop)) == NULL) {
         mount_shared_pages_end_drop(mount, inode, UINT64_MAX);
         return;
@@ -98,4 +100,14 @@ void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode)
         .inode = mount_inodes_use(&mount->inodes, inode->number)};
     mounts_keep(mount);
     node_loop_post(node_get_loop(mount->node), &drop->job.post);
+}
+
+void mount_pages_drop(struct node_mount *mount, struct mount_inode *inode)
+{
+    drop_pages(mount, inode, false);
+}
+
+void mount_pages_drop_on_resume(struct node_mount *mount, struct mount_inode *inode)
+{
+    drop_pages(mount, inode, true);
 }

@@ -53,6 +53,7 @@ enum record_inode_flag {
     RECORD_IS_NEWEST = 64, /* of a lineage */
     RECORD_IS_OVERWRITTEN = 128,
     RECORD_IS_SET_ASIDE = 1024,
+    RECORD_HAS_SWITCHED = 2048, /* Release 0.3 ignores it. */
 };
 
 /* The fields are those of struct mount_inode. The record omits trailing zero words, so rare fields come last. */

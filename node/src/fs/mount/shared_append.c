@@ -219,7 +219,7 @@ static int name_merged(struct merge *merge, struct replica_view *view, struct re
 static int switch_to_merged(struct merge *merge, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct node_mount *mount = merge->waiter->mount;
-    struct mount_switch *next = mount_shared_pages_begin_switch(mount);
+    struct mount_switch *next = mount_shared_pages_begin_switch(mount, merge->waiter->inode);
     if (next == NULL)
         return REPLICA_E_NOMEM;
     const int rv = name_merged(merge, view, log);

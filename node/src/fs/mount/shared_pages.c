@@ -1,6 +1,7 @@
 #include "fs/mount/shared_pages.h"
 
 #include "fs/mount/shared.h"
+#include "fs/mount/state.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -14,7 +15,7 @@ struct mount_switch {
     struct replica_link link; /* among mount->shared.switches, oldest first */
     uint64_t inode;
     uint64_t made, dropped; /* UINT64_MAX: the old pages may still exist. */
-    struct mount_shared_diff diff;
+    struct mount_shared_diff diff; /* It has no files if the last node made the switch. */
 };
 
 static void forget_switch(struct node_mount *mount, struct mount_switch *gone)
@@ -24,14 +25,38 @@ static void forget_switch(struct node_mount *mount, struct mount_switch *gone)
     free(gone);
 }
 
+static void save_switched(struct node_mount *mount, struct mount_inode *inode, bool has_switched)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->has_switched = has_switched;
+    mount_inodes_saved_update(&mount->inodes, inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* Lock held. Older kernels write back copies of pages, for which a drop does not wait. */
+static void forget_dropped(struct node_mount *mount, struct mount_inode *inode)
+{
+    bool remains = false;
+    REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
+        if (old->inode == inode->number && old->dropped != UINT64_MAX && inode->writebacks == 0)
+            forget_switch(mount, old);
+        else
+            remains |= old->inode == inode->number;
+    if (inode->has_switched && !remains)
+        save_switched(mount, inode, false);
+}
+
 /* Switches */
 
-struct mount_switch *mount_shared_pages_begin_switch(struct node_mount *mount)
+struct mount_switch *mount_shared_pages_begin_switch(struct node_mount *mount, struct mount_inode *inode)
 {
     struct mount_switch *next = malloc(sizeof *next);
     assert(mounts_is_on_loop(mount));
-    if (next != NULL)
-        pthread_mutex_lock(&mount->shared.pages_lock);
+    if (next == NULL)
+        return NULL;
+    pthread_mutex_lock(&mount->shared.pages_lock);
+    save_switched(mount, inode, true);
+    mount_state_commit(mount);
     return next;
 }
 
@@ -62,6 +87,7 @@ void mount_shared_pages_end_switch(struct node_mount *mount, struct mount_inode 
         add_switch(mount, next);
     } else {
         free(next);
+        forget_dropped(mount, inode);
     }
     pthread_mutex_unlock(&mount->shared.pages_lock);
 }
@@ -74,7 +100,7 @@ int mount_shared_pages_switch(struct node_mount *mount, struct mount_inode *inod
     if (rv == 0)
         rv = node_files_open(node_get_files(mount->node), &mount->origin, entry, &diff.after);
     if (rv == 0) {
-        struct mount_switch *next = mount_shared_pages_begin_switch(mount);
+        struct mount_switch *next = mount_shared_pages_begin_switch(mount, inode);
         rv = next == NULL ? REPLICA_E_NOMEM : node_file_switch(file, entry);
         if (next != NULL)
             mount_shared_pages_end_switch(mount, inode, next, rv == 0 ? &diff : NULL);
@@ -83,15 +109,18 @@ int mount_shared_pages_switch(struct node_mount *mount, struct mount_inode *inod
     return rv;
 }
 
-/* Drops */
-
-/* Lock held. Older kernels write back copies of pages, for which a drop does not wait. */
-static void forget_dropped(struct node_mount *mount, const struct mount_inode *inode)
+int mount_shared_pages_inherit(struct node_mount *mount, struct mount_inode *inode)
 {
-    REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
-        if (old->inode == inode->number && old->dropped != UINT64_MAX && inode->writebacks == 0)
-            forget_switch(mount, old);
+    struct mount_switch *next = mount_shared_pages_begin_switch(mount, inode);
+    if (next == NULL)
+        return REPLICA_E_NOMEM;
+    *next = (struct mount_switch){.inode = inode->number, .dropped = UINT64_MAX};
+    replica_list_prepend(&mount->shared.switches, &next->link);
+    pthread_mutex_unlock(&mount->shared.pages_lock);
+    return 0;
 }
+
+/* Drops */
 
 uint64_t mount_shared_pages_begin_drop(struct node_mount *mount)
 {
@@ -101,8 +130,10 @@ uint64_t mount_shared_pages_begin_drop(struct node_mount *mount)
     return now;
 }
 
-void mount_shared_pages_end_drop(struct node_mount *mount, const struct mount_inode *inode, uint64_t began)
+void mount_shared_pages_end_drop(struct node_mount *mount, struct mount_inode *inode, uint64_t began)
 {
+    if (atomic_load(&mount->is_closed)) /* The kernel may not have been told. */
+        return;
     pthread_mutex_lock(&mount->shared.pages_lock);
     REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
         if (old->inode == inode->number && old->made < began && old->dropped == UINT64_MAX)
@@ -119,6 +150,8 @@ static int apply_switches(struct mount_change *change, struct mount_shared_bytes
     REPLICA_LIST_EACH (struct mount_switch, old, &change->mount->shared.switches, link) {
         if (old->inode != change->inode->number || old->dropped < change->began)
             continue;
+        if (old->diff.before == NULL)
+            return REPLICA_E_IO;
         if (bytes->data == NULL && (bytes->data = malloc(bytes->n + 1)) != NULL)
             memcpy(bytes->data, change->data, bytes->n);
         const int rv = bytes->data == NULL ? REPLICA_E_NOMEM

@@ -351,6 +351,8 @@ class Verbs(Errors):
         secret = self.path("secret", "x")
         self.cli_fails(7, "join its group", "ls", "v", user=NOBODY, group=NOBODY, extra_groups=[])
         self.cli_fails(1, f"{secret}: Permission denied", "put", "v", secret, user=NOBODY, group=os.getegid(), extra_groups=[])
+        os.mkdir(closed := f"{self.at}/closed", 0o700)
+        self.cli_fails(1, f"{closed}: Permission denied", "put", "v", closed, user=NOBODY, group=os.getegid(), extra_groups=[])
 
 
 if __name__ == "__main__":

@@ -214,10 +214,12 @@ int cli_ignore_init(const struct cli *cli, struct cli_ignore *ret_ignore)
 }
 
 /* -1: there is none; a link, a fifo or a directory of that name is none. 0 or an exit code. */
-static int open_file_of(const char *name, int *ret_fd)
+static int open_file_of(const char *directory, const char *name, int *ret_fd)
 {
     struct stat info;
     *ret_fd = open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (*ret_fd < 0 && errno == EACCES && lstat(name, &info) != 0)
+        return cli_fail(CLI_FAILED, "%s: %s", directory, strerror(EACCES));
     if (*ret_fd < 0)
         return errno == ENOENT || errno == ELOOP || errno == ENXIO
                    ? 0
@@ -251,7 +253,7 @@ int cli_ignore_enter(struct cli_ignore *ignore, const char *path, const char *lo
     *ret_list = above;
     if (cli_path_join(local, CLI_IGNORE_NAME, name, sizeof name) != 0)
         return 0; /* no file can lie there */
-    code = open_file_of(name, &fd);
+    code = open_file_of(local, name, &fd);
     if (code != 0 || fd < 0)
         return code;
     code = new_list(ignore, &list);

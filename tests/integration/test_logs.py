@@ -3,6 +3,8 @@ import glob
 import os
 import re
 import shutil
+import signal
+import time
 import unittest
 
 import remora
@@ -42,6 +44,20 @@ class Logs(unittest.TestCase):
         with remora.scratch() as directory:
             node = remora.Node(directory, "n1", remora.free_ports(1)[0], ["--free-space", "1000T"]).start()
             self.logged(node, "disk_low", "warning")
+
+    def test_a_graceful_stop_logs_no_error(self):
+        """The only voter is paused while it leaves, so that its check of every second falls into that time."""
+        with remora.Cluster(1) as cluster:
+            voter, cache = cluster[1], cluster.add("cache").start()
+            cache.cli("volume", "create", "v")
+            voter.process.terminate()
+            self.logged(voter, "stopping", "info")
+            voter.process.send_signal(signal.SIGSTOP)
+            self.logged(cache, "control_stopped", "error")
+            time.sleep(1)
+            voter.process.send_signal(signal.SIGCONT)
+            self.assertEqual(voter.process.wait(), 0)
+            self.assertNotIn(" error ", voter.tail())
 
     def test_commits_that_nobody_asked_for_fail(self):
         with remora.Cluster(3, arguments=["--background-commit", "1", "--shutdown-timeout", "2", "--capacity", "1M"]) as cluster:

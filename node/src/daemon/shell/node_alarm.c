@@ -135,7 +135,8 @@ static void look_at_majorities(struct node *node)
 
 void node_alarm_look(struct node *node)
 {
-    look_at_majorities(node);
+    if (!node->stopping) /* It counts itself as offline once it leaves, and its peers may be stopping too. */
+        look_at_majorities(node);
     look_at_clock(node);
     look_at_key(node, node_now_ms());
 }

@@ -144,10 +144,15 @@ class IdleMounts(unittest.TestCase):
                 self.assertEqual(set(pool.map(lambda top: read(f"{top}/f"), tops)), {b"data"})
             if is_limited:  # The budget is 32, and a thread that is slow to end can exceed it.
                 self.assertLess(threads.value, len(tops))
+                self.assertIn(b"%d" % pid, read(f"{group.path}/cgroup.procs").split())
             wait_for("idle mounts have no threads", lambda: count_threads() == 0)
             if SLOW == 1:
                 self.assertLess((anonymous() - before) / len(tops), 400 << 10)
         self.assertEqual(service.statuses(), [137, 0])
+        if group.path is None:
+            self.skipTest("the mounts worked, but without a memory limit: no control group could be made")
+        for peak in filter(os.path.exists, (f"{group.path}/memory.{name}" for name in ("peak", "max_usage_in_bytes"))):
+            print(f"peak with {len(tops)} mounts: {int(read(peak)) // MIB} of {group}")
 
 
 if __name__ == "__main__":

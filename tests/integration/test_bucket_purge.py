@@ -66,7 +66,7 @@ class Purge(unittest.TestCase):
         with bucket_cluster.BucketCluster(1, server=self.server) as cluster:
             node = cluster[1]
             for name in ("v", "clone"):
-                node.cli("volume", "recover", name, "--from", f"s3://bucket/{name}", "--force")
+                self.assertNotIn(b"lacks the data", node.cli("volume", "recover", name, "--from", f"s3://bucket/{name}", "--force").stderr)
             for version, data in {"v": other, "clone": other, "v@first": other, **{f"v@{time}": data for time, data in history.items()}}.items():
                 self.assertEqual(cat(node, version, "/other"), data)
                 node.cli("cat", version, "/secret", check=1)

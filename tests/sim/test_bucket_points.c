@@ -459,6 +459,29 @@ static void a_deleted_part_is_replaced(void **state)
     test_bucket_end(&test);
 }
 
+/* The point's increments still have the commit of a version whose data has been collected. */
+static void freed_history_does_not_count_as_missing(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    begin_with_files(&test, 300 /* files, so that the base outweighs the increments */);
+    struct world *world = test.three.world;
+    const struct replica_content_id old =
+        test_bucket_publish(&test, 0, "weights", 2 * TEST_BUCKET_DIRECT_BYTES, 1 /* seed */);
+    (void)test_bucket_publish(&test, 0, "weights", 10 /* bytes */, 2 /* seed */);
+    assert_int_equal(test_point_flush(&test, 0), 0);
+    assert_int_equal(world_view_reload(world, 0, &test.three.views[0]), 0);
+    world_run_for(world, 30000 /* ms */);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY,
+                                                .volume = test.three.volume};
+    assert_int_equal(world_call_wait(world, world_call_request(world, 0, &request)), 0);
+    world_run_for(world, 3 * (TEST_BUCKET_GRACE_MS + TEST_BUCKET_COLLECT_MS));
+    assert_true(world_bucket_bytes(test.bucket, TEST_BUCKET_DATA) < old.length);
+    assert_int_equal(test_point_flush(&test, 0), 0);
+    assert_int_equal(count_missing_versions(&test), 0);
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -477,6 +500,7 @@ int main(void)
         cmocka_unit_test(superseded_metadata_is_deleted),
         cmocka_unit_test(an_old_base_stays_until_there_is_a_later_point),
         cmocka_unit_test(a_deleted_part_is_replaced),
+        cmocka_unit_test(freed_history_does_not_count_as_missing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,9 +82,10 @@ static int take_seat(const struct gossip_quorum *quorum, struct attached_volume 
     return 0;
 }
 
-static bool is_seated(const struct gossip_quorum *quorum, const struct gossip_volume *volume)
+/* attached may be NULL. */
+static bool is_seated(const struct gossip_quorum *quorum, const struct gossip_volume *volume,
+                      const struct attached_volume *attached)
 {
-    const struct attached_volume *attached = attached_volume_find(quorum->table, &volume->id);
     return !quorum->failed && !quorum->lost && (attached == NULL || !attached->audit.unchecked) &&
            quorum->self.role == GOSSIP_ROLE_VOTER &&
            gossip_configuration_has_seat(&volume->configuration, &quorum->table->self);
@@ -158,7 +159,7 @@ int quorum_voter_message(struct gossip_quorum *quorum, const struct gossip_quoru
     volume = gossip_control_volume(quorum->control, &id);
     if (volume != NULL && quorum->failed == REPLICA_E_NOSPACE)
         return refuse_for_space(quorum, event, &reader, volume, update);
-    if (volume == NULL || !is_seated(quorum, volume))
+    if (volume == NULL || !is_seated(quorum, volume, attached_volume_find(quorum->table, &id)))
         return 0; /* not known here yet, or not ours to answer: the asker asks again */
     rv = quorum_change_open(quorum, volume, update, &attached);
     if (rv != 0)
@@ -356,7 +357,8 @@ static int step_volume(struct gossip_quorum *quorum, struct attached_volume *att
         rv = quorum_change_follow(quorum, attached, volume, update);
     if (rv == 0 && !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
         rv = resign(quorum, attached, event, update);
-    return rv == 0 && is_seated(quorum, volume) ? vote(quorum, attached, volume, event, update) : rv;
+    return rv == 0 && is_seated(quorum, volume, attached) ? vote(quorum, attached, volume, event, update)
+                                                          : rv;
 }
 
 static void free_if_empty(void *items_at, size_t n, size_t *capacity)

@@ -503,6 +503,26 @@ static void absent_history_is_no_backlog(void **state)
     test_bucket_end(&test);
 }
 
+/* The record is left from a proposal that was given up. Its writer has then uploaded the data itself. */
+static void absent_claimed_data_is_no_backlog(void **state)
+{
+    struct test_bucket test;
+    struct replica_kv_batch log;
+    (void)state;
+    test_bucket_default(&test, 12 /* seed */, NODES);
+    const struct replica_content_id content = test_bucket_publish(&test, WRITER, "a", LARGE, 1 /* seed */);
+    world_run_for(test.three.world, 2000);
+    replica_kv_batch_init(&log);
+    replica_backlog_add(replica_of(&test, 0), &content, &log);
+    assert_int_equal(replica_kv_write(world_peer(test.three.world, 0)->log, &log), 0);
+    replica_kv_batch_close(&log);
+    const struct replica_content_id other = test_bucket_publish(&test, WRITER, "b", SMALL, 2 /* seed */);
+    await_archived(&test, &other);
+    assert_true(is_in_backlog(&test, 0, &content));
+    assert_int_equal(backlog_of(&test, 0).bytes, 0);
+    test_bucket_end(&test);
+}
+
 /* An archiver that cannot reach the bucket backs off and says why. Another voter uploads instead. */
 static void another_voter_helps_a_stalled_archiver(void **state)
 {
@@ -629,6 +649,7 @@ int main(void)
         cmocka_unit_test(a_claim_frees_no_counted_bytes),
         cmocka_unit_test(a_new_voter_fetches_the_backlog),
         cmocka_unit_test(absent_history_is_no_backlog),
+        cmocka_unit_test(absent_claimed_data_is_no_backlog),
         cmocka_unit_test(another_voter_helps_a_stalled_archiver),
         cmocka_unit_test(voters_take_more_than_their_capacity),
         cmocka_unit_test(only_the_backlog_is_healed),

@@ -132,19 +132,19 @@ static int add_gap(void *context, const struct bucket_span *gap)
     return 0;
 }
 
-/* Whether this voter will get absent data, to upload it. It fetches only current files, unless they are lost. */
-static int is_expected(const struct replica_volume *replica, const struct replica_content_id *content,
-                       bool *ret_is)
+int bucket_backlog_each_awaited(const struct replica_volume *replica,
+                                const struct replica_content_id *content, size_t *reads,
+                                replica_map_name_fn visit, void *context)
 {
     const struct replica_map *map = replica_volume_map(replica);
-    bool is_lost = false;
-    int rv = replica_catalog_is_lost(map, replica_volume_state(replica)->applied_seq, content, &is_lost);
-    if (rv == 0 && !is_lost)
-        rv = REPLICA_MUTANT(BUCKET_BACKLOG_OF_HISTORY)
-                 ? 1
-                 : replica_map_reference_current_names(map, content, stop_at_name, NULL);
-    *ret_is = rv > 0;
-    return rv > 0 ? 0 : rv;
+    const uint64_t seq = replica_volume_state(replica)->applied_seq;
+    bool is_covered, is_lost = false;
+    int rv = replica_catalog_covers(map, seq, content, reads, replica_catalog_is_usable, NULL, &is_covered);
+    if (rv == 0 && !is_covered)
+        rv = replica_catalog_is_lost(map, seq, content, &is_lost);
+    return rv != 0 || is_covered || is_lost
+               ? rv
+               : replica_map_reference_current_names(map, content, visit, context);
 }
 
 static int count_record(const struct gossip_bucket *bucket, struct bucket_backlog *backlog,
@@ -153,12 +153,16 @@ static int count_record(const struct gossip_bucket *bucket, struct bucket_backlo
 {
     struct pass *pass = &backlog->pass;
     const bool is_stored = replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
-    bool awaits_upload = is_stored;
-    const int rv = is_stored ? 0 : is_expected(replica, content, &awaits_upload);
-    pass->found.contents += awaits_upload;
-    pass->found.bytes += awaits_upload ? bytes : 0;
+    const int is_pending =
+        is_stored || REPLICA_MUTANT(BUCKET_BACKLOG_OF_HISTORY)
+            ? 1
+            : bucket_backlog_each_awaited(replica, content, &bucket->update->reads, stop_at_name, NULL);
+    if (is_pending <= 0)
+        return is_pending;
+    pass->found.contents++;
+    pass->found.bytes += bytes;
     if (!is_stored)
-        return rv;
+        return 0;
     pass->found.stored_bytes += bytes;
     pass->has_watched = pass->has_watched || replica_content_id_equal(content, &backlog->watched);
     if (pass->first.length == 0)

@@ -50,6 +50,11 @@ struct bucket_backlog_survey {
 /* All zero unless this node has a seat whose map is trustworthy. */
 struct bucket_backlog_survey bucket_backlog_survey(const struct gossip_bucket *bucket,
                                                    const struct bucket_volume *volume);
+/* Visits the files for which a voter fetches a content that it lacks (heal.c): the current ones, unless the data is in the bucket or
+ * lost. Only such absent data waits for an upload. Returns the first non-zero result of visit. Errors: CORRUPT, IO, NOMEM. */
+int bucket_backlog_each_awaited(const struct replica_volume *replica,
+                                const struct replica_content_id *content, size_t *reads,
+                                replica_map_name_fn visit, void *context);
 /* This voter has uploaded some of its backlog, so the next pass is worth its cost. */
 void bucket_backlog_note_uploaded(struct bucket_volume *volume);
 /* Sets the code and the reason. */

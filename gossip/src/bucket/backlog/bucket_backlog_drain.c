@@ -199,19 +199,11 @@ static int remember_damaged(void *context, struct replica_path path)
     return 1;
 }
 
-/* The voter is fetching a damaged content again (heal.c). Lost data must not block recovery points. */
 static int note_absent(const struct collecting *collecting, const struct replica_content_id *content)
 {
-    const struct replica_map *map = replica_volume_map(collecting->replica);
-    bool is_covered, is_lost = false;
-    int rv = replica_catalog_covers(map, replica_volume_state(collecting->replica)->applied_seq, content,
-                                    &collecting->bucket->update->reads, replica_catalog_is_usable, NULL,
-                                    &is_covered);
-    if (rv == 0 && !is_covered)
-        rv = replica_catalog_is_lost(map, replica_volume_state(collecting->replica)->applied_seq, content,
-                                     &is_lost);
-    if (rv == 0 && !is_covered && !is_lost)
-        rv = replica_map_reference_current_names(map, content, remember_damaged, collecting->round);
+    const int rv =
+        bucket_backlog_each_awaited(collecting->replica, content, &collecting->bucket->update->reads,
+                                    remember_damaged, collecting->round);
     return rv < 0 ? rv : 0;
 }
 

@@ -289,6 +289,9 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
     mark_past(world, node, state, seen);
     follow_lean(world, node, state, seen);
     if (!replica_vector_equal(&state->stored, &seen->stored)) {
+        if (!replica_vector_covers(&state->stored,
+                                   &seen->stored)) /* It may get another seat before it restarts. */
+            take_promise(world, node, volume, seen);
         each_new(world, node, volume, &state->stored, &seen->stored, ledger_stored);
         seen->stored = state->stored;
         if (!replica_vector_covers(&state->held, &state->stored) && oracle_is_voter(world, node, volume))

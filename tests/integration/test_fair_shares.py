@@ -1,16 +1,13 @@
 """A program that takes all it can get of a node's table leaves a part for other programs."""
-import errno
-import fcntl
 import itertools
 import os
 import resource
 import select
 import subprocess
-import sys
 import unittest
 
 from remora import ApiError, Cluster, Node, free_ports, scratch, wait_for
-from test_mount import FUSE, KERNEL, mounted
+from test_mount import FUSE, KERNEL
 
 NOBODY = 65534
 
@@ -66,15 +63,6 @@ class Shares(unittest.TestCase):
         refused = wait_for("a reply", lambda: select.select(list(apis), [], [], 0)[0])[0]
         self.assertIn(b"its share of the node's calls", refused.recv(4096))
         self.assertIn(cache.cli("volume", "create", "other", "--timeout", "0.5", check=None).returncode, (3, 4))  # It is not BUSY.
-
-    @unittest.skipUnless(FUSE, "needs /dev/fuse")
-    def test_locks_of_a_shared_mount(self):
-        with mounted(self.start(), "v", "--shared") as top, open(f"{top}/f", "wb") as file:
-            with self.assertRaises(OSError) as refusal:
-                for n in itertools.count():
-                    fcntl.lockf(file, fcntl.LOCK_EX, 1, 2 * n)
-            self.assertEqual((refusal.exception.errno, n), (errno.ENOLCK, 768))
-            subprocess.run([sys.executable, "-c", f"import fcntl; fcntl.lockf(open('{top}/g', 'wb'), fcntl.LOCK_EX)"], check=True)
 
     @unittest.skipUnless(FUSE, "needs /dev/fuse")
     def test_mounts_of_a_user(self):

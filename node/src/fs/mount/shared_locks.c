@@ -10,8 +10,6 @@
 #include "fs/mount/shown.h"
 #include "fs/mount/state.h"
 #include "platform/process/log.h"
-#include "replica/fair_share.h"
-#include "replica/number.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -154,7 +152,7 @@ static uint64_t choose_key(const struct lock_request *request)
 static int errno_of(const struct lock_request *request, int code)
 {
     const char *reason =
-        code == REPLICA_E_LIMIT ? "the program has its share of the mount's 1,024 locks and waiting requests"
+        code == REPLICA_E_LIMIT ? "the mount has 1,024 locks and waiting requests already"
         : code == REPLICA_E_DENIED
             ? "this node's credential does not allow it; an exclusive lock needs write permission"
         : code == REPLICA_E_UNAVAILABLE
@@ -186,26 +184,6 @@ static void answer_test(struct lock_request *request)
     free_request(request);
 }
 
-static bool has_share(const struct lock_request *request)
-{
-    struct node_mount *mount = request->mount;
-    size_t held = 0;
-    pthread_mutex_lock(&mount->locks.mutex);
-    size_t taken = mount->locks.n;
-    REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
-        REPLICA_LIST_EACH (struct mount_lock, lock, &file->locks, link)
-            held += lock->pid == request->wanted.pid;
-    pthread_mutex_unlock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct lock_request, other, &mount->shared_locks->requests, link)
-        if (other != request && other->call.mode != 0) {
-            taken++;
-            held += other->wanted.pid == request->wanted.pid;
-        }
-    return request->wanted.pid == 0 /* It is unknown, or the request is a test. */ ||
-           replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, held,
-                                     replica_excess(GOSSIP_LOCK_HELD_MAX, taken));
-}
-
 static void acquire_lock(struct lock_request *request)
 {
     struct node_mount *mount = request->mount;
@@ -213,9 +191,7 @@ static void acquire_lock(struct lock_request *request)
     request->call.mode = request->action == MOUNT_LOCK_WAIT  ? GOSSIP_LOCK_WAIT
                          : request->action == MOUNT_LOCK_TRY ? GOSSIP_LOCK_TRY
                                                              : GOSSIP_LOCK_TEST;
-    const int rv = has_share(request) ? gossip_lock_acquire(mount_shared_locks_core(mount),
-                                                            &mount->origin.view, &request->call)
-                                      : REPLICA_E_LIMIT;
+    const int rv = gossip_lock_acquire(mount_shared_locks_core(mount), &mount->origin.view, &request->call);
     if (rv != 0)
         end_request(request, errno_of(request, rv));
 }

@@ -118,6 +118,26 @@ class InCluster(unittest.TestCase):
                     return
             self.skipTest("no write has raced with a purge")
 
+    def test_a_file_that_is_copied_to_the_path_during_the_purge_needs_force(self):
+        cluster = remora.Cluster(3)
+        with cluster, concurrent.futures.ThreadPoolExecutor(1) as pool, cluster[1].api() as api:
+            voter = cluster[1]
+            voter.cli("volume", "create", "v")
+            template = put(voter, "/template", 5000)
+            put(voter, "/secret", 5000)
+            cluster[3].pause()  # It holds the barrier until it counts as offline.
+            purge = pool.submit(voter.cli, "purge", "v", "/secret", "--no-wait", "--json", check=None)
+            remora.wait_for("the purge is committed", lambda: "purge_committed" in voter.tail())
+            view = api.view("v")
+            api.write(view, "secret", template)
+            api.commit(view)
+            cluster[3].resume()
+            shared = [(one["path"], one["stays"]) for one in json.loads(purge.result().stdout)["shared"]]
+            self.assertEqual(voter.cli("cat", "v", "/template").stdout, template)
+            if not shared:
+                self.skipTest("the purge has ended before the write")
+            self.assertEqual((shared, purge.result().returncode), ([("template", True)], 4))
+
     def race(self, cluster):
         with cluster:
             voter, racer = cluster[1], cluster[2]

@@ -27,12 +27,14 @@ struct replica_volume;
 int replica_purge_plan_new(struct replica_view *view, struct replica_path path, bool includes_equal,
                            struct replica_purge_plan **ret_plan);
 /* Prepares a further round, after the plan's purge has been committed and this node has erased its versions. From now on, the plan
- * purges only the versions that are left, and its op list is empty if there are none. The replica and the view are of the plan's own volume.
+ * purges only the versions that are left, and its op list is empty if there are none. view is of the plan's own volume.
  *
  * Only the second round adds the new versions at the path, so that a program that keeps writing there cannot prolong the purge.
  * Errors: the same. */
-int replica_purge_plan_repeat(struct replica_purge_plan *plan, const struct replica_volume *volume,
-                              struct replica_view *view);
+int replica_purge_plan_repeat(struct replica_purge_plan *plan, struct replica_view *view);
+/* Lets further rounds find the copies of versions that were written during the purge, and that the replica of the plan's volume has
+ * erased. It scans nothing, and runs on the replica's thread. Errors: TOOBIG, NOMEM. */
+int replica_purge_plan_add_erased(struct replica_purge_plan *plan, const struct replica_volume *volume);
 void replica_purge_plan_destroy(struct replica_purge_plan **plan);
 
 struct replica_purge_totals {

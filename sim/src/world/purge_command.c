@@ -100,7 +100,9 @@ static void search_again(struct world *world, struct world_purge *purge)
     struct world_call *call = NULL;
     const struct replica_volume *replica = gossip_peer_volume(world_peer(world, purge->node), &purge->volume);
     int rv = view == NULL || replica == NULL ? REPLICA_E_NOTFOUND
-                                             : replica_purge_plan_repeat(purge->plan, replica, view);
+                                             : replica_purge_plan_add_erased(purge->plan, replica);
+    if (rv == 0)
+        rv = replica_purge_plan_repeat(purge->plan, view);
     if (rv == 0)
         rv = purge_commit(world, purge->node, view, purge->plan, &call);
     purge->call = call;

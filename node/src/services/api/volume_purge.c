@@ -11,8 +11,10 @@
 #include "gossip/answer.h"
 #include "gossip/purge.h"
 #include "platform/process/log.h"
+#include "replica/merkle.h"
 #include "replica/purge.h"
 #include "replica/purge_plan.h"
+#include "replica/set.h"
 #include "services/api/feature.h"
 #include "services/api/methods.h"
 #include "services/api/tree.h"
@@ -48,7 +50,12 @@ struct purging {
     struct gossip_survey *survey;
     uint64_t since_ms, search_ms; /* when the current search or barrier began; the longest search */
     bool has_timed_out;           /* at a barrier */
-    uint64_t shared_n, staying_n;
+    uint64_t first_bytes;         /* of the plan after the first round */
+    struct replica_set missed;    /* the ids of the volumes that the first round has not searched */
+    struct replica_set staying;   /* hashes of the sharers that have been listed as staying */
+    bool lacks_consent;           /* The current op list has a sharer that may not be purged. */
+    bool lacks_memory;            /* for one of these sets */
+    uint64_t shared_n;
     int audit_error;
     struct api_pack shared, unsearched, volumes, lost;
 };
@@ -61,6 +68,8 @@ static void free_purging(void *state)
     replica_purge_plan_destroy(&purging->plan);
     gossip_survey_destroy(&purging->survey);
     free(purging->purged);
+    replica_set_close(&purging->missed);
+    replica_set_close(&purging->staying);
     replica_buffer_close(&purging->shared.bytes);
     replica_buffer_close(&purging->unsearched.bytes);
     replica_buffer_close(&purging->volumes.bytes);
@@ -73,10 +82,14 @@ static bool is_at_home(const struct purging *purging)
     return replica_id_equal(&purging->call->volume_id, &purging->home);
 }
 
-/* A copy that arrives during the purge is treated like an uncommitted one, and needs no consent. */
+/* A copy that arrives during the purge is treated like an uncommitted one, and needs no consent. But a sharer may be older if the
+ * first round has missed its volume, or if other data has been written to the path since. */
 static bool purges_sharers(const struct purging *purging)
 {
-    return !purging->is_dry_run && (purging->is_forced || purging->round > 0);
+    if (purging->is_dry_run || purging->is_forced || purging->round == 0)
+        return purging->is_forced && !purging->is_dry_run;
+    return replica_purge_plan_totals(purging->plan).bytes == purging->first_bytes &&
+           replica_set_find(&purging->missed, &purging->call->volume_id) == NULL;
 }
 
 /* Makes a volume the call's subject, and releases the previous one. */
@@ -85,6 +98,7 @@ static void enter_volume(struct api_call *call, const struct gossip_volume *volu
     struct purging *purging = call->state;
     api_view_owner_drop(call, &purging->tree.target);
     replica_op_list_close(&purging->tree.ops);
+    purging->lacks_consent = false;
     call->volume_id = volume->id;
     memcpy(call->volume_name, volume->name, sizeof call->volume_name);
 }
@@ -110,14 +124,28 @@ static int audit_sharer(const struct purging *purging, const struct replica_purg
     return audit_record_end(audit, &record);
 }
 
+/* Each round finds the sharers that stay. Returns whether this one is new. */
+static bool note_staying(struct purging *purging, const struct replica_purge_sharer *sharer)
+{
+    char name[sizeof purging->call->volume_name + REPLICA_TAG_NAME_MAX + REPLICA_PATH_MAX + 2];
+    const size_t known_n = purging->staying.n;
+    struct replica_hash hash;
+    snprintf(name, sizeof name, "%s@%s:%.*s", purging->call->volume_name, sharer->tag, (int)sharer->path.size,
+             sharer->path.text);
+    replica_merkle_hash_bytes(name, strlen(name), &hash);
+    purging->lacks_memory |= REPLICA_SET_ADD(&purging->staying, struct replica_hash, &hash) == NULL;
+    return purging->staying.n > known_n;
+}
+
 static void list_sharer(void *context, const struct replica_purge_sharer *sharer)
 {
     struct purging *purging = context;
     struct api_pack *out = &purging->shared;
-    if (sharer->stays && purging->round > 0) /* The first round has listed it. */
+    purging->lacks_consent |= !sharer->stays && !purges_sharers(purging);
+    const bool stays = sharer->stays || (purging->round > 0 && purging->lacks_consent);
+    if (stays && !note_staying(purging, sharer))
         return;
     purging->shared_n++;
-    purging->staying_n += sharer->stays;
     if (purging->audit_error == 0)
         purging->audit_error = audit_sharer(purging, sharer);
     if (api_pack_count(out) == API_ENTRIES_MAX || out->bytes.size > API_REPLY_MAX / 2)
@@ -127,12 +155,15 @@ static void list_sharer(void *context, const struct replica_purge_sharer *sharer
     api_pack_cstr(out, "tag", sharer->tag);
     api_pack_str(out, "path", sharer->path.text, sharer->path.size);
     api_pack_bool(out, "current", sharer->is_current);
-    api_pack_bool(out, "stays", sharer->stays);
+    api_pack_bool(out, "stays", stays);
     api_pack_end(out);
 }
 
 static void list_unsearched(struct purging *purging, const char *reason)
 {
+    if (purging->round == 0)
+        purging->lacks_memory |=
+            REPLICA_SET_ADD(&purging->missed, struct replica_id, &purging->call->volume_id) == NULL;
     api_pack_map(&purging->unsearched, NULL);
     api_pack_cstr(&purging->unsearched, "volume", purging->call->volume_name);
     api_pack_cstr(&purging->unsearched, "reason", reason);
@@ -187,7 +218,7 @@ static void reply_purged(struct api_call *call)
     api_pack_uint(&call->result, "bytes", totals.bytes);
     api_pack_page(&call->result, "shared", &purging->shared);
     api_pack_uint(&call->result, "shared_total", purging->shared_n);
-    api_pack_uint(&call->result, "staying", purging->staying_n);
+    api_pack_uint(&call->result, "staying", purging->staying.n);
     api_pack_page(&call->result, "unsearched", &purging->unsearched);
     api_pack_page(&call->result, "volumes", &purging->volumes);
     api_pack_page(&call->result, "lost", &purging->lost);
@@ -221,7 +252,7 @@ static void purge_volume(struct api_call *call)
     struct purging *purging = call->state;
     API_TASK (call) {
         assert(!purging->is_dry_run);
-        assert(purges_sharers(purging) || purging->shared_n == 0);
+        assert(!purging->lacks_consent);
         API_AWAIT(call, api_feature_require(call, GOSSIP_FEATURE_SAFEGUARDS));
         API_AWAIT(call, api_task_call(call, api_tree_commit));
         if (purging->round > 0 && (call->code == REPLICA_E_CONFLICT || call->code == REPLICA_E_EXPIRED)) {
@@ -253,11 +284,7 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
     struct replica_id id;
     (void)source;
     if (is_at_home(purging)) {
-        const struct replica_volume *replica =
-            gossip_peer_volume(api_peer(call), &replica_view_info(target)->options.volume);
-        if (replica == NULL)
-            return REPLICA_E_DELETED;
-        const int rv = purging->round > 0 ? replica_purge_plan_repeat(purging->plan, replica, target)
+        const int rv = purging->round > 0 ? replica_purge_plan_repeat(purging->plan, target)
                                           : replica_purge_plan_new(target, purging->path.path,
                                                                    purging->includes_equal, &purging->plan);
         if (rv != 0 || !purging->is_last)
@@ -266,7 +293,7 @@ static int build_purge(struct api_call *call, struct replica_view *source, struc
     api_random_id(&id);
     int rv = replica_purge_plan_build(purging->plan, target, &id, list_sharer, purging, &purging->tree.ops);
     if (rv == 0)
-        rv = replica_op_list_finish(&purging->tree.ops);
+        rv = purging->lacks_memory ? REPLICA_E_NOMEM : replica_op_list_finish(&purging->tree.ops);
     replica_buffer_close(&purging->tree.conditions);
     return rv != 0 ? rv
                    : replica_purge_plan_add_conditions(target, &purging->tree.ops, &purging->tree.conditions);
@@ -437,7 +464,12 @@ static void await_barriers(struct api_call *call)
                 API_AWAIT(call, api_task_sleep(call, pause_ms));
             list_lost_writes(purging, &purging->purged[purging->barrier_at]);
         }
-        enter_home(call);
+        const struct replica_volume *home = gossip_peer_volume(api_peer(call), &purging->home);
+        const int rv = home == NULL ? 0 : replica_purge_plan_add_erased(purging->plan, home);
+        if (rv != 0)
+            api_call_fail(call, rv, NULL);
+        else
+            enter_home(call);
     }
 }
 
@@ -453,11 +485,12 @@ static void purge_leftovers(struct api_call *call)
 {
     struct purging *purging = call->state;
     API_TASK (call) {
+        purging->first_bytes = replica_purge_plan_totals(purging->plan).bytes;
         while (has_pending_barrier(purging) && !purging->has_timed_out &&
                ++purging->round < REPLICA_PURGE_ROUNDS_MAX) {
             API_AWAIT(call, api_task_call(call, await_barriers));
             API_AWAIT(call, api_task_call(call, search_volume));
-            if (purging->tree.ops.op_count > 0)
+            if (purging->tree.ops.op_count > 0 && !purging->lacks_consent)
                 API_AWAIT(call, api_task_call(call, purge_volume));
             API_AWAIT(call, api_task_call(call, search_others));
         }

@@ -16,6 +16,8 @@ struct replica_purge_plan {
     uint64_t seq; /* the snapshot of the first round */
     /* The link objects that the path has referenced, and the bytes and origins of its versions. */
     struct purge_digests found;
+    struct purge_digests
+        erased; /* the data of versions that the first round has erased without seeing them */
     struct replica_purge_totals totals;
 };
 
@@ -134,44 +136,44 @@ static bool purges_path(const struct replica_purge_plan *plan)
     return plan->repeats <= 1;
 }
 
-struct copy_search {
-    struct replica_purge_plan *plan;
-    const struct replica_set *unrecorded;
-};
-
-static int collect_unrecorded(void *context, const struct purge_item *item)
+int replica_purge_plan_add_erased(struct replica_purge_plan *plan, const struct replica_volume *volume)
 {
-    const struct copy_search *search = context;
-    const struct replica_id data = purge_digest_of_data(&item->version->entry);
-    const struct purge_digest *digest = replica_set_find(search->unrecorded, &data);
-    return digest != NULL && digest->seq > search->plan->seq ? collect_entry(search->plan, item) : 0;
+    int rv = 0;
+    assert(replica_id_equal(&volume->state.id, &plan->volume));
+    REPLICA_SET_EACH (const struct purge_digest, digest, &volume->purge.unrecorded)
+        if (rv == 0 && digest->seq > plan->seq)
+            rv = insert(&plan->erased, digest->id);
+    return rv;
 }
 
-/* The pass has erased the versions that were written to the path during the purge, so only their copies have that data. */
-static int collect_late_copies(struct replica_purge_plan *plan, const struct replica_map *map,
-                               const struct replica_volume *volume)
+static int collect_copy(void *context, const struct purge_item *item)
 {
-    struct copy_search search = {plan, &volume->purge.unrecorded};
-    if (search.unrecorded->n == 0)
-        return 0;
-    const int rv = each_version(map, REPLICA_TARGET_PATH, collect_unrecorded, &search);
-    return rv != 0 ? rv : each_version(map, REPLICA_TARGET_OBJECT, collect_unrecorded, &search);
+    struct replica_purge_plan *plan = context;
+    return contains(&plan->erased, purge_digest_of_data(&item->version->entry)) ? collect_entry(plan, item)
+                                                                                : 0;
 }
 
-int replica_purge_plan_repeat(struct replica_purge_plan *plan, const struct replica_volume *volume,
-                              struct replica_view *view)
+static int collect_late_copies(struct replica_purge_plan *plan, const struct replica_map *map)
+{
+    const int rv = each_version(map, REPLICA_TARGET_PATH, collect_copy, plan);
+    return rv != 0 ? rv : each_version(map, REPLICA_TARGET_OBJECT, collect_copy, plan);
+}
+
+int replica_purge_plan_repeat(struct replica_purge_plan *plan, struct replica_view *view)
 {
     const struct replica_map map = view_volume_map(view);
     assert(replica_id_equal(&map.volume, &plan->volume));
     plan->repeats++;
     const int rv = purges_path(plan) ? collect(plan, &map) : 0;
-    return rv != 0 ? rv : collect_late_copies(plan, &map, volume);
+    return rv != 0 || plan->erased.set.n == 0 ? rv : collect_late_copies(plan, &map);
 }
 
 void replica_purge_plan_destroy(struct replica_purge_plan **plan)
 {
-    if (*plan != NULL)
-        replica_set_close(&(*plan)->found.set);
+    if (*plan == NULL)
+        return;
+    replica_set_close(&(*plan)->found.set);
+    replica_set_close(&(*plan)->erased.set);
     free(*plan);
     *plan = NULL;
 }

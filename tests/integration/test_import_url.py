@@ -13,13 +13,14 @@ from imports import RANGE, ImportTest
 
 DATA = os.urandom(RANGE + 5)
 SHA256 = hashlib.sha256(DATA)
+TIME = {"Last-Modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
 
 
-def with_ranges(request, headers):
+def with_ranges(request, headers, data=DATA):
     if "Range" not in request.headers:
-        return 200, headers, DATA
-    first, end = hub_server.requested_range(request.headers["Range"], len(DATA))
-    return 206, {**headers, "Content-Range": f"bytes {first}-{end - 1}/{len(DATA)}"}, DATA[first:end]
+        return 200, headers, data
+    first, end = hub_server.requested_range(request.headers["Range"], len(data))
+    return 206, {**headers, "Content-Range": f"bytes {first}-{end - 1}/{len(data)}"}, data[first:end]
 
 
 class Url(ImportTest):
@@ -47,11 +48,30 @@ class Url(ImportTest):
             self.assertNotIn("Range", self.server.requests[-1].headers)
 
     def test_a_weak_etag_and_an_ignored_checksum_join_no_versions(self):
-        versions, time = itertools.count(), {"Last-Modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
-        self.fails(6, "changed at the source", self.serve(lambda request: with_ranges(request, {"ETag": f'W/"{next(versions)}"', **time})), "/f")
+        versions = itertools.count()
+        self.fails(6, "changed at the source", self.serve(lambda request: with_ranges(request, {"ETag": f'W/"{next(versions)}"', **TIME})), "/f")
         url = self.serve(lambda request: with_ranges(request, {"Repr-Digest": f"sha-256=:{base64.b64encode(SHA256.digest()).decode()}:"}))
         self.imports(url, "/f", "--no-checksum")
         self.assertNotIn("Range", self.server.requests[-1].headers)
+
+    def test_a_redirect_that_moves_joins_no_files_and_is_not_up_to_date(self):
+        signatures, files = itertools.count(), {"/a": DATA, "/b": DATA[::-1]}
+
+        def respond(request):
+            if request.target == "/latest":
+                return 302, {"Location": f"{next(targets)}?signature={next(signatures)}"}, b""
+            return with_ranges(request, TIME, files[request.target[:2]])
+
+        url, targets = self.serve(respond) + "/latest", itertools.chain(["/a", "/a"], itertools.repeat("/b"))
+        for data in files.values():
+            self.imports(url, "/f")
+            self.assert_tree({"f": data})
+        self.assertIsNone(self.imports(url, "/f")["commit"])
+
+    def test_a_new_weak_etag_is_not_up_to_date(self):
+        url = self.serve(lambda request: with_ranges(request, {"ETag": f'W/"{version}"', **TIME}, b"data"))
+        for version, downloaded in (1, 4), (1, 0), (2, 4):
+            self.assertEqual(self.imports(url, "/f")["downloaded"], downloaded)
 
     def test_encoded_bytes_are_refused_or_reported(self):
         for validator in {}, {"ETag": '"1"'}:

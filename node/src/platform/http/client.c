@@ -52,8 +52,7 @@ static void call_done(void *context)
         set_failure(request, HTTP_CANCELLED, "the request was cancelled");
     if (request->internal.left_origin)
         request->response.foreign_url = request->internal.location;
-    else
-        free(request->internal.location);
+    request->response.location = request->internal.location;
     request->internal.client->requests_n--;
     request->internal = (struct http_internal){0};
     request->done(request);

@@ -63,7 +63,7 @@ int http_response_add_line(struct http_response *response, const char *line, siz
 void http_response_close(struct http_response *response)
 {
     replica_buffer_close(&response->headers);
-    free(response->foreign_url);
+    free(response->location);
     http_format_wipe(&response->body); /* it may hold credentials */
     *response = (struct http_response){0};
 }

@@ -13,8 +13,9 @@ struct http_response {
     struct replica_buffer headers; /* name NUL value NUL ... */
     struct replica_buffer body;    /* NUL-terminated: the body of an error, or of a request without a sink */
     uint64_t size;                 /* bytes of the body that were stored, in the sink or in `body` */
-    /* The URL that responded, if a redirect has left the origin; else NULL. It may be signed, and thus a secret. */
-    char *foreign_url;
+    /* The URL that responded after a redirect, or NULL. It may be signed, and thus a secret. */
+    char *location;
+    const char *foreign_url; /* `location` if a redirect has left the origin; else NULL */
 };
 
 struct http_range {

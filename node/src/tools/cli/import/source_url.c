@@ -36,14 +36,29 @@ static void close_url(struct import_source *source)
     replica_buffer_close(&url->address);
 }
 
-/* The header's name is included, so that the text is never mistaken for a checksum. */
+static bool has_strong_etag(const struct http_response *response)
+{
+    const char *etag = http_response_header(response, "ETag");
+    return etag != NULL && strncmp(etag, "W/", 2) != 0;
+}
+
+/* Two files can have the same time, so a weak ETag and the path of a redirect's target count with it. The target's host and
+ * query do not, because a CDN varies them. The header's name is included, so that the text is never mistaken for a checksum.
+ * Stored marks are hashes of this text: a change of its form downloads their files again. */
 static void read_validator(const struct http_response *response, char ret_text[IMPORT_VALIDATOR_TEXT])
 {
     const char *etag = http_response_header(response, "ETag");
-    const char *name = etag != NULL && strncmp(etag, "W/", 2) != 0 ? "ETag" : "Last-Modified";
-    const char *value = http_response_header(response, name);
-    if (value == NULL ||
-        snprintf(ret_text, IMPORT_VALIDATOR_TEXT, "%s: %s", name, value) >= IMPORT_VALIDATOR_TEXT)
+    const char *modified = http_response_header(response, "Last-Modified");
+    struct http_url target;
+    const char *path =
+        response->location != NULL && http_url_parse(response->location, &target) == 0 ? target.rest : "";
+    int n = 0;
+    if (etag != NULL && has_strong_etag(response))
+        n = snprintf(ret_text, IMPORT_VALIDATOR_TEXT, "ETag: %s", etag);
+    else if (modified != NULL)
+        n = snprintf(ret_text, IMPORT_VALIDATOR_TEXT, "Last-Modified: %s%s%.*s", modified,
+                     etag != NULL ? etag : "", (int)strcspn(path, "?"), path);
+    if (n <= 0 || n >= IMPORT_VALIDATOR_TEXT)
         ret_text[0] = '\0';
 }
 
@@ -92,8 +107,11 @@ static int offer_probed_file(struct url_source *url, const struct http_response 
         (void)http_response_number(response, "Content-Length", &offer.size);
     else if (response->status == 206 && http_response_range(response, &range))
         offer.size = range.total;
+    /* A redirect may lead each range to another target, and a time cannot tell a mirror from another file. */
+    const bool validates_ranges =
+        url->validator[0] != '\0' && (response->location == NULL || has_strong_etag(response));
     if (response->status == 206 && offer.size != IMPORT_SIZE_UNKNOWN &&
-        (url->validator[0] != '\0' || (sha256[0] != '\0' && listing->words->verifies)))
+        (validates_ranges || (sha256[0] != '\0' && listing->words->verifies)))
         offer.kind = IMPORT_RANGES;
     return import_listing_offer_single(listing, offer);
 }

@@ -72,6 +72,18 @@ class Streams(unittest.TestCase):
         self.assertEqual(refused.returncode, 2)
         self.assertIn(b"has no name: specify a file name in the volume", refused.stderr)
 
+    def test_a_file_that_changes_as_standard_input(self):
+        with open(os.path.join(self.node.directory, "changing"), "w+b", buffering=0) as file:
+            file.truncate(1 << 36)  # The put cannot reach this end before the file shrinks.
+            process = self.start("put", "v", "-", "/f", stdin=file)
+            remora.wait_for("the put has begun to read", file.tell)
+            file.truncate(1)
+            self.assertIn(b"changed while it was being read", process.communicate(timeout=60 * remora.SLOW)[1])
+            self.assertEqual(process.returncode, 6)
+            file.seek(0)
+            self.node.cli("put", "v", "-", "/f", stdin=file)  # It would refuse an existing file.
+        self.node.cli("rm", "v", "f")
+
     def test_a_socket_as_standard_input(self):
         """As inetd and some supervisors give it: it has a name in /dev, but cannot be opened by it."""
         ours, theirs = socket.socketpair()

@@ -7,6 +7,7 @@
 #include "tools/cli/put/producer.h"
 #include "tools/cli/put/put.h"
 #include "tools/cli/put/put_plan.h"
+#include "tools/cli/put/source.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -74,6 +75,8 @@ static int send_all(struct stream *stream, struct cli_count *ret_count)
     uint8_t *data = malloc(PIECE);
     uint64_t offset = 0;
     size_t n = PIECE;
+    struct stat before, after;
+    const bool is_file = fstat(stream->fd, &before) == 0 && S_ISREG(before.st_mode);
     int code = data == NULL ? cli_no_memory() : 0;
     while (code == 0 && n == PIECE) {
         code = read_piece(stream, data, &n);
@@ -82,6 +85,9 @@ static int send_all(struct stream *stream, struct cli_count *ret_count)
         offset += n;
     }
     free(data);
+    if (code == 0 && is_file && fstat(stream->fd, &after) == 0 && cli_source_changed(&before, &after))
+        code =
+            cli_fail(CLI_BUSY, "%s: the file changed while it was being read; nothing was put", stream->name);
     cli_count_file(ret_count, offset);
     return code;
 }

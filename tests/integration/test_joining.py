@@ -1,6 +1,7 @@
 """A node that cannot join the cluster of its --join is not ready, stores nothing in private, and names the cause."""
 import contextlib
 import os
+import signal
 import subprocess
 import unittest
 
@@ -63,6 +64,21 @@ class Private(unittest.TestCase):
             remora.wait_for("a node that only waits for its peers is ready", lambda: count_ready(node) == 1)
             node.cli("cluster", "init")
             node.cli("volume", "create", "v")
+
+    def test_a_key_rotation_does_not_forget_that_a_peer_has_answered(self):
+        with remora.scratch() as directory:
+            key = os.path.join(directory, "key")
+            remora.run("keygen", key, check=True)
+            voter, cache = (remora.Node(directory, name, port, []) for name, port in zip(("voter", "cache"), remora.free_ports(2)))
+            tried_alone(voter).arguments = ["--key", key, "--vote", "--join", cache.endpoint]
+            cache.arguments = ["--key", key, "--join", voter.endpoint]
+            voter.start()
+            cache.start().cli("ls", "trial")
+            cache.kill()
+            voter.signal(signal.SIGHUP)
+            remora.wait_for("the rotation", lambda: "the key file was reloaded" in voter.tail())
+            self.assertEqual(waiting(voter), "")
+            voter.cli("put", "trial", "-", "/g", input=b"x")
 
     def test_a_single_node_can_still_grow_into_a_cluster(self):
         with remora.scratch() as directory:

@@ -334,6 +334,7 @@ struct node {
     bool resolving;
     struct {
         bool is_private; /* The store began as the only member of a cluster of its own. */
+        bool has_heard;  /* An earlier transport has received a message. */
         bool lists_self; /* --join has this node's own address. */
         unsigned rounds; /* that have resolved the names */
         char admitter[GOSSIP_ENDPOINT_MAX + 1]; /* a node of --join that has accepted the hello; "": none */
@@ -503,6 +504,8 @@ void node_drafts_close(struct node *node);
 /* node_join.c */
 int node_join_init(struct node *node);
 void node_standing_init(struct node *node);
+/* Call it before the transport is replaced, which restarts its counters. */
+void node_standing_latch(struct node *node);
 /* Prints the "ready" line once, as soon as that is true. is_start: the process has just begun to serve. */
 void node_standing_announce(struct node *node, bool is_start);
 /* The names of --join have been resolved to these addresses of other nodes. Logs a new problem. */

@@ -155,7 +155,8 @@ static void use_keys(struct node *node, struct node_keyring *keyring,
     bool voted = node_votes(node);
     char *message = NULL;
     int rv;
-    assert(!node->stepping);                  /* a step that is being carried out sends over the transport */
+    assert(!node->stepping); /* a step that is being carried out sends over the transport */
+    node_standing_latch(node);
     node_transport_destroy(&node->transport); /* it was the last to use the old keys */
     node_keyring_destroy(&before);
     node->keyring = keyring;

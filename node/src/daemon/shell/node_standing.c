@@ -17,10 +17,15 @@
 static bool is_unheard(const struct node *node)
 {
     struct node_transport_stats stats;
-    if (node->config->join_n == 0)
+    if (node->config->join_n == 0 || node->standing.has_heard)
         return false;
     node_transport_stats(node->transport, &stats);
     return stats.received_bytes == 0;
+}
+
+void node_standing_latch(struct node *node)
+{
+    node->standing.has_heard = !is_unheard(node);
 }
 
 /* Only a store that has never had other storage nodes has a quorum without its peers, and so would store data where nobody

@@ -3,6 +3,7 @@ import itertools
 import os
 import resource
 import select
+import socket
 import subprocess
 import unittest
 
@@ -17,8 +18,8 @@ def setUpModule():
 
 
 class Shares(unittest.TestCase):
-    def start(self, *prefix):
-        node = Node(self.enterContext(scratch()), "n", free_ports(1)[0], []).start(prefix=prefix)
+    def start(self, *prefix, arguments=()):
+        node = Node(self.enterContext(scratch()), "n", free_ports(1)[0], list(arguments)).start(prefix=prefix)
         node.cli("volume", "create", "v")
         return node
 
@@ -34,6 +35,13 @@ class Shares(unittest.TestCase):
 
     def test_connections_with_few_descriptors(self):
         self.take_connections(self.start("prlimit", "--nofile=256"))
+
+    def test_connections_to_the_hub_endpoint(self):
+        port, unused = free_ports(2)
+        node = self.start("prlimit", "--nofile=256", arguments=["--hub", f"127.0.0.1:{port}", "--hub-upstream", f"http://127.0.0.1:{unused}"])
+        clients = [self.enterContext(socket.create_connection(("127.0.0.1", port))) for _ in range(250)]
+        wait_for("all but 16 are closed", lambda: len(select.select(clients, [], [], 0)[0]) == 250 - 16)
+        self.take_connections(node)
 
     def test_connections_from_another_pid_namespace(self):
         prefix = ["unshare", "--pid", "--mount-proc", "--kill-child"]
@@ -57,11 +65,17 @@ class Shares(unittest.TestCase):
         cache = cluster.add("cache").start()
         cache.wait_cluster()
         apis = {api.socket: api for api in (self.enterContext(cache.api()) for _ in range(32))}
+        cache.cli("volume", "create", "v")
+        writer = self.enterContext(cache.api())
+        view = writer.call("view.open", volume="v")["view"]
+        writer.call("view.keep", view=view)  # The view has a label now, but is still private.
         cluster[1].kill()
         for i, api in enumerate(list(apis.values()) * 32):
             api.send("volume.create", name=f"v{i}")
         refused = wait_for("a reply", lambda: select.select(list(apis), [], [], 0)[0])[0]
         self.assertIn(b"its share of the node's calls", refused.recv(4096))
+        with self.assertRaisesRegex(ApiError, "NOTFOUND"):  # It is admitted, and finds no commit.
+            writer.call("view.cancel", view=view)
         self.assertIn(cache.cli("volume", "create", "other", "--timeout", "0.5", check=None).returncode, (3, 4))  # It is not BUSY.
 
     @unittest.skipUnless(FUSE, "needs /dev/fuse")

@@ -29,6 +29,7 @@
 #define MOUNT_DESCRIPTORS 6 /* its session and journal, and the copies for its holder */
 #define MOUNTS_SHARE      16
 #define PLACES_SHARE      4
+#define HUB_SHARE         16
 #define UNREAD_SHARE      16
 
 static atomic_size_t places, mounts; /* that are taken */
@@ -120,6 +121,11 @@ size_t node_descriptors_mounts_max(void)
 void node_descriptors_set_mounts(size_t n)
 {
     mounts = n;
+}
+
+size_t node_descriptors_hub_max(void)
+{
+    return limit() / HUB_SHARE;
 }
 
 size_t node_descriptors_unread_max(void)

@@ -4,6 +4,7 @@
 #include "replica/fair_share.h"
 #include "replica/number.h"
 
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -101,11 +102,13 @@ void api_program_count_call(const struct api_call *call, int change)
     call->session->calls[is_changing(call)] += (size_t)change;
 }
 
-/* Most calls take none of the peer's places, so those of other programs do not reduce the share. */
+/* Most calls take none of the peer's places, so those of other programs do not reduce the share. A program
+ * needs view.cancel to end the calls that fill its share. */
 int api_program_admit_call(struct api_call *call)
 {
     const size_t all = is_changing(call) ? CHANGING_CALLS : READING_CALLS;
-    if (is_within_share(call->api->calls.n, call->api->calls.n, all))
+    if (is_within_share(call->api->calls.n, call->api->calls.n, all) ||
+        strcmp(call->method->name, "view.cancel") == 0)
         return 0;
     const size_t held = usage_of(call->session, false).calls[is_changing(call)] - 1;
     if (is_within_share(held, held, all))

@@ -208,7 +208,7 @@ void api_view_cancel(struct api_call *call)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_WITHDRAW, .view = call->view_id};
     API_TASK (call) {
-        if (replica_view_info(api_call_view(call))->options.label[0] != '\0') {
+        if (!(replica_view_info(api_call_view(call))->options.flags & REPLICA_VIEW_PRIVATE)) {
             api_call_fail(call, REPLICA_E_REFUSED, "only the commit of a private view can be cancelled");
             return;
         }

@@ -4,6 +4,8 @@
 #include "daemon/audit/audit.h"
 #include "platform/download/download.h"
 #include "platform/http/format.h"
+#include "platform/process/descriptors.h"
+#include "replica/number.h"
 
 #include <microhttpd.h>
 #include <netdb.h>
@@ -186,9 +188,9 @@ int mirror_server_start(struct mirror *mirror)
     mirror->daemon = MHD_start_daemon(
         MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_ITC, 0, NULL, NULL,
         handle_request, mirror, MHD_OPTION_LISTEN_SOCKET, mirror->listen_fd, MHD_OPTION_CONNECTION_LIMIT,
-        (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,
-        MHD_OPTION_NOTIFY_COMPLETED, end_exchange, mirror, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL,
-        MHD_OPTION_END);
+        (unsigned)replica_min(CONNECTIONS_MAX, node_descriptors_hub_max()), MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)IDLE_S, MHD_OPTION_NOTIFY_COMPLETED, end_exchange, mirror, MHD_OPTION_UNESCAPE_CALLBACK,
+        keep_escapes, NULL, MHD_OPTION_END);
     mirror->listen_fd = -1; /* The daemon closes it, also if it fails. */
     return mirror->daemon ? 0 : REPLICA_E_IO;
 }

@@ -14,9 +14,14 @@ HANDLER = "signal.signal(signal.SIGTERM, lambda *_: sys.exit(143)); "
 TERMINATE = "os.kill(os.getpid(), signal.SIGTERM); signal.pause()"
 
 
+def run_program(program):
+    environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.dirname(remora.__file__))}
+    return subprocess.run([sys.executable, "-c", program], env=environment, stderr=subprocess.PIPE, text=True, check=False).stderr
+
+
 def run(volume, ending, after=""):
     """Writes /f in a function, and returns what the program logs."""
-    program = f"""
+    return run_program(f"""
 import os, signal, sys, remora
 def main():
     volume = remora.Volume.from_name({volume.name!r})
@@ -25,9 +30,7 @@ def main():
     {ending}
 result = main()
 {after}
-"""
-    environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.dirname(remora.__file__))}
-    return subprocess.run([sys.executable, "-c", program], env=environment, stderr=subprocess.PIPE, text=True, check=False).stderr
+""")
 
 
 def kept(node, volume):
@@ -58,6 +61,59 @@ def test_the_files_can_be_published_later(node, volume, ending, after, warns):
     node.cli("commit", volume.name, "--label", label)
     assert volume.open("f").read() == "checkpoint"
     nodes.wait_for("the view is closed", lambda: not kept(node, volume))
+
+
+@pytest.mark.parametrize("program", [
+    "signal(SIGTERM, lambda *_: None)\ndef main(): v = write(); raise_signal(SIGTERM)\nmain()",
+    "signal(SIGTERM, lambda *_: None); v = [write()]; v.append(v); raise_signal(SIGTERM); del v; gc.collect(); remora.Volume.from_name(NAME).listdir()",
+    "v = write(); signal(SIGTERM, lambda *_: (signal(SIGTERM, SIG_IGN), sys.exit(143))); raise_signal(SIGTERM)",
+    "old = signal(SIGTERM, lambda *_: sys.exit(143))\ntry: v = write(); raise_signal(SIGTERM)\nfinally: signal(SIGTERM, old)",
+    "import asyncio\nasync def main(): asyncio.get_running_loop().add_signal_handler(SIGTERM, sys.exit, 143); v = write(); "
+    "raise_signal(SIGTERM); await asyncio.Future()\nasyncio.run(main())",
+    "import multiprocessing\ndef main(): v = write(); 1 / 0\nmultiprocessing.get_context('fork').Process(target=main).start()",
+], ids=["flag", "cycle", "ignored", "restored", "asyncio", "child"])
+def test_a_failure_that_looks_like_a_normal_end(node, volume, program):
+    logged = run_program(f"""
+import gc, sys, remora
+from signal import SIG_IGN, SIGTERM, raise_signal, signal
+NAME = {volume.name!r}
+def write():
+    volume = remora.Volume.from_name(NAME)
+    with volume.open("f", "w") as file:
+        file.write("checkpoint")
+    return volume
+{program}
+""")
+    assert "are kept" in logged and "are discarded" not in logged
+    node.cli("commit", volume.name, "--label", await_kept(node, volume))
+    assert volume.open("f").read() == "checkpoint"
+
+
+def test_a_resumed_view_outlives_its_commit(node, volume):
+    run(volume, TERMINATE)
+    label = await_kept(node, volume)
+    with node.api() as api:
+        for _ in range(2):
+            view = api.call("view.open", volume=volume.name, label=label)["view"]
+        api.call("view.commit", view=view)
+        for _ in range(2):
+            node.cli("ls", volume.name)  # The end of a connection starts a sweep.
+        api.call("fs.stat", view=view, path="f")
+    nodes.wait_for("the view is closed", lambda: not kept(node, volume))
+
+
+def test_one_volume_gets_only_its_share_and_its_programs_are_told(monkeypatch):
+    with nodes.Alone() as node, node.api() as api:
+        monkeypatch.setenv("REMORA_SOCKET", node.socket)
+        full, other = (remora.Volume.from_name(name, create_if_missing=True) for name in ("full", "other"))
+        views = [api.call("view.open", volume="full", local=True)["view"] for _ in range(769)]
+        labels = [api.call("view.keep", view=view)["label"] for view in views]
+        assert labels.index("") == 768
+        assert api.call("view.keep", view=views[0])["label"] == labels[0]
+        logged = run(full, "raise RuntimeError")
+        assert "will not keep" in logged and "are discarded" in logged and "keep_limit" in node.tail()
+        run(other, TERMINATE)
+        await_kept(node, other)
 
 
 def test_they_are_reported_until_they_are_discarded(node, volume):

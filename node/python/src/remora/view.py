@@ -4,7 +4,7 @@ A view ends with its connection. After a restart of the node, or in a forked chi
 restart takes the uncommitted changes from the handle, and the next call reports that once.
 
 The node keeps the drafts of a watched view if its connection ends (view.keep), since a killed program cannot warn. A
-program that ends normally withdraws that request.
+program withdraws that request only if nothing suggests a failure (_may_have_failed).
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ _lock = threading.Lock()
 _watched: weakref.WeakSet[View] = weakref.WeakSet()
 _mentioned: set[tuple[str, str]] = set()  # The sockets and volumes whose kept changes have been logged.
 _dropping: set[Connection] = set()  # They have yet to close a view whose drafts the node would keep.
+_has_handled_sigterm = False
 
 
 def _forget() -> None:
@@ -59,10 +60,19 @@ def _warn_at_exit() -> None:
             connection.end(connection.begin("node.info", {}))
 
 
+def _note_sigterm_handler() -> None:
+    """Runs at each use of a view, because many programs remove their handler while they shut down."""
+    global _has_handled_sigterm
+    if not _has_handled_sigterm and signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
+        _has_handled_sigterm = True
+
+
 def _may_have_failed() -> bool:
-    """Whether an uncaught exception, or perhaps a SIGTERM that the program handles itself, ends the program. Python does
-    not tell the exit status."""
-    return hasattr(sys, "last_value") or callable(signal.getsignal(signal.SIGTERM))
+    """Python does not tell why a program ends. A handler can turn SIGTERM into an ordinary return, and multiprocessing does
+    the same to a child's exception, so such programs always count as failed."""
+    _note_sigterm_handler()
+    is_child = getattr(sys.modules.get("multiprocessing"), "parent_process", lambda: None)() is not None
+    return _has_handled_sigterm or is_child or hasattr(sys, "last_value")
 
 
 def connection_to(socket_path: str) -> Connection:
@@ -111,7 +121,7 @@ class View:
         self._pid = os.getpid()
         self._connection: Connection | None = None  # None: the node has no view for us
         self._id = b""
-        self._forgetter: Any = None
+        self._is_kept = False  # The program has been told so, and the view must end with its connection.
         self._requires_encryption = False
         self._refusal: PermissionError | None = None  # of an open view: why it is read-only, though nobody asked for that
         self.changed = Collector()  # by the reloads since its last `take`
@@ -122,16 +132,15 @@ class View:
         self._label: str | None = None  # under which the node would keep the drafts; None: it has not been asked
 
     def __del__(self) -> None:
-        if not self._has_unreported_drafts():
-            return
-        # Without a caller, it is the interpreter that drops the frames which sys.exit has unwound.
-        if self._label and sys._getframe().f_back is None and _may_have_failed():
-            self._forgetter.detach()
-            self._warn_of_kept()
-            return
-        self._warn_of_discarded()
-        if self._label and self._connection is not None:
-            _dropping.add(self._connection)
+        if self._has_unreported_drafts():
+            if self._label and _may_have_failed():
+                self._warn_of_kept()
+            else:
+                self._warn_of_discarded()
+                if self._label and self._connection is not None:
+                    _dropping.add(self._connection)
+        if self._connection is not None and not self._is_kept:
+            self._connection.forget_view(self._id)
 
     def watch_drafts(self, warns: bool = True) -> None:
         """Sets whether a warning is logged if this object or the program ends with uncommitted changes."""
@@ -147,8 +156,6 @@ class View:
             self._connection, self.held, self._writes_committed = None, False, self._writes
 
     def _forget(self) -> None:
-        if self._forgetter is not None:
-            self._forgetter.detach()
         self._connection, self.held, self._writes_committed = None, False, self._writes
 
     def close(self) -> None:
@@ -169,6 +176,7 @@ class View:
 
     def attach(self) -> tuple[Connection, bytes]:
         """Returns the connection and the view's id, and opens the view if necessary."""
+        _note_sigterm_handler()
         self._leave_to_parent()
         with self._lock:
             if self._connection is not None and self._is_open():
@@ -183,8 +191,6 @@ class View:
             self.changed.truncated |= self._id != b""  # A new view does not know what the last one showed.
             self._id, self._label = self._open(connection), None
             self._connection = connection
-            self._forgetter = weakref.finalize(self, connection.forget_view, self._id)
-            self._forgetter.atexit = False  # there it goes with the connection
             return connection, self._id
 
     def _open(self, connection: Connection) -> bytes:
@@ -208,6 +214,9 @@ class View:
         if self._label is None and self._warns and not self.options["volume"].startswith("ephemeral-"):
             try:
                 self._label = connection.end(connection.begin("view.keep", {"view": view}))[0]["label"]
+                if not self._label:
+                    _log.warning("%s: the node will not keep this program's uncommitted files if it fails, because it keeps too "
+                                 "many others; `remora discard` lists them", self.options["volume"])
             except Invalid:  # The node runs an earlier release.
                 self._label = ""
 
@@ -300,7 +309,7 @@ class View:
         return f"`remora commit {which}` publishes them, and `remora discard {which}` drops them"
 
     def _warn_of_kept(self) -> None:
-        self._warns = False
+        self._warns, self._is_kept = False, True
         _log.warning("%s: files that were written since the last commit() are kept on this node: %s", self.options["volume"], self._advice())
 
     def _warn_of_discarded(self) -> None:

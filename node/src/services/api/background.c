@@ -160,9 +160,9 @@ void background_sweep(struct node_api *api)
             !api_view_owner_exists(api, &info->options.id) && !is_on_errand(api, &info->options.id) &&
             (!(info->options.flags & REPLICA_VIEW_OWNS) || is_in_cluster(api))) {
             start_errand(api, &info->options.id,
-                         volume != NULL                    ? API_ERRAND_DELETE
-                         : api_view_keep_is_due(api, info) ? API_ERRAND_KEEP
-                                                           : API_ERRAND_CLOSE,
+                         volume != NULL               ? API_ERRAND_DELETE
+                         : api_view_keep_is_due(info) ? API_ERRAND_KEEP
+                                                      : API_ERRAND_CLOSE,
                          volume);
         }
     }

@@ -2,6 +2,8 @@
 
 #include "fs/mount/mount.h"
 #include "platform/process/log.h"
+#include "replica/fair_share.h"
+#include "replica/number.h"
 #include "replica/plural.h"
 #include "services/api/api_internal.h"
 #include "services/api/fs.h"
@@ -12,6 +14,8 @@
 #define PREFIX     "program-"
 #define LABEL_SIZE (sizeof PREFIX + 12 /* hex digits of the view's id */)
 #define KEPT_MAX   (REPLICA_VIEWS_MAX / 4) /* A program that crashes in a loop must not use up all views. */
+#define USER_FACTOR                                                                                          \
+    7 /* A user gets more than one volume does, which leaves places for the user's other volumes. */
 
 static void format_label(const struct replica_id *view, char ret_label[LABEL_SIZE])
 {
@@ -43,6 +47,25 @@ static const char *volume_name(const struct node_api *api, const struct replica_
 
 /* The method */
 
+/* Reserved views count like kept ones, so that the node can keep every view whose label it has returned. */
+static bool has_place(const struct api_call *call, const struct replica_view_options *options)
+{
+    struct replica_views *views = gossip_peer_views(api_peer(call));
+    size_t taken = 0, by_user = 0, in_volume = 0;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_options *other =
+            &replica_view_info(replica_view_table_at(views, i))->options;
+        if (!has_own_label(other))
+            continue;
+        taken++;
+        by_user += other->uid == options->uid;
+        in_volume += other->uid == options->uid && replica_id_equal(&other->volume, &options->volume);
+    }
+    const uint64_t left = replica_excess(KEPT_MAX, taken);
+    return has_own_label(options) || (replica_fair_share_allows(USER_FACTOR, by_user, left) &&
+                                      replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, in_volume, left));
+}
+
 static int edit_reserve(void *state, struct replica_view *view, struct replica_kv_batch *log)
 {
     char label[LABEL_SIZE];
@@ -70,6 +93,13 @@ void api_view_keep(struct api_call *call)
                           "view.keep: the view must have been opened without `label` and `owns_volume`");
             return;
         }
+        if (keeps && !has_place(call, &replica_view_info(view)->options)) {
+            node_log(NODE_LOG_WARNING, "keep_limit",
+                     "volume=%s uid=%u text=\"the node will not keep a program's uncommitted changes, "
+                     "because it keeps too many others; `remora discard` lists them\"",
+                     volume_name(call->api, replica_view_info(view)), (unsigned)call->uid);
+            keeps = false;
+        }
         API_AWAIT(call, api_fs_run_edit(call, keeps ? edit_reserve : edit_release));
         if (call->code != 0) {
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
@@ -82,21 +112,9 @@ void api_view_keep(struct api_call *call)
 
 /* After the connection */
 
-bool api_view_keep_is_due(const struct node_api *api, const struct replica_view_info *info)
+bool api_view_keep_is_due(const struct replica_view_info *info)
 {
-    struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
-    size_t kept = 0;
-    if (info->dirty == 0 || !has_own_label(&info->options))
-        return false;
-    for (size_t i = 0; i < replica_view_table_count(views); i++)
-        kept += api_view_keep_is_kept(replica_view_info(replica_view_table_at(views, i)));
-    if (kept >= KEPT_MAX)
-        node_log(
-            NODE_LOG_ERROR, "changes_dropped",
-            "volume=%s paths=%llu text=\"a program has ended without a commit, and this node already keeps "
-            "the changes of %d others; `remora discard` lists them\"",
-            volume_name(api, info), (unsigned long long)info->dirty, KEPT_MAX);
-    return kept < KEPT_MAX;
+    return info->dirty > 0 && has_own_label(&info->options);
 }
 
 int api_view_keep_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)

@@ -12,11 +12,11 @@
 
 void api_view_keep(struct api_call *call);
 
-/* Whether a private view that has lost its connection is to be kept instead of closed. It logs a loss at the limit. */
-bool api_view_keep_is_due(const struct node_api *api, const struct replica_view_info *info);
+/* Whether a private view that has lost its connection is to be kept instead of closed. */
+bool api_view_keep_is_due(const struct replica_view_info *info);
 /* The edit that keeps such a view. context is the node_api. */
 int api_view_keep_edit(void *context, struct replica_view *view, struct replica_kv_batch *log);
-/* Whether a kept view has been committed, and is not in use. */
+/* Whether a kept view has been committed, and is not mounted. */
 bool api_view_keep_is_spent(const struct node_api *api, const struct replica_view_info *info);
 
 bool api_view_keep_is_kept(const struct replica_view_info *info);

@@ -157,6 +157,9 @@ static void request_view(struct api_call *call)
     }
     if (view == NULL && api_program_admit_view(call) != 0)
         return;
+    /* The sweep closes a committed kept view unless a connection has it. */
+    if (view != NULL && api_view_keep_is_kept(replica_view_info(view)))
+        api_view_owner_set(call, &replica_view_info(view)->options.id);
     api_random_id(&call->view_id);
     if (opening->private)
         api_view_owner_set(

@@ -5,7 +5,6 @@
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
 
-#include <assert.h>
 #include <string.h>
 
 /* Which of the session's private views that is; how many there are if it is none of them. */
@@ -22,9 +21,9 @@ static size_t place_of(const struct api_session *session, const struct replica_i
 void api_view_owner_set(struct api_call *call, const struct replica_id *view)
 {
     struct api_session *session = call->session;
-    assert(session == NULL || place_of(session, view) == session->views_n); /* it has it once */
-    if (session != NULL && replica_grow(&session->views, session->views_n, &session->views_capacity,
-                                        sizeof *session->views) == 0)
+    if (session != NULL && place_of(session, view) == session->views_n &&
+        replica_grow(&session->views, session->views_n, &session->views_capacity, sizeof *session->views) ==
+            0)
         session->views[session->views_n++] = *view;
 }
 

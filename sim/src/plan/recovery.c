@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define HEIR_NODES  4 /* three voters and a cache */
 #define NAME        "recovered"
@@ -153,6 +154,20 @@ static bool is_fenced_everywhere(void *context)
     return true;
 }
 
+/* A bucket is attached by name, and another volume may have had that name by then. */
+static void find_origin(struct run *run)
+{
+    const struct oracle *oracle = run->world->oracle;
+    struct recovery *recovery = run->recovery;
+    const size_t planned = oracle_index(run->world, &recovery->origin);
+    for (size_t i = 0; i < oracle->volumes_n; i++)
+        if (strcmp(oracle->volumes[i].data.bucket.address, recovery->asked.address) == 0) {
+            recovery->origin = oracle->volumes[i].id;
+            if (i == planned)
+                return;
+        }
+}
+
 /* The heir has a state that the volume had, with all its data. It takes commits, and collects the garbage. */
 static void use_recovered(struct run *run)
 {
@@ -175,6 +190,7 @@ void plan_recovery_end(struct run *run)
     *world_bucket_faults(run->bucket) = (struct world_bucket_faults){.is_down = false};
     if (finish_recovery(run)) {
         oracle_mark(run->world, run->is_lost ? WORLD_MARK_BUCKET_RECOVERED : WORLD_MARK_BUCKET_TAKEN_OVER);
+        find_origin(run);
         use_recovered(run);
         if (!run->is_lost && world_failure(heir) == NULL && world_converge(run->world, PATIENCE_MS) &&
             !world_run_until(run->world, is_fenced_everywhere, run, PATIENCE_MS))

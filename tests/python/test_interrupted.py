@@ -57,7 +57,7 @@ def test_the_files_can_be_published_later(node, volume, ending, after, warns):
     assert (f"`remora commit {volume.name} --label {label}`" in logged) == warns
     assert f"label={label}" in node.tail()
     assert volume.listdir() == []
-    node.cli("commit", volume.name, check=1)  # It must be named.
+    assert b"stay unpublished" in node.cli("commit", volume.name, check=1).stderr  # It must be named.
     node.cli("commit", volume.name, "--label", label)
     assert volume.open("f").read() == "checkpoint"
     nodes.wait_for("the view is closed", lambda: not kept(node, volume))

@@ -21,6 +21,7 @@ struct choice {
     const char *label; /* NULL: any */
     struct cli_value *mounts;
     struct group used, unused;
+    size_t kept_n; /* views of killed programs, which need their label */
 };
 
 /* By its path, or by its view */
@@ -114,8 +115,10 @@ static void consider(void *context, const struct cli_value *item)
     /* `remora commit VOL` must not publish half of an import, or what a killed program has left. */
     if (choice->label == NULL && !is_discard(choice) &&
         (strncmp(label, CLI_VIEW_IMPORT_LABEL, strlen(CLI_VIEW_IMPORT_LABEL)) == 0 ||
-         cli_value_bool(item, "kept")))
+         cli_value_bool(item, "kept"))) {
+        choice->kept_n += cli_value_bool(item, "kept") && changes > 0;
         return;
+    }
     /* Without --label, the name of a rescued copy means the copy itself, which is the only read-only view there. */
     if (choice->label == NULL && cli_value_bool(item, "rescued") && !cli_value_bool(item, "read_only"))
         return;
@@ -155,6 +158,10 @@ static int take(struct cli *cli, const struct choice *choice, const char *volume
                 char ret_label[CLI_VIEW_TEXT])
 {
     const struct group *group = choice->used.n > 0 ? &choice->used : &choice->unused;
+    if (choice->kept_n > 0 && strcmp(cli->args.verb->name, "commit") == 0)
+        cli_warn("the changes of %zu %s that ended without a commit stay unpublished; `remora discard` lists "
+                 "them, and --label selects one",
+                 choice->kept_n, replica_plural(choice->kept_n, "program", "programs"));
     if (group->n == 0)
         return cli_fail(CLI_FAILED,
                         "volume %s has no mount, and no view%s%s that other programs can use, on this node; "

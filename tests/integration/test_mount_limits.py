@@ -5,6 +5,8 @@ import errno
 import os
 import resource
 import signal
+import subprocess
+import sys
 import unittest
 
 from remora import SLOW, ApiError, Largest, Node, free_ports, scale, scratch, wait_for
@@ -57,7 +59,9 @@ class Descriptors(unittest.TestCase):
             self.assertEqual(n, DESCRIPTORS // 4 * 3 // 4)
             self.assertFalse(os.path.exists(f"{self.top}/a{n}"))
             self.assertEqual(read(f"{self.top}/a0"), b"%*d" % (LARGE, 0))  # A file that is open already takes nothing more.
-            self.assertEqual(n + second.submit(self.open_until_refused, stack, "b", "wb").result(), DESCRIPTORS // 4 * 7 // 8)
+            self.assertEqual(second.submit(self.open_until_refused, stack, "b", "wb").result(), 0)  # Threads share one share.
+            other = subprocess.run([sys.executable, "-c", "[open(f'b{i}', 'wb') for i in range(9999)]"], cwd=self.top, capture_output=True, check=False)
+            self.assertIn(b"Too many open files: 'b%d'" % (DESCRIPTORS // 4 * 7 // 8 - n), other.stderr)
             self.check_others()
             self.assertIn(" open_files_limit ", self.node.tail())
             self.node.cli("commit", self.top)

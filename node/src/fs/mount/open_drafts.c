@@ -8,19 +8,38 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define LOG_MS 60000 /* between warnings about one mount */
 
 struct mount_opener {
-    pid_t thread;
+    pid_t program;
     size_t places;
 };
 
-static struct mount_opener *find_opener(const struct mount_open_drafts *drafts, pid_t thread)
+/* The kernel names only the thread. Finding its process costs as much as the open, so a mount that is far below its share skips that. */
+static pid_t find_program(const struct mount_open_drafts *drafts, pid_t thread)
+{
+    char line[128];
+    int process = thread;
+    if (REPLICA_MOUNT_FACTOR * drafts->places < node_descriptors_places_left())
+        return thread;
+    snprintf(line, sizeof line, "/proc/%d/status", (int)thread);
+    FILE *status = fopen(line, "re");
+    if (status == NULL)
+        return thread;
+    while (fgets(line, sizeof line, status) != NULL)
+        if (sscanf(line, "Tgid: %d", &process) == 1)
+            break;
+    fclose(status);
+    return process;
+}
+
+static struct mount_opener *find_opener(const struct mount_open_drafts *drafts, pid_t program)
 {
     for (size_t i = 0; i < drafts->openers_n; i++)
-        if (drafts->openers[i].thread == thread)
+        if (drafts->openers[i].program == program)
             return &drafts->openers[i];
     return NULL;
 }
@@ -30,10 +49,10 @@ static bool needs_place(const struct mount_inode *inode, bool is_writer)
     return inode == NULL || (!inode->has_place && (is_writer || inode->found.draft));
 }
 
-static bool has_share(const struct mount_open_drafts *drafts, pid_t thread)
+static bool has_share(const struct mount_open_drafts *drafts, pid_t program)
 {
     const size_t left = node_descriptors_places_left();
-    const struct mount_opener *opener = find_opener(drafts, thread);
+    const struct mount_opener *opener = find_opener(drafts, program);
     return replica_fair_share_allows(REPLICA_MOUNT_FACTOR, drafts->places, left) &&
            replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, opener != NULL ? opener->places : 0, left);
 }
@@ -43,8 +62,9 @@ int mount_open_drafts_admit(struct node_mount *mount, const struct mount_inode *
 {
     struct mount_open_drafts *drafts = &mount->open_drafts;
     pthread_mutex_lock(&mount->inodes.lock);
+    const pid_t program = needs_place(inode, is_writer) ? find_program(drafts, thread) : thread;
     const size_t places = drafts->places;
-    const bool is_refused = needs_place(inode, is_writer) && !has_share(drafts, thread);
+    const bool is_refused = needs_place(inode, is_writer) && !has_share(drafts, program);
     const bool logs = is_refused && node_now_ms() >= drafts->quiet_until_ms;
     if (logs)
         drafts->quiet_until_ms = node_now_ms() + LOG_MS;
@@ -63,18 +83,19 @@ void mount_open_drafts_add(struct node_mount *mount, struct mount_inode *inode, 
 {
     struct mount_open_drafts *drafts = &mount->open_drafts;
     pthread_mutex_lock(&mount->inodes.lock);
+    const pid_t program = needs_place(inode, is_writer) ? find_program(drafts, thread) : thread;
     const bool is_needed = inode->opens > 0 && needs_place(inode, is_writer);
-    struct mount_opener *opener = is_needed ? find_opener(drafts, thread) : NULL;
+    struct mount_opener *opener = is_needed ? find_opener(drafts, program) : NULL;
     if (is_needed && opener == NULL &&
         replica_grow(&drafts->openers, drafts->openers_n, &drafts->openers_capacity, sizeof *opener) == 0) {
         opener = &drafts->openers[drafts->openers_n++];
-        *opener = (struct mount_opener){.thread = thread};
+        *opener = (struct mount_opener){.program = program};
     }
     if (opener != NULL) {
         opener->places++;
         drafts->places++;
         inode->has_place = true;
-        inode->opener = thread;
+        inode->opener = program;
         node_descriptors_take_place();
     }
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -1,7 +1,7 @@
 /* open_drafts: the limit on open files that are writable or uncommitted.
  *
  * Such a file can need descriptors of the node at any write, so it takes a *place* (process/descriptors.h) from its open
- * until its last close. Other files need none. An open is refused before it changes anything, if its thread or its
+ * until its last close. Other files need none. An open is refused before it changes anything, if its program or its
  * mount has used up its share of the places (replica/fair_share.h).
  *
  * Any thread. */

@@ -33,8 +33,8 @@ struct opened_lease {
         call; /* Its id and volume are the lease's, and it has the answers to this version. */
     struct replica_link link;
     uint64_t version, epoch, sent_ms, retry_ms;
-    bool is_changed;              /* since it was sent */
-    bool is_broken, is_announced; /* The shell has been told that it is broken. */
+    bool is_changed;                     /* since it was sent */
+    bool is_broken, is_announced;        /* The shell has been told that it is broken. */
     uint64_t owners[GOSSIP_OPEN_OWNERS]; /* of its first file */
     size_t n;
     struct opened_file *files[LEASE_FILES_MAX];

@@ -24,8 +24,8 @@
 /* The notes of a node. A zeroed struct has none. */
 struct replica_unseen {
     struct replica_table table;
-    struct replica_list list; /* newest first */
-    uint64_t last_number;     /* of the notes in the kv */
+    struct replica_list list;    /* newest first */
+    uint64_t last_number;        /* of the notes in the kv */
     struct replica_list unsaved; /* new and changed notes, also of views */
     struct replica_buffer ended; /* the numbers of notes that are to be deleted */
 };

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define GRAFTS_MAX 4 /* of one exchange */
+#define GRAFTS_MAX   4  /* of one exchange */
 #define WAY_SIZE_MAX 33 /* of the third name */
 
 struct side {

@@ -38,13 +38,13 @@ struct note {
     enum note_stage stage;
     enum note_kind kind;
     struct replica_id volume, view;
-    struct replica_stamp seen;  /* of the version or removal that the view had seen there */
-    struct replica_stamp stamp; /* of the commit */
-    uint64_t time_ms;           /* when the commit began, by the wall clock */
-    struct replica_dot dot;     /* of the commit */
+    struct replica_stamp seen;       /* of the version or removal that the view had seen there */
+    struct replica_stamp stamp;      /* of the commit */
+    uint64_t time_ms;                /* when the commit began, by the wall clock */
+    struct replica_dot dot;          /* of the commit */
     uint64_t taken_seq, checked_seq; /* taken_seq is UNSET until the volume is known */
     uint64_t taken_ms, due_ms;       /* taken_ms is UNSET until the first check since the start */
-    struct replica_buffer position; /* of a search that has run out of reads */
+    struct replica_buffer position;  /* of a search that has run out of reads */
     size_t size;
     char text[];
 };

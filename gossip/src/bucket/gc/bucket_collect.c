@@ -334,7 +334,8 @@ static void check_collector(const struct gossip_bucket *bucket, const struct buc
         return;
     const struct bucket_round *round = collector->round;
     assert(collector->served_n <= collector->callers_n);
-    assert(collector->served_n == 0 || (round != NULL && round->mode == BUCKET_COLLECT_USUAL));
+    assert(collector->served_n == 0 || round != NULL);
+    assert(collector->served_n == 0 || round->mode == BUCKET_COLLECT_USUAL);
     if (collector->run != NULL && collector->run->has_begun) {
         assert(round != NULL); /* Otherwise the run would never end. */
         assert(round->mode == collector->run->mode);

@@ -9,7 +9,7 @@
 
 /* The names are resolved every second, and a peer needs milliseconds to answer. */
 #define SILENT_ROUNDS 3
-#define VERDICT_MS    2000
+#define VERDICT_MS    2000 /* Scripts wait for the "ready" line before they start the next founder. */
 #define ADVICE_PRIVATE                                                                                       \
     "to join, copy its files out and restart it with an empty --data directory; to stay alone, remove "      \
     "--join"

@@ -14,7 +14,7 @@
 struct mount_switch {
     struct replica_link link; /* among mount->shared.switches, oldest first */
     uint64_t inode;
-    uint64_t made, dropped; /* UINT64_MAX: the old pages may still exist. */
+    uint64_t made, dropped;        /* UINT64_MAX: the old pages may still exist. */
     struct mount_shared_diff diff; /* It has no files if the last node made the switch. */
 };
 

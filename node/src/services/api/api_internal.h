@@ -11,7 +11,7 @@ struct api_session {
     struct api_connection *connection;
     uid_t uid;
     gid_t gid;
-    pid_t pid; /* 0: unknown */
+    pid_t pid;                   /* 0: unknown */
     uint64_t program;            /* program.h; 0: a service of the node */
     size_t calls[2];             /* in progress: those that read, and those that change something */
     struct replica_id *labelled; /* views that it has created */

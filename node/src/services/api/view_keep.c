@@ -14,8 +14,8 @@
 #define PREFIX     "program-"
 #define LABEL_SIZE (sizeof PREFIX + 12 /* hex digits of the view's id */)
 #define KEPT_MAX   (REPLICA_VIEWS_MAX / 4) /* A program that crashes in a loop must not use up all views. */
-#define USER_FACTOR                                                                                          \
-    7 /* A user gets more than one volume does, which leaves places for the user's other volumes. */
+/* A user gets more than one volume does, which leaves places for the user's other volumes. */
+#define USER_FACTOR 7
 
 static void format_label(const struct replica_id *view, char ret_label[LABEL_SIZE])
 {

@@ -20,10 +20,10 @@ struct import_plan {
     char unselected[REPLICA_PATH_MAX +
                     1]; /* a file in a snapshot of the Hub cache that the patterns leave out, or "" */
     char outdated[REPLICA_PATH_MAX +
-                  1]; /* a file of an earlier import that only --delete would remove, or "" */
-    bool has_stage;   /* The view of an interrupted import has its staging directory. */
+                  1];   /* a file of an earlier import that only --delete would remove, or "" */
+    bool has_stage;     /* The view of an interrupted import has its staging directory. */
     bool has_unchecked; /* The voters may have lost a file that counts as unchanged. */
-    bool has_strays;  /* That view has uncommitted entries which the source no longer has. */
+    bool has_strays;    /* That view has uncommitted entries which the source no longer has. */
 };
 
 /* Replaces the plan, and sets `state` and `copy_of` of the items. is_resumed: the view has uncommitted changes. */

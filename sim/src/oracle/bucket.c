@@ -174,7 +174,7 @@ static uint64_t *count_of(struct data_watched *data, const struct replica_conten
 
 /* Returns whether the op is the newest of its target. */
 static bool note_winner(struct data_watched *data, const struct replica_stamp *stamp,
-                        const struct replica_op *op)
+                        const struct replica_op *op, bool is_replaced)
 {
     const struct replica_content_id *content = oracle_bucket_content_of(op);
     const struct replica_hash target = ledger_target_of(op);
@@ -184,10 +184,10 @@ static bool note_winner(struct data_watched *data, const struct replica_stamp *s
     if (winner->content.length > 0)
         --*count_of(data, &winner->content);
     *winner = (struct winner){.stamp = *stamp};
-    if (content != NULL) {
+    if (content != NULL)
+        *count_of(data, content) += !is_replaced;
+    if (content != NULL && !is_replaced)
         winner->content = *content;
-        ++*count_of(data, content);
-    }
     return true;
 }
 
@@ -307,10 +307,12 @@ static int look_at_committed_op(void *context, const struct replica_op *op)
     if (op->target == REPLICA_TARGET_PATH && !op->tombstone &&
         replica_path_is_below(op->path, PATH(REPLICA_CATALOG_HOME "/locations")))
         check_location(committed, op);
-    if (!note_winner(data, &committed->delta->stamp, op) || content == NULL || data->bucket.epoch == 0 ||
-        data->is_taken_over || world->options.bucket->is_tampered ||
+    /* The ledger lacks the base of a recovered volume, against which a late commit may have lost. */
+    const bool is_replaced = is_recovered_history(committed, op);
+    if (!note_winner(data, &committed->delta->stamp, op, is_replaced) || content == NULL ||
+        data->bucket.epoch == 0 || data->is_taken_over || world->options.bucket->is_tampered ||
         oracle_bucket_is_safe(committed->place, content) ||
-        oracle_excuse(world, WORLD_EXCUSE_BUCKET_EXPIRED_HISTORY, is_recovered_history(committed, op)))
+        oracle_excuse(world, WORLD_EXCUSE_BUCKET_EXPIRED_HISTORY, is_replaced))
         return 0;
     if (!oracle_bucket_is_exempt(world->options.bucket, content) || is_honest_put(committed, op))
         world_fail(world, "%.*s is committed, but its data is neither in the bucket nor on a majority",

@@ -2,6 +2,7 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
+#include "volume/replication/image.h"
 
 enum { CACHE = 3, NODES };
 
@@ -97,11 +98,67 @@ static void a_failed_replay_fails_views_until_they_reload(void **state)
     test_three_end(&three);
 }
 
+static int rename_whole(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_rename(view, (struct replica_path){"tree", 4}, (struct replica_path){"moved", 5}, 0,
+                               log);
+}
+
+/* Drops all parts of images, and all offers after the first part. */
+static int break_image(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    bool *has_begun = context;
+    (void)from;
+    if (to != CACHE || module != GOSSIP_MODULE_REPLICATION)
+        return 0;
+    *has_begun |= type == MESSAGE_IMAGE_PART;
+    return *has_begun && (type == MESSAGE_IMAGE_PART || type == MESSAGE_IMAGE_OFFER);
+}
+
+/* The op list turns up again, so the log fills the place that the image would have taken. */
+static void a_rename_outlasts_an_image_that_is_given_up(void **state)
+{
+    static uint8_t list[1 << 20];
+    struct replica_content_id ops;
+    struct test_three three;
+    bool has_begun = false;
+    size_t n;
+    (void)state;
+    begin(&three, false);
+    struct world *world = three.world;
+    assert_int_equal(
+        world_edit(world, CACHE, &three.views[CACHE], test_put_many, &(struct test_many){.n = 3000}), 0);
+    test_publish(&three, CACHE, "first", "1");
+    test_publish(&three, CACHE, "tree/second", "2");
+    test_see(&three, CACHE, "tree/second", "2");
+    assert_int_equal(world_edit(world, CACHE, &three.views[CACHE], rename_whole, NULL), 0);
+    world_run_for(world, 30000);
+    assert_int_equal(
+        replica_volume_commits(world_volume(world, CACHE, &three.volume), 0, 10, find_op_list, &ops), 1);
+    assert_int_equal(replica_contents_read(world_peer(world, CACHE)->table.contents, &ops, 0, list,
+                                           (size_t)ops.length, &n),
+                     0);
+    for (size_t node = 0; node < NODES; node++)
+        world_disk_damage_content(world, node, &ops);
+    world_network_set_filter(world, break_image, &has_begun);
+    restart_cache(&three);
+    assert_true(has_begun);
+    assert_int_equal(replica_contents_ingest(world_peer(world, CACHE)->table.contents, list, n, &ops), 0);
+    assert_int_equal(replica_contents_sync(world_peer(world, CACHE)->table.contents), 0);
+    restart_cache(&three);
+    world_network_set_filter(world, NULL, NULL);
+    assert_int_equal(world_view_commit(world, CACHE, &three.views[CACHE]), 0);
+    test_see(&three, 0, "moved/second", "2");
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_map_fails_views_until_they_reload),
         cmocka_unit_test(a_failed_replay_fails_views_until_they_reload),
+        cmocka_unit_test(a_rename_outlasts_an_image_that_is_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -9,7 +9,7 @@
 #include "replica/view.h"
 #include "replica/volume.h"
 
-/* An image with that vector has begun, so the places after the volume's applied_seq get another meaning. */
+/* An image with that vector was adopted, so the places from the volume's applied_seq on have another meaning. */
 void replica_view_snapshot_lose_later(struct replica_views *views, const struct replica_volume *volume,
                                       const struct replica_vector *image, struct replica_kv_batch *log);
 /* An image has replaced the volume's lost map, so all earlier places show it. Views that showed the same are kept. */

@@ -86,7 +86,7 @@ static void apply_loss(struct replica_views *views, const struct loss *loss, str
 void replica_view_snapshot_lose_later(struct replica_views *views, const struct replica_volume *volume,
                                       const struct replica_vector *image, struct replica_kv_batch *log)
 {
-    const uint64_t seq = replica_volume_state(volume)->applied_seq + 1;
+    const uint64_t seq = replica_volume_state(volume)->applied_seq;
     if (!REPLICA_MUTANT(VIEW_OF_REUSED_PLACE))
         apply_loss(views, &(struct loss){volume, seq, UINT64_MAX, seq, image}, log);
 }

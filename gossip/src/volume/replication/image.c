@@ -198,9 +198,6 @@ static int begin_image(struct gossip_replication *replication, struct attached_v
     if (rv == 0 && following)
         rv = rescue_open(replication, attached,
                          gossip_control_volume(replication->control, &attached->id)->name, update, &rescue);
-    if (rv == 0 && !replica_volume_state(attached->volume)->map_lost)
-        replica_view_snapshot_lose_later(replication->views, attached->volume, &offered->applied,
-                                         &update->log);
     if (rv == 0)
         rv = replica_image_begin(attached->volume, offered, &image->progress, &update->reads, &update->log);
     if (rv != 0) {
@@ -516,6 +513,9 @@ int image_map_synced(struct gossip_replication *replication, struct attached_vol
     }
     if (rv == 0 && was_map_lost)
         replica_view_snapshot_lose_earlier(replication->views, attached->volume, &update->log);
+    else if (rv == 0)
+        replica_view_snapshot_lose_later(replication->views, attached->volume,
+                                         &replica_volume_state(attached->volume)->applied, &update->log);
     if (rv == 0 && replaces(image)) {
         audit_rewound(replication, attached, update);
         rv = rescue_move(replication->views, &image->progress.rescue, image->rescue_seq, update);

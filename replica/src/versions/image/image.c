@@ -131,11 +131,7 @@ int replica_image_begin(struct replica_volume *volume, const struct replica_imag
     int rv;
     assert(volume->image_seq == 0); /* the parts of a former one are still in the map */
     assert(!volume->job.active);
-    /* Places in the order at which nothing was applied yet are given to others. */
-    if (!volume->state.map_lost) {
-        volume->state.ordered = volume->state.applied;
-        volume->state.ordered_seq = volume->order_synced = volume->state.applied_seq;
-    }
+    /* The order stays until the adoption: views may be at its unapplied places, and the image may be given up. */
     rv = forget_ended(volume, image->applied.since, reads, log);
     replica_volume_write_head(volume, log);
     if (rv != 0)

@@ -57,6 +57,11 @@ int replica_archive_import_seal(struct replica_archive_import *import, struct re
                                 const struct replica_id *commit, const struct replica_op_list *list,
                                 struct replica_kv_batch *log);
 
+/* Once all deltas are applied: whether a version that has not expired references the content. Errors: CORRUPT, IO, NOMEM. */
+int replica_archive_import_refers(const struct replica_archive_import *import,
+                                  const struct replica_volume *volume,
+                                  const struct replica_content_id *content, size_t *reads, bool *ret_retains);
+
 /* Once all deltas are applied and a checkpoint covers them: the store holds the volume, and the history that had expired
  * when the archive was written is expired here too. Errors: TOOBIG. */
 int replica_archive_import_finish(const struct replica_archive_import *import, struct replica_volume *volume,

@@ -316,32 +316,19 @@ static bool is_any_location(void *context, const struct replica_location *locati
     return true;
 }
 
-static int stop_at_name(void *context, struct replica_path path)
-{
-    (void)context;
-    (void)path;
-    return 1;
-}
-
 /* Expired versions are not swept yet, and rightly lack their data. A retired location is still readable. */
 static int count_gap(void *context, const struct replica_content_id *content)
 {
     const struct gaps *gaps = context;
     const struct replica_volume *volume = gaps->replica->attached->volume;
     const struct replica_map *map = replica_volume_map(volume);
-    struct replica_stamp first;
-    bool is_covered = false;
+    bool is_covered = false, is_missing = false;
     int rv = replica_catalog_covers(map, replica_volume_state(volume)->applied_seq, content, gaps->reads,
                                     is_any_location, NULL, &is_covered);
-    if (rv == 0 && !is_covered)
-        rv = replica_backlog_first_use(volume, content, gaps->reads, &first);
-    if (rv != 0 || is_covered || REPLICA_MUTANT(RECOVER_HIDES_GAPS))
-        return rv;
-    rv = first.hlc > gaps->replica->point.archive.oldest.hlc
-             ? 1
-             : replica_map_reference_current_names(map, content, stop_at_name, NULL);
-    gaps->replica->missing_versions += rv > 0;
-    return rv > 0 ? 0 : rv;
+    if (rv == 0 && !is_covered && !REPLICA_MUTANT(RECOVER_HIDES_GAPS))
+        rv = replica_archive_import_refers(gaps->replica->import, volume, content, gaps->reads, &is_missing);
+    gaps->replica->missing_versions += is_missing;
+    return rv;
 }
 
 uint64_t bucket_recover_replica_missing_versions(const struct bucket_recover_replica *replica)

@@ -14,6 +14,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define ITEMS_MAX    500 /* The work of one step, in versions or ops. */
 #define COMMIT_COST  10  /* A commit, or a version that needs a read, counts as so many. */
@@ -398,6 +399,39 @@ int replica_archive_import_seal(struct replica_archive_import *import, struct re
     assert(import->stage == ARCHIVE_OPS);
     assert(list->op_count > 0);
     return mint(&step, &list->bytes, &delta);
+}
+
+static int stop_at_name(void *context, struct replica_path path)
+{
+    (void)context;
+    (void)path;
+    return 1;
+}
+
+/* A retained version was written after the history's beginning, or is part of its first or last state. */
+int replica_archive_import_refers(const struct replica_archive_import *import,
+                                  const struct replica_volume *volume,
+                                  const struct replica_content_id *content, size_t *reads, bool *ret_retains)
+{
+    const struct replica_map *map = &volume->map;
+    uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE] = {'r'};
+    struct replica_scan scan = REPLICA_SCAN(map->kv, prefix, sizeof prefix, .rest_min = REPLICA_STAMP_SIZE);
+    replica_content_id_encode(content, prefix + 1);
+    memcpy(prefix + 1 + REPLICA_CONTENT_ID_SIZE, map->volume.bytes, REPLICA_ID_SIZE);
+    while (replica_scan_next(&scan)) {
+        struct replica_stamp stamp;
+        replica_stamp_decode(scan.key + scan.key_n - REPLICA_STAMP_SIZE, &stamp);
+        scan.rv = stamp.hlc > import->options.archive.oldest.hlc;
+    }
+    int rv = replica_scan_end(&scan);
+    if (rv == 0)
+        rv = map_reference_names_at(map->kv, 'r', map, import->expired_seq, content, stop_at_name, NULL);
+    if (rv == 0)
+        rv = replica_map_reference_current_names(map, content, stop_at_name, NULL);
+    *reads += 3;
+    if (rv >= 0)
+        *ret_retains = rv > 0;
+    return rv > 0 ? 0 : rv;
 }
 
 int replica_archive_import_finish(const struct replica_archive_import *import, struct replica_volume *volume,

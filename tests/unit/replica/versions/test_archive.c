@@ -190,6 +190,18 @@ static int export(struct store *store, uint64_t cut, struct archive *archive)
         store_apply_all(store);                                                                              \
     } while ((rv) == REPLICA_E_AGAIN)
 
+static bool is_referenced[5]; /* by the last import: the content that write_files gives to commit i */
+
+static void note_references(const struct replica_archive_import *import, const struct store *store)
+{
+    for (size_t i = 0, reads = 0; i < sizeof is_referenced / sizeof is_referenced[0]; i++) {
+        const struct replica_entry file = support_content_file(7, 1000 + i);
+        assert_int_equal(replica_archive_import_refers(import, store->volume, &file.blob.content, &reads,
+                                                       &is_referenced[i]),
+                         0);
+    }
+}
+
 /* Opens the store, and restarts it in the end. */
 static int import(const struct archive *archive, uint64_t until_ms, struct store *store)
 {
@@ -217,6 +229,7 @@ static int import(const struct archive *archive, uint64_t until_ms, struct store
     if (rv == 0) {
         REPEAT(store, rv, replica_archive_import_seal(import, store->volume, &commit, &list, &store->log));
         checkpoint(store);
+        note_references(import, store);
         assert_int_equal(replica_archive_import_finish(import, store->volume, &store->log), 0);
         store_flush(store);
     }
@@ -627,6 +640,28 @@ static void test_damaged_parts_do_no_harm(void **state)
     end_trial(&trial);
 }
 
+/* Each commit replaces the file. The archive still has version 1, but its history begins with version 2. */
+static void the_first_state_of_the_history_is_referenced(void **state)
+{
+    struct archive archive = {.contents_n = 0};
+    struct store source, copy;
+    (void)state;
+    store_open(&source);
+    for (uint64_t i = 1; i <= 3; i++)
+        write_files(&source, i, 1);
+    assert_int_equal(export(&source, 3, &archive), 0);
+    write_files(&source, 4, 1);
+    forget(&source, 2, 2);
+    assert_int_equal(export(&source, 4, &archive), 0);
+    assert_int_equal(archive.description.oldest.hlc, stamp_of(2).hlc);
+    assert_int_equal(import(&archive, UINT64_MAX, &copy), 0);
+    for (size_t i = 1; i <= 4; i++)
+        assert_int_equal(is_referenced[i], i >= 2);
+    close_archive(&archive);
+    store_close(&source);
+    store_close(&copy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -639,6 +674,7 @@ int main(void)
         cmocka_unit_test(test_a_forgotten_removal_still_wins),
         cmocka_unit_test(test_large_commits_span_parts),
         cmocka_unit_test(test_damaged_parts_do_no_harm),
+        cmocka_unit_test(the_first_state_of_the_history_is_referenced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -672,6 +672,25 @@ static void one_program_leaves_leases_for_the_others(void **state)
     }
 }
 
+static void a_voter_that_skips_its_scan_for_damage_says_so(void **state)
+{
+    struct gossip_update update;
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 1 /* seed */, 3 /* nodes */);
+    struct history_job jobs[HISTORY_JOBS_MAX] = {
+        {.state = JOB_RUNNING, .volume = three.volume, .asker = world_peer(three.world, 1)->table.self}};
+    struct gossip_retention retention = world_peer(three.world, 0)->retention;
+    retention.history.jobs = jobs;
+    gossip_update_init(&update);
+    update.reads = GOSSIP_STEP_READS_MAX;
+    retention_history_freed(&retention, 0, &(struct gossip_space_holders){0}, &update);
+    assert_int_equal(update.sends_n, 1);
+    assert_memory_equal(update.bytes.data + update.bytes.size - 2, "\x90\xc3" /* no contents, has_more */, 2);
+    gossip_update_close(&update);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -696,6 +715,7 @@ int main(void)
         cmocka_unit_test(a_new_voter_that_was_cut_off_still_fetches_leased_data),
         cmocka_unit_test(a_voter_repairs_an_expired_open_file),
         cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
+        cmocka_unit_test(a_voter_that_skips_its_scan_for_damage_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -132,6 +132,7 @@ static void list_damage(const struct gossip_retention *retention, const struct a
     struct replica_content_id content, after;
     if (quorum_cover_applies(retention->quorum, attached))
         return;
+    damage->has_more = update->reads >= GOSSIP_STEP_READS_MAX;
     for (size_t i = 0;
          !damage->has_more &&
          replica_contents_damaged_next(retention->table->contents, i == 0 ? NULL : &after, &content) == 0;
@@ -160,7 +161,7 @@ static void send_answer(const struct gossip_retention *retention, const struct h
                                     .holders = job->holders,
                                     .progress = progress_of(retention, attached, job),
                                     .retention = trim_retention(retention->replication, attached)};
-    if (job->state == JOB_DONE && update->reads < GOSSIP_STEP_READS_MAX)
+    if (job->state == JOB_DONE)
         list_damage(retention, attached, update, &answer.damage);
     GOSSIP_RPC_SEND(update, &job->asker, GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, code_answer, &answer,
                     job->freed > 0);

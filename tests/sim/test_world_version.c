@@ -516,6 +516,27 @@ static void times_that_a_wrong_clock_has_disturbed_are_refused(void **state)
     test_three_end(&three);
 }
 
+static void one_slow_clock_misdates_no_commit(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 1 /* seed */, VOTERS + 1);
+    for (size_t slow = 0; slow <= VOTERS; slow++)
+        for (size_t writer = 0; writer <= VOTERS; writer++) {
+            test_publish(&three, writer, "f", "before");
+            const struct replica_view_version at = quiet_time(&three);
+            world_clock_set(three.world, slow, -CLOCK_ERROR_MS);
+            test_publish(&three, writer, "f", "after");
+            world_clock_set(three.world, slow, 0);
+            expect_at(&three, 0, &at, "before");
+        }
+    world_clock_set(three.world, 0, -CLOCK_ERROR_MS);
+    world_node_crash(three.world, 2, true);
+    test_publish(&three, 0, "f", "without a third clock");
+    world_node_boot(three.world, 2);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -526,6 +547,7 @@ int main(void)
         cmocka_unit_test(concurrent_commits_give_the_same_versions_on_all_nodes),
         cmocka_unit_test(versions_that_do_not_exist_are_refused),
         cmocka_unit_test(times_that_a_wrong_clock_has_disturbed_are_refused),
+        cmocka_unit_test(one_slow_clock_misdates_no_commit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

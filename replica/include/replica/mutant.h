@@ -104,6 +104,7 @@
     X(IMAGE_OVER_UNAPPLIED, "an image reuses a place only after its records have left the map")              \
     X(GRAFT_ANY_LENGTH, "a directory moves whole only if all its paths fit")                                 \
     X(VIEW_OF_LOST_MAP, "a view does not show the image that replaces a lost map")                           \
+    X(ADD_TRUSTS_COPY, "a stored copy is verified before it stands for new data")                            \
     X(VIEW_OF_REUSED_PLACE, "a view does not show the image that takes its place")                           \
     X(BLIND_GRAFT_HAS_BASES, "a removal whose snapshot is lost reports what it removes")                     \
     X(RESTART_FORGETS_SPLITS, "the search for split directories survives a restart")                         \
@@ -235,6 +236,8 @@
     X(HISTORY_SAFE_WITHOUT_FREEING, "only a volume that frees history keeps it for a day")                   \
     X(HISTORY_UNBOUNDED_IN_BUCKET, "a bucket bounds the history of the last day")                            \
     X(TIME_IGNORES_WRONG_CLOCK, "a time whose commits are stamped too late is refused")                      \
+    X(STAMP_BY_SLOW_CLOCK, "a clock far behind the median does not lower a stamp")                           \
+    X(STAMP_BY_TWO_CLOCKS, "a writer awaits a third clock if two disagree")                                  \
     X(STAMP_NEVER_DISPLACED, "a stamp that is ahead of all clocks is marked")                                \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \

@@ -261,6 +261,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_reclaim/a_bucket_bounds_the_history_of_the_safe_period",
     [REPLICA_MUTANT_TIME_IGNORES_WRONG_CLOCK] =
         "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
+    [REPLICA_MUTANT_STAMP_BY_SLOW_CLOCK] = "test_world_version/one_slow_clock_misdates_no_commit",
+    [REPLICA_MUTANT_STAMP_BY_TWO_CLOCKS] = "test_world_version/one_slow_clock_misdates_no_commit",
     [REPLICA_MUTANT_STAMP_NEVER_DISPLACED] =
         "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",
@@ -378,6 +380,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_FETCH_WHAT_IS_CARRIED] = "test_saved_plans/carried-content-lost-with-its-writer.plan",
     [REPLICA_MUTANT_GRAFT_ANY_LENGTH] = "test_view_whole/no_path_becomes_too_long",
     [REPLICA_MUTANT_VIEW_OF_LOST_MAP] = "test_world_snapshot/a_lost_map_fails_views_until_they_reload",
+    [REPLICA_MUTANT_ADD_TRUSTS_COPY] = "test_contents_damage/test_what_is_put_again_heals",
     [REPLICA_MUTANT_VIEW_OF_REUSED_PLACE] =
         "test_world_snapshot/a_failed_replay_fails_views_until_they_reload",
     [REPLICA_MUTANT_BLIND_GRAFT_HAS_BASES] =

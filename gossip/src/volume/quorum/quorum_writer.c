@@ -422,11 +422,14 @@ static void remind_voters(struct gossip_quorum *quorum, struct commit *commit, s
 static int check_time(struct gossip_quorum *quorum, struct commit *commit,
                       const struct gossip_quorum_event *event, struct gossip_update *update)
 {
-    const uint64_t deadline_ms = deadline_of(commit);
     assert(!commit->again);
+    int rv = quorum_writer_prepare_tick(quorum, commit, event, update);
+    if (rv != 0 || commit->again)
+        return rv;
+    const uint64_t deadline_ms = deadline_of(commit);
     if (commit->phase == COMMIT_MINTING &&
         (event->time.now_ms >= commit->retry_at_ms || event->time.now_ms >= deadline_ms)) {
-        int rv = quorum_writer_mint_look_for_own(quorum, commit, false, event->time, update);
+        rv = quorum_writer_mint_look_for_own(quorum, commit, false, event->time, update);
         if (rv != 0)
             return rv;
     }
@@ -452,7 +455,7 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
             "the outcome is not known yet; the node keeps trying under the same commit id", true, update);
     }
     if (event->time.now_ms >= commit->retry_at_ms && commit->phase != COMMIT_UPLOADING) {
-        int rv = retry(quorum, commit, event, update);
+        rv = retry(quorum, commit, event, update);
         if (rv != 0)
             return rv;
     }

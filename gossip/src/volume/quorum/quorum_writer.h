@@ -117,6 +117,7 @@ struct commit {
     struct replica_dot beside[REPLICA_VECTOR_MAX];
     size_t beside_n;
     uint64_t beside_until_ms;
+    uint64_t clock_until_ms; /* PREPARING: when the wait for a third clock ends; 0: none has begun */
     uint64_t time_ms;
     uint64_t draft, settled;        /* SETTLING: the one being settled, 0: none; the last one before */
     struct replica_buffer position; /* BUILDING */
@@ -254,6 +255,9 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
 int quorum_writer_prepare_receive(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                                   struct replica_pack_reader *reader, struct commit *commit,
                                   const struct gossip_volume *volume, struct gossip_update *update);
+/* Goes on without the third clock once the wait for it has ended. */
+int quorum_writer_prepare_tick(struct gossip_quorum *quorum, struct commit *commit,
+                               const struct gossip_quorum_event *event, struct gossip_update *update);
 
 /* There was no progress for as long as the callers wait: ends the commit, and says what is known of the
  * reason. */
@@ -274,6 +278,10 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
 int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
                        const struct gossip_configuration *configuration,
                        const struct gossip_quorum_event *event, struct gossip_update *update);
+/* Whether the stamp should wait, briefly, because two clocks disagree and a live voter has yet to report a third. */
+bool quorum_writer_mint_awaits_clock(const struct gossip_quorum *quorum, struct commit *commit,
+                                     const struct gossip_configuration *configuration,
+                                     struct gossip_time time, struct gossip_update *update);
 /* The control log has decided to commit a merged commit with that stamp. */
 int quorum_writer_mint_decided(struct gossip_quorum *quorum, struct commit *commit, uint64_t hlc,
                                const struct gossip_quorum_event *event, struct gossip_update *update);

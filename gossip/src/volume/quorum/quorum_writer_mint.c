@@ -5,6 +5,7 @@
 
 #include "replica/hlc.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
@@ -82,18 +83,82 @@ void quorum_writer_mint_ask_whether_expired(struct gossip_quorum *quorum, const 
             send_mint(quorum, commit, &configuration->voters[i], NO_EPOCH, true, update);
 }
 
-static uint64_t choose_hlc(const struct commit *commit, struct gossip_time time)
+#define CLOCK_WAIT_MS 1000 /* for a third clock; a voter that is busy with a sync answers within it */
+
+/* The clocks of this node and of the other seats that have answered, in ascending order. Returns their number. */
+static size_t list_clocks(const struct gossip_quorum *quorum, const struct commit *commit,
+                          const struct gossip_configuration *configuration, uint64_t own_ms,
+                          uint64_t ret_ms[GOSSIP_SEATS_MAX + 1])
 {
+    const int own_seat = quorum_seat(configuration, &quorum->self.store);
+    size_t n = 1;
+    ret_ms[0] = own_ms;
+    for (int seat = 0; seat < GOSSIP_SEATS_MAX; seat++) {
+        if (seat == own_seat || !commit->answers[seat].any)
+            continue;
+        size_t at = n++;
+        for (; at > 0 && ret_ms[at - 1] > commit->answers[seat].clock_ms; at--)
+            ret_ms[at] = ret_ms[at - 1];
+        ret_ms[at] = commit->answers[seat].clock_ms;
+    }
+    return n;
+}
+
+bool quorum_writer_mint_awaits_clock(const struct gossip_quorum *quorum, struct commit *commit,
+                                     const struct gossip_configuration *configuration,
+                                     struct gossip_time time, struct gossip_update *update)
+{
+    uint64_t clocks[GOSSIP_SEATS_MAX + 1], wait_ms = CLOCK_WAIT_MS;
+    bool is_expected = false;
+    if (!replica_stamp_is_zero(&commit->stamp) || commit->role == COMMIT_PART ||
+        list_clocks(quorum, commit, configuration, time.wall_ms, clocks) != 2 ||
+        clocks[1] - clocks[0] <= REPLICA_HLC_SKEW_MS || REPLICA_MUTANT(STAMP_BY_TWO_CLOCKS))
+        return false;
+    for (size_t i = 0; i < configuration->voters_n; i++)
+        is_expected |=
+            !commit->answers[i].any && gossip_member_is_alive(quorum->member, &configuration->voters[i]);
+    for (size_t i = 0; i < commit->callers_n; i++)
+        wait_ms = replica_min(wait_ms, commit->callers[i].timeout_ms / 2);
+    if (commit->clock_until_ms == 0)
+        commit->clock_until_ms = commit->progress_at_ms + wait_ms;
+    if (!is_expected || time.now_ms >= commit->clock_until_ms)
+        return false;
+    gossip_update_wake(update, commit->clock_until_ms);
+    return true;
+}
+
+/* One wrong clock cannot move the median of three. Between a writer and the only voter, the voter counts. */
+static uint64_t agreed_time(const struct gossip_quorum *quorum, const struct commit *commit,
+                            const struct gossip_configuration *configuration, uint64_t own_ms)
+{
+    uint64_t clocks[GOSSIP_SEATS_MAX + 1];
+    const size_t n = list_clocks(quorum, commit, configuration, own_ms, clocks);
+    return n == 2 && configuration->voters_n == 1 ? commit->answers[0].clock_ms : clocks[(n - 1) / 2];
+}
+
+/* The stamp rule prefers the lower clock, so a slow one would put the commit into versions of the past. */
+static uint64_t correct_if_slow(uint64_t clock_ms, uint64_t agreed_ms)
+{
+    return clock_ms + REPLICA_HLC_SKEW_MS < agreed_ms && !REPLICA_MUTANT(STAMP_BY_SLOW_CLOCK) ? agreed_ms
+                                                                                              : clock_ms;
+}
+
+static uint64_t choose_hlc(const struct gossip_quorum *quorum, const struct commit *commit,
+                           const struct gossip_configuration *configuration, struct gossip_time time)
+{
+    const uint64_t agreed_ms = agreed_time(quorum, commit, configuration, time.wall_ms);
     uint64_t clocks[GOSSIP_SEATS_MAX], highest = 0;
     size_t n = 0;
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++) {
         if (!commit->answers[i].ready)
             continue;
-        clocks[n++] = REPLICA_MUTANT(STAMP_BY_OWN_CLOCK) ? time.wall_ms : commit->answers[i].clock_ms;
+        clocks[n++] = REPLICA_MUTANT(STAMP_BY_OWN_CLOCK)
+                          ? time.wall_ms
+                          : correct_if_slow(commit->answers[i].clock_ms, agreed_ms);
         if (commit->answers[i].hlc > highest && !REPLICA_MUTANT(STAMP_BY_CLOCK_ALONE))
             highest = commit->answers[i].hlc;
     }
-    return replica_hlc_stamp(highest, time.wall_ms, clocks, n);
+    return replica_hlc_stamp(highest, correct_if_slow(time.wall_ms, agreed_ms), clocks, n);
 }
 
 int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
@@ -106,11 +171,12 @@ int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
     if (commit->role == COMMIT_PART)
         return quorum_group_member_prepared(quorum, commit, update);
     if (commit->role == COMMIT_MERGED && replica_stamp_is_zero(&commit->stamp)) {
-        quorum_group_attempt_prepared(quorum, commit, choose_hlc(commit, event->time), update);
+        quorum_group_attempt_prepared(quorum, commit, choose_hlc(quorum, commit, configuration, event->time),
+                                      update);
         return 0;
     }
     if (replica_stamp_is_zero(&commit->stamp) || REPLICA_MUTANT(STAMP_AT_EACH_TRY)) {
-        commit->stamp.hlc = choose_hlc(commit, event->time);
+        commit->stamp.hlc = choose_hlc(quorum, commit, configuration, event->time);
         commit->stamp.commit = commit->id;
         commit->progress_at_ms = event->time.now_ms;
         if (view != NULL)

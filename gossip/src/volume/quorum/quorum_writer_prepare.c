@@ -101,6 +101,7 @@ int quorum_writer_prepare_start(struct gossip_quorum *quorum, struct commit *com
     commit->epoch = volume->configuration.epoch;
     commit->config_phase = volume->configuration.phase;
     commit->lacking_n = 0;
+    commit->clock_until_ms = 0;
     replica_vector_clear(&commit->sequence.seen);
     commit->sequence.has_majority = false;
     quorum_writer_prepare_send(quorum, commit, &volume->configuration, update);
@@ -229,7 +230,9 @@ static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
     assert(commit->phase == COMMIT_PREPARING);
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
         ready |= (gossip_seat_set)commit->answers[i].ready << i;
-    commit->sequence.has_majority = quorum_decides(quorum, configuration, ready);
+    commit->sequence.has_majority =
+        quorum_decides(quorum, configuration, ready) &&
+        !quorum_writer_mint_awaits_clock(quorum, commit, configuration, event->time, update);
     if (commit->conditions.size > 0 && commit->sequence.has_majority && !commit->answers[0].ready) {
         quorum_writer_sequence_watch(quorum, commit, update); /* The first seat is the sequencer's. */
         return 0;
@@ -240,6 +243,17 @@ static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
     if (replica_stamp_is_zero(&commit->stamp) && gossip_configuration_blocked(configuration, refusing))
         return fail_refused(quorum, commit, volume, code, update);
     return 0;
+}
+
+int quorum_writer_prepare_tick(struct gossip_quorum *quorum, struct commit *commit,
+                               const struct gossip_quorum_event *event, struct gossip_update *update)
+{
+    if (commit->phase != COMMIT_PREPARING || commit->clock_until_ms == 0 || commit->sequence.has_majority)
+        return 0;
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    return volume != NULL && quorum_writer_prepare_is_current(commit, volume)
+               ? weigh_answers(quorum, commit, volume, event, update)
+               : 0;
 }
 
 int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *commit,

@@ -2,6 +2,8 @@
  * Such a file becomes the content's own file by a second name, in place of whatever was fetched of the content before. */
 #include "data/store/store.h"
 
+#include "replica/mutant.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -150,10 +152,9 @@ static int add_file(struct store *store, struct store_item *item, const struct s
 
 /* Adding */
 
-/* Adding what is stored already should not cost another reading of a large content. As for a descriptor, its files must be
- * there and untouched. */
-int store_add_check(struct store *store, const struct replica_content_id *id, replica_progress *progress,
-                    void *context)
+/* As for a descriptor, the files of a large content must be there and untouched. */
+static int check_briefly(struct store *store, const struct replica_content_id *id, replica_progress *progress,
+                         void *context)
 {
     struct store_item *item;
     uint8_t byte;
@@ -176,6 +177,15 @@ int store_add_check(struct store *store, const struct replica_content_id *id, re
     rv = store_read_range(store, item, 0, &byte, 1, false);
     store_item_leave(store, item);
     return rv;
+}
+
+/* The caller is about to drop good bytes in favour of the stored copy, and bit rot shows only when that is read. */
+int store_add_check(struct store *store, const struct replica_content_id *id, replica_progress *progress,
+                    void *context)
+{
+    return id->length > REPLICA_CONTENTS_PACKED_MAX && !REPLICA_MUTANT(ADD_TRUSTS_COPY)
+               ? replica_contents_verify(&store->base, id, progress, context)
+               : check_briefly(store, id, progress, context);
 }
 
 /* Errors: EXISTS (the content is COMPLETE), and those of store_add. */
@@ -204,8 +214,9 @@ int store_add(struct store *store, const struct store_incoming *incoming, struct
     for (int attempt = 0; attempt < ATTEMPTS && (rv == REPLICA_E_ABSENT || rv == REPLICA_E_CORRUPT);
          attempt++) {
         rv = try_to_add(store, incoming, &id);
-        if (rv == REPLICA_E_EXISTS)
-            rv = store_add_check(store, &id, incoming->progress, incoming->context);
+        if (rv == REPLICA_E_EXISTS) /* A small edit of a large base has too few bytes to replace the copy. */
+            rv = (incoming->base != NULL ? check_briefly : store_add_check)(store, &id, incoming->progress,
+                                                                            incoming->context);
     }
     if (rv == 0)
         *ret_id = id;

@@ -204,7 +204,7 @@ static void test_what_is_put_again_heals(void **state)
         if (i % 2 == 0)
             assert_int_equal(unlink(path), 0);
         else
-            flip_bit(path, 100, n == SMALL); /* A large file is read only if its time has changed. */
+            flip_bit(path, 100, true);
         make(f, n);
         assert_int_equal(f->damages, i + 1);
         assert_int_equal(read_at(f, &id, 0, n), 0);

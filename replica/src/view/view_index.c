@@ -81,14 +81,8 @@ void view_index(const struct replica_view *view, const struct map_key *overlay_k
 
 void view_index_fence(const struct replica_view *view, bool add, struct replica_kv_batch *log)
 {
-    struct map_key key;
-    /* Release 0.3 takes every key that begins with `c` and the view for a commit, so this fence has the next id. */
-    map_key_start(&key, 'c', &view->info.options.id);
-    for (size_t i = REPLICA_ID_SIZE; i > 0; i--)
-        if (++key.bytes[i] != 0)
-            break;
-    mark(&key, add, log);
     for (const char *prefix = "xyD"; *prefix != '\0'; prefix++) {
+        struct map_key key;
         map_key_start(&key, *prefix, &view->info.options.id);
         map_key_append(&key, "\xff", 1);
         mark(&key, add, log);

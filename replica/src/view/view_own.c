@@ -132,7 +132,13 @@ int view_own_forget(const struct replica_view *view, size_t max, struct replica_
     struct map_key key;
     own_key(view, view_graft_record_floor(view), &key);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, KEY_SIZE - 8, 8, .left = &max);
-    *ret_left = replica_scan_delete(&scan, log) == REPLICA_E_AGAIN;
+    while (replica_scan_next(&scan)) {
+        replica_kv_batch_delete(log, scan.key, scan.key_n);
+        /* The first generation has the last key. A further step would pass the deleted records of all closed views. */
+        if (~replica_u64_decode(scan.rest) == 1)
+            break;
+    }
+    *ret_left = replica_scan_end(&scan) == REPLICA_E_AGAIN;
     return *ret_left ? 0 : scan.rv;
 }
 

@@ -382,7 +382,7 @@ static inline void reload(struct fixture *fixture, struct replica_view *view)
     assert_int_equal(rv, 0);
 }
 
-/* What is in the log kv besides the views themselves, and their fences: nothing, once all is
+/* What is in the log kv besides the views themselves, and the two fences of each: nothing, once all is
  * covered. */
 static inline size_t overlay_records(struct fixture *fixture)
 {
@@ -390,7 +390,7 @@ static inline size_t overlay_records(struct fixture *fixture)
     return support_count(fixture->log_kv, "x", 1) + support_count(fixture->log_kv, "X", 1) +
            support_count(fixture->log_kv, "D", 1) + support_count(fixture->log_kv, "N", 1) +
            support_count(fixture->log_kv, "J", 1) + support_count(fixture->log_kv, "c", 1) +
-           support_count(fixture->log_kv, "m", 1) - 3 * replica_view_table_count(fixture->views);
+           support_count(fixture->log_kv, "m", 1) - 2 * replica_view_table_count(fixture->views);
 }
 
 static inline int count_lost(void *context, struct replica_path path, const struct replica_version *version)

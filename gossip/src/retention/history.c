@@ -6,7 +6,6 @@
 #include "retention/retention.h"
 
 #include "gossip/access.h"
-#include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_cut.h"

@@ -100,6 +100,8 @@ struct replica_contents_ops {
                  struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
     int (*next)(struct replica_contents *contents, const struct replica_content_id *after,
                 struct replica_content_id *ret_id, enum replica_contents_state *ret_state);
+    int (*damaged_next)(struct replica_contents *contents, const struct replica_content_id *after,
+                        struct replica_content_id *ret_id);
     void (*totals)(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
     bool (*is_derived)(struct replica_contents *contents,
                        const struct replica_content_id *id); /* may be NULL */
@@ -227,6 +229,9 @@ int replica_contents_evict(struct replica_contents *contents, const struct repli
  * with a stored piece. Whether a PARTIAL one is being fetched is the caller's to know. Errors: NOTFOUND at the end. */
 int replica_contents_next(struct replica_contents *contents, const struct replica_content_id *after,
                           struct replica_content_id *ret_id, enum replica_contents_state *ret_state);
+/* The first damaged content after `after` (NULL: of all). Errors: NOTFOUND at the end. */
+int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
+                                  struct replica_content_id *ret_id);
 
 void replica_contents_totals(struct replica_contents *contents, struct replica_contents_totals *ret_totals);
 void replica_contents_destroy(struct replica_contents **contents);

@@ -114,9 +114,6 @@ int replica_contents_glance(struct replica_contents *contents, const struct repl
 bool replica_contents_is_damaged(struct replica_contents *contents, const struct replica_content_id *id);
 /* The content need not come back, so it no longer counts as damaged. */
 void replica_contents_forget_damage(struct replica_contents *contents, const struct replica_content_id *id);
-/* The first damaged content after `after` (NULL: of all). Errors: NOTFOUND at the end. */
-int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
-                                  struct replica_content_id *ret_id);
 
 /* Asserts that the records, the totals and the files agree. It reads every record, and no other thread may use the
  * store. For tests and the simulator. */

@@ -179,6 +179,12 @@ int replica_contents_next(struct replica_contents *contents, const struct replic
     return contents->ops->next(contents, after, ret_id, ret_state);
 }
 
+int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
+                                  struct replica_content_id *ret_id)
+{
+    return contents->ops->damaged_next(contents, after, ret_id);
+}
+
 void replica_contents_totals(struct replica_contents *contents, struct replica_contents_totals *ret_totals)
 {
     contents->ops->totals(contents, ret_totals);

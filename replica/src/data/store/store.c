@@ -129,6 +129,12 @@ static int get_next(struct replica_contents *contents, const struct replica_cont
     return rv;
 }
 
+static int get_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
+                            struct replica_content_id *ret_id)
+{
+    return store_record_next(store_of(contents), STORE_TAG_DAMAGED, after, ret_id);
+}
+
 static void get_totals(struct replica_contents *contents, struct replica_contents_totals *ret_totals)
 {
     struct store *store = store_of(contents);
@@ -269,6 +275,7 @@ const struct replica_contents_ops store_ops = {
     .erase = store_evict_erase,
     .evict = store_evict,
     .next = get_next,
+    .damaged_next = get_damaged_next,
     .totals = get_totals,
     .sharing = store_sharing_read,
     .unproven = &store_unproven_ops,

@@ -191,9 +191,3 @@ void replica_contents_forget_damage(struct replica_contents *contents, const str
     (void)store_record_commit(store, 0);
     pthread_mutex_unlock(&store->lock);
 }
-
-int replica_contents_damaged_next(struct replica_contents *contents, const struct replica_content_id *after,
-                                  struct replica_content_id *ret_id)
-{
-    return store_record_next(store_of(contents), STORE_TAG_DAMAGED, after, ret_id);
-}

@@ -51,6 +51,7 @@ class Appends(unittest.TestCase):
     def new_node(self, name: str) -> remora.Node:
         return remora.Node(str(self.at), name, remora.free_ports(1)[0], ["--bucket-key", str(self.key)], self.server.environment())
 
+    @remora.full("many commits")
     def test_encrypted_logs_cost_little_and_can_be_recovered(self) -> None:
         self.begin("--encrypt")
         voter, before = self.cluster[1], self.data_bytes()

@@ -72,6 +72,7 @@ class Cache(unittest.TestCase):
         with node.api() as api:
             return api.call("cluster.status")["contents"]["bytes"]
 
+    @remora.full("a large transfer")
     def test_more_goes_through_a_cache_than_it_holds(self):
         size, files = 40 * MIB, 24
         cluster, cache = self.begin(3, size, files, 5 * MIB)
@@ -86,6 +87,7 @@ class Cache(unittest.TestCase):
         cache.start()
         remora.wait_for("a smaller cache keeps what it had", lambda: self.held(cache) <= size // 2)
 
+    @remora.full("a large transfer")
     def test_more_is_read_at_once_than_a_cache_holds(self):
         size, files = 64 * MIB, 8
         cluster, cache = self.begin(1, size, files, 20 * MIB)
@@ -134,6 +136,7 @@ class Cache(unittest.TestCase):
         self.assertLessEqual(largest.value, self.size)
         self.assertLessEqual(cache.taken("contents"), self.size + MIB)
 
+    @remora.full("a large transfer")
     def test_many_read_a_file_larger_than_their_cache(self):
         """At different places, here and there, and across a kill."""
         _, cache = self.begin_larger()
@@ -431,6 +434,7 @@ class Cache(unittest.TestCase):
                 self.assertEqual(api.read(view, f"many/{i}"), random.Random(i).randbytes(100_000))
         self.assertLessEqual(self.held(cache), 8 * MIB)
 
+    @remora.full("a large transfer")
     def test_memory(self):
         """Ten times the cache goes through it, in a small container."""
         file_size, files, size = remora.scale((24 * MIB, 20, 48 * MIB), (256 * MIB, 40, 1024 * MIB))

@@ -40,6 +40,7 @@ class CacheGroup(unittest.TestCase):
         group.wait_for_members()
         self.assertLessEqual(group.epoch(), 0.35)  # The dead member owned a fifth.
 
+    @remora.full("six members read a large file")
     def test_a_file_that_is_larger_than_any_cache_is_divided(self):
         group = self.group({"large": remora.scale(180, 2048) * MIB})
         group.add("a", "b", "c", "d", "e", "f")  # With so few stripes, the shares of four members may exceed a third.

@@ -15,6 +15,7 @@ MIB = 1 << 20
 
 
 class Put(unittest.TestCase):
+    @remora.full("a large upload")
     def test_what_had_been_sent_is_not_sent_again(self):
         files, size = 12, 16 * MIB
         with remora.Cluster(3) as cluster:

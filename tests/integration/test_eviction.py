@@ -30,6 +30,7 @@ class Eviction(unittest.TestCase):
             with self.subTest(way):
                 self.assertLessEqual(hot_set(self.reader(way), self.hot, self.scans), 2)
 
+    @remora.full("many epochs")
     def test_epochs_keep_a_subset_until_the_data_set_changes(self):
         reader = self.reader(size=2 * SIZE)
         files = self.small | self.scans[0] | dict(list(self.scans[1].items())[:12])

@@ -516,6 +516,7 @@ class Full(unittest.TestCase):
         self.assertEqual(self.until(cache, "cat", "v", "/a").stdout, files["a"])
         self.assertNotIn("content_damaged", cache.tail())
 
+    @remora.full("a large transfer")
     def test_a_cache_makes_room_for_what_is_read(self):
         disk = self.disk("disk", 96)
         cluster = remora.Cluster(3)

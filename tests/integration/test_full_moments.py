@@ -104,6 +104,7 @@ class Moments(unittest.TestCase):
             node.start()
             self.check_files(node, files)
 
+    @remora.full("many rounds of a full disk")
     def test_of_a_voter_and_a_cache(self):
         with contextlib.ExitStack() as stack:
             cluster = remora.Cluster(3)

@@ -320,6 +320,7 @@ class Limits(unittest.TestCase):
             if remora.SLOW == 1:
                 self.assertLess(largest.value, MEMORY_MAX)
 
+    @remora.full("it fills the buffers of many clients")
     def test_apps_that_never_read(self):
         """Each asks for as much as it may, and together they would take gigabytes."""
         self.rush(lambda view: request("fs.read", view=view, path="f", offset=0, length=MIB), 30, event="api_deaf")
@@ -331,6 +332,7 @@ class Limits(unittest.TestCase):
         """They keep what room there is from others, but not for long."""
         self.rush(lambda view: request("fs.write", view=view, path="new", offset=0, data=bytes(MIB), create=True)[:-1], 1, 40, "api_stalled")
 
+    @remora.full("a thousand connections")
     def test_a_thousand_apps(self):
         with remora.Alone() as node, contextlib.ExitStack() as stack:
             node.cli("volume", "create", "v")

@@ -135,6 +135,7 @@ exit ${failed:-0}
 @unittest.skipIf(remora.SLOW > 1, "as good in a plain build")
 @unittest.skipIf(os.geteuid() != 0, "needs root, for a container")
 class Package(unittest.TestCase):
+    @remora.full("it builds and installs the packages")
     def test_installs_runs_upgrades_and_goes(self):
         with tempfile.TemporaryDirectory(prefix="remora-test-") as at:
             files, root = os.path.join(at, "files"), os.path.join(at, "root")

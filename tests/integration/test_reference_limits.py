@@ -70,6 +70,7 @@ LIMITS = {
     "one listing": "API_ENTRIES_MAX; API_REPLY_MAX",
     "requests above 128 KiB, across all clients": "API_LARGE_MAX",
     "unread responses per client": "API_QUEUE_MAX; API_BUSY_MAX; API_QUEUED_MAX",
+    "views that are kept, or have asked for it": "view_keep.KEPT_MAX; USER_FACTOR / (USER_FACTOR + 1)",
     "views per node": "REPLICA_VIEWS_MAX; REPLICA_VIEWS_MAX / 2; REPLICA_VIEW_LABEL_MAX",
     "snapshots of one volume that a node reports to a full voter": "VOLUME_SNAPSHOTS_MAX; shown.ENTRIES_SIZE_MAX; shown.SHOWN_MAX",
     "different open files with a lease, per node": "OPENED_FILES_MAX; OPENED_LEASES_MAX",

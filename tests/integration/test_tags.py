@@ -216,6 +216,7 @@ class OneNode(remora.AloneTest):
             listed = [one for one in api.call("view.list")["views"] if one["label"] == "server"]
             self.assertEqual([(one["at"], one["sub"]) for one in listed], [("stable", "model")])
 
+    @remora.full("a tag of several commits")
     def test_a_tag_that_fails_after_its_first_commit_leaves_nothing_behind(self):
         """Large attributes make 3,000 files exceed one commit. The last path is too long for a tag."""
         node, attributes = self.node, {"user.a": bytes(12_000), "user.b": bytes(12_000)}

@@ -12,6 +12,7 @@ import tree
 
 
 class Tree(unittest.TestCase):
+    @remora.full("a large tree")
     def test_everything_survives_the_journey(self):
         files = remora.scale(1000, 10000)
         large = remora.scale(200 << 20, 2 << 30)

@@ -208,6 +208,7 @@ class OneNode(unittest.TestCase):
 
 
 class Limits(remora.AloneTest):
+    @remora.full("a tree beyond one commit")
     def test_a_tree_beyond_one_commit_is_refused_before_anything_is_published(self):
         """Long paths reach the limit with few files. Two commits of nine copies each build the tree."""
         node = self.node

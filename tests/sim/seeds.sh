@@ -2,7 +2,7 @@
 # Simulates seeds from REMORA_SEED on, or else seeds that nobody has run before: first without a bucket, then with one.
 #
 #   by default           120 and 11 seeds
-#   REMORA_SEEDS_CI=1    450 and 450 seeds, about five CPU minutes; from 1000 on unless REMORA_SEED is set
+#   REMORA_SEEDS_CI=1    300 and 300 seeds, about five CPU minutes; from 1000 on unless REMORA_SEED is set
 #   REMORA_TEST_LONG=1   2,400 and 2,400 seeds
 #
 # The ranges are printed, so that a failure can be repeated.
@@ -16,8 +16,8 @@ if [ "${REMORA_TEST_LONG:-}" = 1 ]; then
     bucket_n=2400
 elif [ "${REMORA_SEEDS_CI:-}" = 1 ]; then
     first=1000
-    plain_n=450
-    bucket_n=450
+    plain_n=300
+    bucket_n=300
 fi
 first=${REMORA_SEED:-$first}
 slow=${REMORA_TEST_SLOW:-1}

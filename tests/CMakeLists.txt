@@ -284,8 +284,9 @@ set(LONG "^sim.(mutants|seeds|table_swim|test_saved_plans|test_world_bulk)$|^int
 # second pass under ASan over the simulations, apart from the seeds. CMake allows nine groups in an expression.
 set(FULL_ONLY "^sim.(mutants|table_lifeguard|table_swim|test_fanout|test_world_scale)$|^build_types$")
 if(REMORA_SANITIZE)
-  string(APPEND FULL_ONLY "|^sim.(first_seeds|scoped_seeds|test_.*)$|^unit.test_(contents_crash|draft_crash|cut|control_hostile)$"
-                          "|^unit.test_(swarm|swarm_(chaos|first|group|runs)|control_(begin|change|members|raft)|commit_property)$")
+  string(APPEND FULL_ONLY "|^sim.(first_seeds|scoped_seeds|test_.*)$"
+                          "|^unit.test_(contents_crash|contents_migrate|contents_shared|draft_crash|cut|tag_store|tree|view_limit)$"
+                          "|^unit.test_(swarm|swarm_(chaos|first|group|runs|series|space)|control_(begin|change|hostile|members|raft|verdict)|commit_property)$")
 endif()
 if(REMORA_SANITIZE MATCHES "thread") # Their single-threaded cases take half a minute or more here.
   string(APPEND FULL_ONLY "|^unit.test_contents(_draft_base|_evict|_fold|_room)?$|^unit.test_kv_snapshot$")

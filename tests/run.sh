@@ -102,6 +102,7 @@ run_part() {
     older)
         REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $PREVIOUS_RELEASE)}
         export REMORA_PREVIOUS
+        build_ahead asan short
         files=test_previous
         if [ $full = yes ]; then
             REMORA_OLDER=${REMORA_OLDER:-$(sh tests/older.sh d3faa193)}

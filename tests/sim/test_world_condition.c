@@ -5,6 +5,7 @@
 
 #include "peer/peer.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 #include "sim/condition.h"
 #include "volume/quorum/quorum_voter.h"
 #include "volume/quorum/quorum_writer.h"
@@ -688,6 +689,35 @@ static void an_outcome_waits_until_the_dots_that_it_names_are_durable(void **sta
     end(&cluster);
 }
 
+static void a_stamped_commit_ends_if_its_data_is_lost(void **state)
+{
+    static uint8_t bytes[100000];
+    struct replica_content_id content;
+    struct cluster cluster;
+    (void)state;
+    begin(&cluster, 1 /* seed */, NODES, 0);
+    const struct replica_id *view = &cluster.three.views[WRITER];
+    test_fill(bytes, sizeof bytes, 1);
+    replica_merkle_content(bytes, sizeof bytes, &content);
+    assert_int_equal(world_edit_put(cluster.world, WRITER, view, "large", bytes, sizeof bytes), 0);
+    cluster.rules[0] = (struct rule){WRITER, ANY, QUORUM_SEQUENCE, DROP};
+    (void)world_condition_commit_start(cluster.world, WRITER, view, REPLICA_CONDITION_UNCHANGED);
+    world_run_for(cluster.world, 500);
+    assert_int_equal(replica_view_info(world_view_find(cluster.world, WRITER, view))->commit,
+                     REPLICA_COMMIT_STAMPED);
+    for (size_t node = 0; node <= WRITER; node++) {
+        world_disk_damage_content(cluster.world, node, &content);
+        world_node_crash(cluster.world, node, true);
+    }
+    clear_rules(&cluster);
+    for (size_t node = 0; node <= WRITER; node++)
+        world_node_boot(cluster.world, node);
+    world_run_for(cluster.world, 2 * MINUTE_MS);
+    assert_int_equal(replica_view_info(world_view_find(cluster.world, WRITER, view))->commit,
+                     REPLICA_COMMIT_NONE);
+    end(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -711,6 +741,7 @@ int main(void)
         cmocka_unit_test(a_sequencer_is_replaced_while_a_new_voter_learns),
         cmocka_unit_test(one_rival_wins_while_all_voters_change),
         cmocka_unit_test(an_outcome_waits_until_the_dots_that_it_names_are_durable),
+        cmocka_unit_test(a_stamped_commit_ends_if_its_data_is_lost),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -387,7 +387,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_view_whole/changes_of_whole_directories_outlive_their_snapshot",
     [REPLICA_MUTANT_RESTART_FORGETS_SPLITS] = "test_view_unseen/a_restart_at_any_point_keeps_the_report",
     [REPLICA_MUTANT_IMAGE_OVER_UNAPPLIED] = "test_saved_plans/image-during-replay.plan",
-    [REPLICA_MUTANT_AWAIT_LOST_DATA] = "test_saved_plans/stamped-commit-without-data.plan",
+    [REPLICA_MUTANT_AWAIT_LOST_DATA] = "test_world_condition/a_stamped_commit_ends*",
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_saved_plans/second-dot-cut-off.plan",
     [REPLICA_MUTANT_FREE_AWAITS_LOST_MAP] = "test_saved_plans/freeing-history-without-a-map.plan",
     [REPLICA_MUTANT_FOLLOW_LAGGING_VOTER] = "test_world_restored/the_rescue_is_not_misled_by_a_lagging_voter",

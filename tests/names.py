@@ -49,9 +49,14 @@ def library_of(path):
     return "cli" if "cli" in parts else parts[0]
 
 
+def folder_of(path: pathlib.Path) -> pathlib.Path:
+    """The folders inside fs/mount are parts of one module, and share its prefix and its public header."""
+    return path.parent.parent if path.parent.parent.name == "mount" else path.parent
+
+
 def keys(path):
     """What a name begins with that leads to this file: its own name, perhaps after its folder's."""
-    folder = "contents" if path.parent.parent.name == "data" else path.parent.name  # one interface for the whole layer
+    folder = "contents" if path.parent.parent.name == "data" else folder_of(path).name  # one interface for the whole layer
     return path.stem, f"{folder}_{path.stem}"
 
 
@@ -74,7 +79,7 @@ def main():
             places[library_of(path)][key].add(path)
     failed = False
     for path, (shared, own) in files.items():
-        folder = str(path.parent.relative_to(ROOT))
+        folder = str(folder_of(path).relative_to(ROOT))
         for name in own:
             owners[name].add(path)
         for name in shared:

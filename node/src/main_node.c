@@ -4,7 +4,7 @@
 #include "assembly.h"
 #include "daemon/shell/node_main.h"
 #include "daemon/shell/node_unlock.h"
-#include "fs/mount/notifier.h"
+#include "fs/mount/kernel/notifier.h"
 #include "fs/mountd/client.h"
 #include "fs/mountd/keeper.h"
 #include "platform/process/descriptors.h"

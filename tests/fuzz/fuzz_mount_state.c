@@ -1,8 +1,8 @@
 /* The journal of a mount. The input's first byte selects its meaning: the bytes of a journal file, or a series of records, each
  * with a byte for its kind and one for its size. A state that is accepted must be accepted again after a rewrite, unchanged. */
-#include "fs/mount/handles.h"
-#include "fs/mount/requests.h"
-#include "fs/mount/state.h"
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/resume/requests.h"
+#include "fs/mount/resume/state.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* The notices that a node of another user sends to the helper's notifier. Whatever they are, the notifier writes only whole
  * messages. A memory file stands in for /dev/fuse. */
-#include "fs/mount/notifier.h"
+#include "fs/mount/kernel/notifier.h"
 #include "fs/mountd/wire.h"
 
 #include <assert.h>

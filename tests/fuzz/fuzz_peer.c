@@ -21,7 +21,7 @@
 #include "peer/peer.h"
 #include "replica/image.h"
 #include "replica/kv_memory.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 
 #include <assert.h>
 #include <stdlib.h>

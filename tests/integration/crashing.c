@@ -2,11 +2,11 @@
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
  * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. With $REMORA_SLOW_MOUNT, it mounts only after
  * the node has begun to end. Creating the name "abort" always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
-#include "fs/mount/handles.h"
-#include "fs/mount/requests.h"
-#include "fs/mount/session.h"
-#include "fs/mount/shared_pages.h"
-#include "fs/mount/state.h"
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/kernel/session.h"
+#include "fs/mount/resume/requests.h"
+#include "fs/mount/resume/state.h"
+#include "fs/mount/shared/shared_pages.h"
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/stuck.h"
 #include "platform/process/syscalls.h"

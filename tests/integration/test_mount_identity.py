@@ -20,7 +20,7 @@ from test_mount_writing import read, write
 MIB = 1 << 20
 STAT_RACE = os.path.join(os.path.dirname(REMORA), "../tests/stat_race")  # stat_race.c
 KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
-UNCACHED_REPLIES = 8  # as in mount/inodes_cached.c
+UNCACHED_REPLIES = 8  # as in mount/inodes/inodes_cached.c
 
 
 def view_of(top):
@@ -367,7 +367,7 @@ class Reloads(TwoNodes):
         self.assertEqual(read(self.path("d/changed")), b"old")
         with self.other.api() as api:
             view = api.view(self.volume)
-            for batch in range(21):  # over OPS_MAX of mount/reload.c
+            for batch in range(21):  # over OPS_MAX of mount/snapshot/reload.c
                 api.call("fs.put", view=view, parents=True,
                          entries=[{"path": f"many/{batch}/{i}", "kind": "file", "data": b""} for i in range(1000)])
             api.write(view, "d/changed", b"new")

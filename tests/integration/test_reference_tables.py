@@ -148,7 +148,7 @@ class Csi(unittest.TestCase):
 class AuditRecords(unittest.TestCase):
     # Where each route names its events. The dashboard's calls go through the API.
     EVENTS = {
-        "mount": ("fs/mount/*.c", r'(?:event = |mount_audited_inode\(req, inode, )"(\w+)"'),
+        "mount": ("fs/mount/**/*.c", r'(?:event = |mount_audited_inode\(req, inode, )"(\w+)"'),
         "api": ("services/api/audit_call.c", r'(?:{"\w+\.\w+", |record_of_session\([\w>-]+, )"(\w+)"'),
         "hub": ("services/mirror/server.c", r'\.event = .* "(\w+)" : "(\w+)"'),
         "peer": ("daemon/audit/peers.c", r'(?:\[GOSSIP_ACCESS_\w+\]|\.event) = "(\w+)"'),

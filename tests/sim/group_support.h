@@ -6,7 +6,7 @@
 
 #include "peer/peer.h"
 #include "replica/error.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 
 /* Nodes 0 to 2 run the control log, 3 to 5 vote for the volume, and 6 to 8 are caches with one rank each. */
 #define JOB_NODES      9

@@ -5,7 +5,7 @@
 #include "replica/delta.h"
 #include "replica/merkle.h"
 #include "transfer/swarm.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 
 #define SIZE 100000 /* lies in a content of its own, and does not travel in the delta */
 

@@ -4,7 +4,7 @@
 
 #include "peer/peer.h"
 #include "replica/error.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <stdio.h>
 

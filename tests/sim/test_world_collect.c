@@ -5,7 +5,7 @@
 #include "peer/peer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* Conditional commits (gossip/src/volume/quorum/quorum_sequencer.c). The oracles check that no two rivals win, and that a
+/* Conditional commits (gossip/src/volume/quorum/voter/quorum_sequencer.c). The oracles check that no two rivals win, and that a
  * loser's node shows the winner. */
 #include "change_support.h"
 #include "tag_support.h"
@@ -7,8 +7,8 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "sim/condition.h"
-#include "volume/quorum/quorum_voter.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/voter/quorum_voter.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "replica/contents_store.h"
 #include "sim/early.h"
 #include "sim/purge.h"
-#include "volume/quorum/quorum_early.h"
+#include "volume/quorum/early/quorum_early.h"
 
 #define MIB      ((size_t)1 << 20)
 #define SIZE     (4 * MIB) /* two spans */

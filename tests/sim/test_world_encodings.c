@@ -13,7 +13,7 @@
 #include "replica/number.h"
 #include "retention/holdings.h"
 #include "transfer/swarm.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 #include "volume/replication/image.h"
 #include "volume/replication/subscription.h"
 

@@ -5,7 +5,7 @@
 #include "peer/peer.h"
 #include "replica/contents.h"
 #include "replica/error.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #define SIZE    100000        /* lies in a content of its own */
 #define HOUR_MS (3600 * 1000) /* until they go */

@@ -1,4 +1,4 @@
-/* What voters keep for a writer is a lease (gossip/src/volume/quorum/quorum_lease.c). */
+/* What voters keep for a writer is a lease (gossip/src/volume/quorum/voter/quorum_lease.c). */
 #include "change_support.h"
 #include "group_support.h"
 #include "tag_support.h"

@@ -6,7 +6,7 @@
 #include "peer/peer.h"
 #include "replica/delta.h"
 #include "replica/hlc.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 #include "volume/replication/replication.h"
 
 #define LIAR  1

@@ -4,7 +4,7 @@
 #include "peer/peer.h"
 #include "replica/error.h"
 #include "replica/tag.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 enum { OLD_VOTER = 2, WRITER = 3, RIVAL = 4, NODES = 5 };
 enum { PASS, DROP };

@@ -1,4 +1,4 @@
-/* A new cache reads before it has the map (gossip/src/volume/quorum/quorum_partial.h). Each slice has one record. */
+/* A new cache reads before it has the map (gossip/src/volume/quorum/partial/quorum_partial.h). Each slice has one record. */
 #include "tag_support.h"
 
 #include "gossip/partial.h"
@@ -7,7 +7,7 @@
 #include "sim/open.h"
 #include "sim/partial.h"
 #include "sim/purge.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #define LAGGARD   2
 #define READER    3

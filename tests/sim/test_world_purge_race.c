@@ -9,7 +9,7 @@
 #include "sim/marks.h"
 #include "sim/purge.h"
 #include "sim/tag.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #define ROOMY   120000
 #define PASS_MS 15000 /* A pass waits 10 s for garbage. */

@@ -4,7 +4,7 @@
 #include "cluster/control/control.h"
 #include "replica/error.h"
 #include "transfer/swarm.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 
 static void make_prepare(const struct rights *rights, const struct gossip_principal *from,
                          struct replica_buffer *out)

@@ -2,7 +2,7 @@
 #include "world_support.h"
 
 #include "peer/peer.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "peer/peer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
-#include "volume/quorum/quorum_voter.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/voter/quorum_voter.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #define SIZE 100000 /* does not travel in the delta */
 

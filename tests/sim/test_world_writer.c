@@ -6,8 +6,8 @@
 #include "replica/error.h"
 #include "replica/hlc.h"
 #include "replica/merkle.h"
-#include "volume/quorum/quorum_voter.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/voter/quorum_voter.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #define MIB        ((size_t)1 << 20)
 #define TIMEOUT_MS 30000 /* without progress */

@@ -6,7 +6,7 @@
 #include "bucket/write/bucket_early.h"
 #include "bucket/write/bucket_stage.h"
 #include "replica/layer.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 #include "volume/replication/attached_volume.h"
 
 static const struct gossip_running *running_step(const struct gossip_bucket *bucket)

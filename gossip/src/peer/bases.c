@@ -5,8 +5,8 @@
 #include "peer/peer.h"
 #include "replica/map_bases.h"
 #include "replica/view_written.h"
-#include "volume/quorum/quorum_partial.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/partial/quorum_partial.h"
+#include "volume/quorum/voter/quorum_voter.h"
 
 #define LAYERS_MAX 3 /* the most recently opened partial layers, which are searched */
 #define MOUNTS_MAX 2 /* following mounts whose versions are searched */

@@ -2,7 +2,7 @@
 
 #include "peer/peer.h"
 #include "transfer/swarm_series.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size)
 {

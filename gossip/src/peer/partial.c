@@ -1,7 +1,7 @@
 #include "gossip/partial.h"
 
 #include "peer/peer.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 bool gossip_partial_has_names(const struct gossip_peer *peer, const struct replica_view *view)
 {

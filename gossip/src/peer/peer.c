@@ -18,7 +18,7 @@
 #include "retention/holdings.h"
 #include "retention/purge.h"
 #include "transfer/swarm.h"
-#include "volume/quorum/quorum_early.h"
+#include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/quorum_limits.h"
 #include "volume/replication/bundle.h"
 

@@ -11,7 +11,7 @@
 #include "retention/survey.h"
 #include "volume/local/view_edits.h"
 #include "volume/lock/lock.h"
-#include "volume/quorum/quorum_readiness.h"
+#include "volume/quorum/voter/quorum_readiness.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
 #include "volume/shared/shared.h"

@@ -7,7 +7,7 @@
 #include "gossip/peer_failed.h"
 #include "replica/error.h"
 #include "replica/volume_mark.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
 #include <stdint.h>

@@ -10,8 +10,8 @@
 #include "retention/purge.h"
 #include "runtime/own_token.h"
 #include "volume/local/takeover.h"
-#include "volume/quorum/quorum_early.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/early/quorum_early.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 /* This node may have the records of a version whose data the voters have deleted, so they are asked for their horizon
  * during the reload. If that request is refused, the caller has its answer. */

@@ -14,7 +14,7 @@
 #include "replica/error.h"
 #include "replica/span.h"
 #include "retention/purge.h"
-#include "volume/quorum/quorum_admission.h"
+#include "volume/quorum/admission/quorum_admission.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/rescue.h"

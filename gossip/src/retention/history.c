@@ -8,8 +8,8 @@
 #include "gossip/access.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "volume/quorum/quorum_cut.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/reader/quorum_cut.h"
+#include "volume/quorum/voter/quorum_voter.h"
 #include "volume/replication/image.h"
 #include "volume/replication/trim.h"
 

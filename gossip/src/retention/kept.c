@@ -8,7 +8,7 @@
 #include "replica/backlog.h"
 #include "replica/catalog.h"
 #include "replica/mutant.h"
-#include "volume/quorum/quorum_cover.h"
+#include "volume/quorum/voter/quorum_cover.h"
 #include "volume/replication/image.h"
 
 #include <assert.h>

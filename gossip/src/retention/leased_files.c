@@ -12,7 +12,7 @@
 #include "replica/scan.h"
 #include "retention/handover.h"
 #include "transfer/swarm_holder.h"
-#include "volume/quorum/quorum_cover.h"
+#include "volume/quorum/voter/quorum_cover.h"
 
 #include <assert.h>
 #include <stdlib.h>

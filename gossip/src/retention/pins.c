@@ -21,7 +21,7 @@
 #include "replica/pin_path.h"
 #include "replica/scan.h"
 #include "replica/view_files.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
 #include <stdlib.h>

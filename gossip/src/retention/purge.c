@@ -1,9 +1,9 @@
 #include "retention/purge.h"
 
 #include "replica/mutant.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 #include "volume/quorum/quorum_purge.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/image.h"
 #include "volume/replication/trim.h"

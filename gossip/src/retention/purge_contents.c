@@ -4,8 +4,8 @@
 
 #include "replica/mutant.h"
 #include "transfer/swarm_fetches.h"
-#include "volume/quorum/quorum_admission.h"
-#include "volume/quorum/quorum_early.h"
+#include "volume/quorum/admission/quorum_admission.h"
+#include "volume/quorum/early/quorum_early.h"
 
 #define PURGE_STEP_CONTENTS 100     /* Each costs a few reads. */
 #define PURGE_GARBAGE_MAX   1000000 /* 40 MB. With more, the scan pauses until these have been removed. */

@@ -4,7 +4,7 @@
 #include "replica/purge.h"
 #include "retention/purge.h"
 #include "retention/survey.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <stdlib.h>
 

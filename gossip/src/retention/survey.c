@@ -7,7 +7,7 @@
 #include "replica/mutant.h"
 #include "replica/purge.h"
 #include "retention/purge.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
 #include <stdio.h>

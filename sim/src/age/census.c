@@ -9,7 +9,7 @@
 #include "sim/bucket.h"
 #include "sim/heap.h"
 #include "transfer/swarm.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 
 #include <stdio.h>
 #include <string.h>

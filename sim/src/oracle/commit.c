@@ -4,7 +4,7 @@
 
 #include "gossip/answer.h"
 #include "peer/peer.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <assert.h>
 #include <string.h>

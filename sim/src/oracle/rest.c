@@ -4,7 +4,7 @@
 #include "oracle/promises.h"
 
 #include "peer/peer.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 #include "volume/quorum/quorum_purge.h"
 #include "world/locks.h"
 

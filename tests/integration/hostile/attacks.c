@@ -3,7 +3,7 @@
 
 #include "platform/process/loop.h"
 #include "replica/merkle.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -8,7 +8,7 @@
 #include "replica/backlog.h"
 #include "replica/mutant.h"
 #include "retention/retention.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
 #include "bucket/read/bucket_read.h"
 
 #include "replica/merkle.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <stdlib.h>
 

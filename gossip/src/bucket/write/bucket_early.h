@@ -1,4 +1,4 @@
-/* Uploads the spans of files that are still being written (volume/quorum/quorum_early.h). The file's content later inherits
+/* Uploads the spans of files that are still being written (volume/quorum/early/quorum_early.h). The file's content later inherits
  * their locations, at its own slots.
  *
  *   QUEUED ──▸ RUNNING ──▸ ENDED      Spans that are still QUEUED when the file becomes a content are left to its commit.

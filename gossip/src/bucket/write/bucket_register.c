@@ -13,7 +13,7 @@
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
-#include "volume/quorum/quorum_bucket.h"
+#include "volume/quorum/writer/quorum_bucket.h"
 
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
 #define GOSSIP_SRC_BUCKET_UPLOAD_H
 
 #include "bucket/bucket.h"
-#include "volume/quorum/quorum_bucket.h"
+#include "volume/quorum/writer/quorum_bucket.h"
 
 /* Slots of a content that are to be uploaded. */
 struct bucket_span {

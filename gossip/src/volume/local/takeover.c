@@ -4,7 +4,7 @@
 #include "cluster/control/control.h"
 #include "gossip/takeover.h"
 #include "replica/history.h"
-#include "volume/quorum/quorum_bucket.h"
+#include "volume/quorum/writer/quorum_bucket.h"
 
 /* The commits that survive: all that this store shows, and all that it has acknowledged. */
 static struct replica_vector find_kept(const struct replica_volume_state *state)

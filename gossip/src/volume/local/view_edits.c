@@ -5,7 +5,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "replica/view_shared.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,15 +1,15 @@
 /* Routing inside the module, and what its parts share. */
-#include "volume/quorum/quorum_admission.h"
-#include "volume/quorum/quorum_cut.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/admission/quorum_admission.h"
+#include "volume/quorum/group/quorum_group.h"
+#include "volume/quorum/reader/quorum_cut.h"
 
 #include "cluster/control/control.h"
 #include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "volume/quorum/quorum_early.h"
-#include "volume/quorum/quorum_partial.h"
+#include "volume/quorum/early/quorum_early.h"
+#include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,16 +1,14 @@
 /* The module quorum decides commits and reloads, by asking a volume's voters. Its parts:
  *
- *   quorum_writer.c   a view's commit, from freezing its drafts to its outcome; quorum_writer.h has its parts
- *   quorum_voter.c    a voter's answers: prepare, mint, replicate, ack; quorum_voter.h has its parts
- *   quorum_sequencer.c   the voter that decides conditional commits
- *   quorum_group.c    commits of several views at once; quorum_group.h has its parts
- *   quorum_reader.c   a reload; quorum_reader_end.c is how it ends
- *   quorum_partial.c  views that open before the map has arrived; quorum_partial.h has its parts
- *   quorum_offer.c    contents on their way to the voters before commit is called
- *   quorum_admission.c   whether a writer with a scoped credential may reference a content
- *   quorum_change.c   what a change of voters does to a volume here
- *   quorum_audit.c    whether a cache has the same history as the voters
- *   quorum_check.c    what must hold between any two steps
+ *   writer/      a view's commit, from freezing its drafts to its outcome
+ *   voter/       a voter's answers (prepare, mint, replicate, ack), conditional commits, and changes of voters
+ *   reader/      reloads, views of earlier versions, and the audit of a cache's history
+ *   group/       commits of several views at once
+ *   partial/     views that open before the map has arrived
+ *   early/       file data that goes to the voters before its commit is called
+ *   admission/   whether a writer with a scoped credential may reference a content
+ *
+ * The files beside this header have what the parts share: messages, limits, the fences of purges, and invariants.
  *
  * A node may be writer, voter and reader of one volume at the same time. It then sends itself the same
  * messages as others, and the shell loops them back once they are durable: so no part knows whether another
@@ -23,7 +21,7 @@
 #include "gossip/quorum.h"
 #include "gossip/space.h"
 #include "replica/list.h"
-#include "volume/quorum/quorum_saved.h"
+#include "volume/quorum/writer/quorum_saved.h"
 #include "volume/replication/attached_volume.h"
 #include "volume/replication/replication.h"
 

@@ -1,8 +1,8 @@
 /* What must hold between any two steps. These are assertions about our own code: nothing that a peer, an app
  * or the disk says can make them fail. */
-#include "volume/quorum/quorum_group.h"
-#include "volume/quorum/quorum_partial.h"
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/group/quorum_group.h"
+#include "volume/quorum/partial/quorum_partial.h"
+#include "volume/quorum/voter/quorum_voter.h"
 #include "volume/replication/activity.h"
 
 #include <assert.h>

@@ -8,8 +8,8 @@
 #include "replica/hlc.h"
 #include "replica/mutant.h"
 #include "replica/purge.h"
-#include "volume/quorum/quorum_proposals.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/voter/quorum_proposals.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 /* Records of purges that are read for one proposal. Beyond them, only garbage collection removes the data of a lost race. */
 #define PURGES_MAX 128

@@ -2,7 +2,7 @@
 #ifndef GOSSIP_QUORUM_PURGE_H
 #define GOSSIP_QUORUM_PURGE_H
 
-#include "volume/quorum/quorum_voter.h"
+#include "volume/quorum/voter/quorum_voter.h"
 
 #define QUORUM_PURGE_OVERTAKEN "a file was purged during this commit, so nothing was committed; try again"
 

@@ -1,7 +1,7 @@
 #include "volume/quorum/quorum_wire.h"
 
-#include "volume/quorum/quorum_admission.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/admission/quorum_admission.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 gossip_seat_set quorum_wire_other_seats(const struct gossip_quorum *quorum, const struct gossip_seats *seats)
 {

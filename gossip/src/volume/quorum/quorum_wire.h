@@ -7,7 +7,7 @@
 #include "replica/cut.h"
 #include "replica/span.h"
 #include "volume/quorum/quorum.h"
-#include "volume/quorum/quorum_bucket.h"
+#include "volume/quorum/writer/quorum_bucket.h"
 #include "volume/replication/replication_wire.h"
 
 #define QUORUM_FIELDS_MAX 32 /* of a message of a newer version */

@@ -6,7 +6,7 @@
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
 #include "runtime/own_token.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -15,7 +15,7 @@
 #include "replica/view_reader.h"
 #include "replica/view_select.h"
 #include "replica/view_shared.h"
-#include "volume/quorum/quorum_writer.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <assert.h>
 #include <stdio.h>

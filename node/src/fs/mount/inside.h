@@ -15,12 +15,12 @@
 #define FUSE_USE_VERSION 314
 
 #include "daemon/shell/node.h"
-#include "fs/mount/inodes.h"
-#include "fs/mount/intent.h"
-#include "fs/mount/locks.h"
+#include "fs/mount/edits/writers.h"
+#include "fs/mount/inodes/inodes.h"
+#include "fs/mount/life/point.h"
+#include "fs/mount/locks/locks.h"
 #include "fs/mount/mount.h"
-#include "fs/mount/point.h"
-#include "fs/mount/writers.h"
+#include "fs/mount/resume/intent.h"
 #include "fs/mountd/wire.h"
 #include "platform/process/loop.h"
 #include "replica/list.h"

@@ -4,34 +4,16 @@
  * the view (replica/view_reader.h), and never wait for the loop; what changes the view is asked of the loop, and
  * answered from there.
  *
- *   inodes      what the kernel knows: numbers, names, open files
- *   picture     what the threads read
- *   lookup, directory, file, xattr     what the kernel asks for
- *   names, change, write, draft, edit  what changes that
- *   refused     stores into mappings that failed after the program had made them
- *   anchor      directories on which other volumes are mounted
- *   tracker, stale                     open files whose names change
- *   locks, lock_calls, barrier         flock(2) and fcntl(2) locks
- *   flush       what a commit waits for
- *   reload      how programs come to see a new snapshot at one instant
- *   follow, follow_warm                mounts that reload by themselves
- *   shared, shared_…                   mounts with close-to-open consistency
- *   versions    paths that keep their version when a tag moves
- *   grow        open files to which other nodes append
- *   cache, invalidate, notifier        what the kernel may cache, and how it is told to drop that
- *   session     the descriptor, its threads, what was agreed on with the kernel
- *   point       mounting and unmounting
- *   hidden      files beneath a mount point
- *   begin, end  how a mount comes and goes
- *   edited      what apps change there through the API
- *   share       … in files that programs have open
- *   pages       how the kernel drops the pages of a file
- *   carry       how it goes on when the node restarts, or reopens its store
- *   state, journal, records, handles, requests, intent    what is saved for that
- *   crash       requests that crash the node
- *   remembered, served                 the lists of mounts in the data directory
- *   wanted      those that the node makes by itself: as it was told to, or as they were before it was killed
- *   mounts      all of a node's
+ *   life/      how a mount begins and ends, its mount point, and the mounts that the node makes by itself
+ *   kernel/    the FUSE session and its threads; what the kernel may cache, and how that is invalidated
+ *   calls/     the kernel's requests, and the handles of open files and directories
+ *   inodes/    what the kernel knows: numbers, names and open files
+ *   snapshot/  the picture that the threads read; reloads, following mounts, and earlier versions of a tag
+ *   edits/     changes to the view and to drafts, also through the API, and what a commit waits for
+ *   shared/    mounts with close-to-open consistency
+ *   locks/     flock(2) and fcntl(2) locks, within a mount and across nodes
+ *   resume/    the journal with which the next node resumes a mount
+ *   mounts.c   all mounts of a node; service.c has the shell's hooks
  *
  * Loop thread only, but for what says otherwise. Built without libfuse3, nothing can be mounted, and the rest
  * says so (mounts.c). */

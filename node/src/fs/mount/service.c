@@ -1,10 +1,10 @@
 /* The hooks through which the shell reaches the mounts. */
 #include "daemon/shell/node_service.h"
-#include "fs/mount/life.h"
+#include "fs/mount/edits/writers.h"
+#include "fs/mount/kernel/repair.h"
+#include "fs/mount/life/life.h"
 #include "fs/mount/mount.h"
-#include "fs/mount/repair.h"
-#include "fs/mount/shared_rest.h"
-#include "fs/mount/writers.h"
+#include "fs/mount/shared/shared_rest.h"
 
 static void on_before_write(void *mounts, struct replica_kv_batch *log)
 {

@@ -1,4 +1,4 @@
-/* A node's notifier (mount/notifier.h) can be blocked in the kernel, unkillably, until the next node replies. In the node's own
+/* A node's notifier (mount/kernel/notifier.h) can be blocked in the kernel, unkillably, until the next node replies. In the node's own
  * container or service it would keep that next node from starting. The helper therefore runs it, without any privilege. */
 #include "fs/mountd/server.h"
 

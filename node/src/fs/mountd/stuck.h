@@ -11,7 +11,7 @@
 
 #define MOUNTD_REQUEST_MAX (2u << 20) /* The kernel wants room for the largest write, which has 1 MiB. */
 
-/* Before Linux 6.9, each thread of a node reads the header of a request into the mount's first state file (fs/mount/journal.h).
+/* Before Linux 6.9, each thread of a node reads the header of a request into the mount's first state file (fs/mount/resume/journal.h).
  * The kernel locks each page that it writes, so threads do not share one. The offset and the stride are in bytes. */
 #define MOUNTD_RECEIPTS_OFFSET 24
 #define MOUNTD_RECEIPT_STRIDE  4096

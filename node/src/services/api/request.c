@@ -1,6 +1,6 @@
 /* What calls ask of the peer. Each request ends once, after any number of words of progress; then the call
  * goes on, unless it was answered or its client has gone meanwhile. */
-#include "fs/mount/writers.h"
+#include "fs/mount/edits/writers.h"
 #include "gossip/bucket.h"
 #include "platform/process/user.h"
 #include "replica/list.h"

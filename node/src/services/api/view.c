@@ -148,7 +148,7 @@ void api_view_list(struct api_call *call)
             !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
         if ((info->options.flags & REPLICA_VIEW_FIXED) != 0 && info->options.version.kind == REPLICA_VIEW_TAG)
-            continue; /* It belongs to a mount (fs/mount/versions.h). */
+            continue; /* It belongs to a mount (fs/mount/snapshot/versions.h). */
         under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);
         if (rescue != NULL ? rescue != under : is_rescue)
             continue; /* a rescued copy is listed only under its own name */

@@ -1,5 +1,5 @@
 /* volume.show: a commit by its id or by a time, and a page of the paths that it changed. Unlike volume.changes it does not
- * need the commit in this node's log: the peer finds it in the history, here or on a voter (gossip/src/volume/quorum/quorum_cut.h). */
+ * need the commit in this node's log: the peer finds it in the history, here or on a voter (gossip/src/volume/quorum/reader/quorum_cut.h). */
 #include "services/api/methods.h"
 
 #include "replica/cut.h"

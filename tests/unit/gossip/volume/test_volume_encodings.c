@@ -5,7 +5,7 @@
 #include "transfer/swarm_wire.h"
 #include "versions/image/image.h"
 #include "volume/lock/lock_wire.h"
-#include "volume/quorum/quorum_group.h"
+#include "volume/quorum/group/quorum_group.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/image.h"
 #include "volume/replication/replication.h"

@@ -1,5 +1,5 @@
 /* Access control lists and modes are kept in step. */
-#include "fs/mount/acl.h"
+#include "fs/mount/calls/acl.h"
 
 #include "replica/error.h"
 

@@ -1,7 +1,7 @@
 /* Which attributes the kernel may cache, and which inodes a change invalidates. */
 #include "replica_support.h"
 
-#include "fs/mount/cache.h"
+#include "fs/mount/kernel/cache.h"
 
 #include <stdlib.h>
 

@@ -5,8 +5,8 @@
 #include "replica_support.h"
 
 #include "daemon/shell/node_internal.h"
-#include "fs/mount/draft.h"
-#include "fs/mount/opened.h"
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/edits/draft.h"
 
 #include "replica/error.h"
 

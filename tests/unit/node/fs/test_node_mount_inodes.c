@@ -1,5 +1,5 @@
 /* What the kernel knows of a mount: which inode is which, where it is, and when it is forgotten. */
-#include "fs/mount/inodes.h"
+#include "fs/mount/inodes/inodes.h"
 
 #include "replica/error.h"
 

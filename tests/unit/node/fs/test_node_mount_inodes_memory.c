@@ -1,5 +1,5 @@
 /* Where the inodes of a mount lie: things keep their bytes, and what nothing lies on any more goes back. */
-#include "fs/mount/inodes_memory.h"
+#include "fs/mount/inodes/inodes_memory.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

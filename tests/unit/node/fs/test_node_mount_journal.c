@@ -1,7 +1,7 @@
 /* The journal of a mount, as the next process finds it. */
 #include "replica_support.h"
 
-#include "fs/mount/journal.h"
+#include "fs/mount/resume/journal.h"
 #include "replica/error.h"
 
 #include <signal.h>

@@ -1,8 +1,8 @@
 /* An upgrade resumes the mounts of the previous release. If a test here fails, records.h says what to do. */
 #include "replica_support.h"
 
-#include "fs/mount/shown.h"
-#include "fs/mount/state.h"
+#include "fs/mount/resume/state.h"
+#include "fs/mount/snapshot/shown.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

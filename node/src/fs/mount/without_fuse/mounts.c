@@ -1,6 +1,6 @@
 /* In place of all else here, where libfuse3 was missing when Remora was built. */
+#include "fs/mount/edits/writers.h"
 #include "fs/mount/mount.h"
-#include "fs/mount/writers.h"
 
 #include "daemon/shell/node.h"
 #include "daemon/shell/node_service.h"

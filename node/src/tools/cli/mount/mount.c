@@ -2,8 +2,8 @@
 #include "tools/cli/mount/mount.h"
 
 #include "client/socket_path.h"
+#include "fs/mount/life/point.h"
 #include "fs/mount/mount.h"
-#include "fs/mount/point.h"
 #include "fs/mountd/client.h"
 #include "replica/plural.h"
 #include "tools/cli/patience.h"

@@ -1,7 +1,7 @@
 /* Finds the view behind a mounted path. While the node is away, a call into its mount blocks, and only a fatal signal ends it. A
  * child process therefore makes the call. */
+#include "fs/mount/life/point.h"
 #include "fs/mount/mount.h"
-#include "fs/mount/point.h"
 #include "platform/process/syscalls.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/output/quote.h"

@@ -1,0 +1,385 @@
+/* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
+ * reloaded, removed or renamed. */
+#include "fs/files/file_lease.h"
+#include "fs/files/file_source.h"
+#include "fs/mount/calls/audited.h"
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/calls/operations.h"
+#include "fs/mount/edits/open_drafts.h"
+#include "fs/mount/kernel/interrupt.h"
+#include "fs/mount/kernel/passthrough.h"
+#include "fs/mount/kernel/repair.h"
+#include "fs/mount/kernel/session.h"
+#include "fs/mount/shared/shared.h"
+#include "fs/mount/snapshot/grow.h"
+#include "fs/mount/snapshot/shown.h"
+
+#include "platform/process/lock.h"
+#include "replica/error.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+/* A draft that became a content while its name was looked up is to be looked up again; the picture that tells it
+ * is at most a step of the loop away. */
+#define ATTEMPTS_MAX 100
+#define ATTEMPT_US   1000
+
+static int open_version(struct node_mount *mount, struct mount_inode *inode, bool writer,
+                        struct replica_version *version, struct node_file **ret_file)
+{
+    int rv = REPLICA_E_NOTFOUND;
+    for (int i = 0; i < ATTEMPTS_MAX && rv == REPLICA_E_NOTFOUND; i++) {
+        if (i > 0)
+            usleep(ATTEMPT_US);
+        rv = mount_lookup_at(mount, inode, version);
+        if (rv == REPLICA_E_STALE && mount->options.shared && !writer &&
+            mount_shared_recent_find_file(mount, inode, version))
+            rv = 0;
+        if (rv == 0)
+            rv = node_files_open(node_get_files(mount->node), &mount->origin, &version->entry, ret_file);
+    }
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : rv;
+}
+
+void mount_file_count_open(struct mount_inodes *inodes, struct mount_inode *inode, bool writer)
+{
+    assert(node_lock_is_held(&inodes->lock));
+    inode->opens++;
+    inode->users++;
+    inode->writers += writer;
+    if (writer && inode->writers == 1)
+        replica_list_prepend(&inodes->writable, &inode->among_writable);
+}
+
+static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    assert(node_lock_is_held(&inodes->lock));
+    if (--inode->writers > 0)
+        return;
+    replica_list_remove(&inodes->writable, &inode->among_writable);
+    atomic_store(&inode->written_ms, 0);
+}
+
+/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up, or the
+ * copy may have been found damaged since it was registered). */
+static int open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
+                      const struct replica_blob *blob, bool writer)
+{
+    const uint64_t damages = atomic_load(&mount->inodes.damages);
+    int32_t copy = passthrough_open(mount, file);
+    bool is_outdated;
+    pthread_mutex_lock(&mount->inodes.lock);
+    is_outdated =
+        mount->options.shared && inode->file == NULL &&
+        !mount_inodes_bind_has_bytes(inode, mount_attributes_hash_blob(&mount->origin.volume, blob));
+    is_outdated |= copy != 0 && damages != atomic_load(&mount->inodes.damages);
+    if (inode->file == NULL && !is_outdated) {
+        inode->file = file;
+        file = NULL;
+        if (inode->opens == 0) { /* all others open it as the first one does */
+            inode->copy = copy;
+            copy = 0;
+        }
+    }
+    if (!is_outdated)
+        mount_file_count_open(&mount->inodes, inode, writer);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    passthrough_close(mount, copy);
+    if (file != NULL) /* somebody else was faster */
+        node_files_release(&file);
+    return is_outdated ? REPLICA_E_AGAIN : 0;
+}
+
+int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer)
+{
+    const uint64_t snapshot = mount->snapshot;
+    struct replica_version version;
+    struct node_file *file = NULL;
+    int rv;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->file != NULL) {
+        rv = mount_repair_has_damaged_backing(inode) ? REPLICA_E_STALE : 0;
+        if (rv == 0)
+            mount_file_count_open(&mount->inodes, inode, writer);
+        pthread_mutex_unlock(&mount->inodes.lock);
+        return rv;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    replica_version_init(&version);
+    do {
+        rv = open_version(mount, inode, writer, &version, &file);
+        if (rv == 0)
+            rv = open_first(mount, inode, file, &version.entry.blob, writer);
+    } while (rv == REPLICA_E_AGAIN);
+    if (rv == 0)
+        mount_grow_track(mount, inode, &version.entry, snapshot);
+    replica_version_close(&version);
+    return rv;
+}
+
+void mount_file_adopt(struct node_mount *mount, struct mount_inode *inode, struct node_file **file,
+                      bool writer)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->file == NULL) { /* else somebody has looked it up and opened it already: it is the same */
+        inode->file = *file;
+        *file = NULL;
+    }
+    mount_file_count_open(&mount->inodes, inode, writer);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    mount_grow_track(mount, inode, NULL, mount->snapshot);
+}
+
+/* Lock held. An O_PATH descriptor can still ask for the size after the file has been closed and unlinked. */
+static void keep_size(struct mount_inode *inode)
+{
+    struct node_file_times times;
+    if (inode->file == NULL || (!inode->is_mtime_moving && inode->standing != MOUNT_UNLINKED))
+        return;
+    node_files_look(inode->file, &times);
+    inode->found.size = times.size;
+    if (inode->is_mtime_moving || times.is_unnamed)
+        inode->found.mtime_ns = times.mtime_ns;
+}
+
+void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer)
+{
+    const struct replica_contents_copy stored =
+        inode->file != NULL ? node_file_source_copy(inode->file) : (struct replica_contents_copy){0};
+    struct node_file *file = NULL;
+    int32_t copy = 0;
+    pthread_mutex_lock(&mount->inodes.lock);
+    mount_repair_check_copy(inode, &stored);
+    if (writer)
+        uncount_writer(&mount->inodes, inode);
+    if (--inode->opens == 0) {
+        if (inode->pages == PAGES_DROPPED)
+            inode->pages = PAGES_CURRENT;
+        if (atomic_exchange(&inode->is_behind, false))
+            inode->pages = PAGES_OLD;
+        mount_inodes_lineage_leave(&mount->inodes, inode);
+        keep_size(inode);
+        mount_inodes_saved_update(&mount->inodes, inode);
+        mount_grow_untrack(inode);
+        mount_open_drafts_remove(mount, inode);
+        file = inode->file;
+        copy = inode->copy;
+        inode->file = NULL;
+        inode->copy = 0;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    passthrough_close(mount, copy);
+    if (file != NULL)
+        node_files_release(&file);
+    mount_inodes_leave(&mount->inodes, inode);
+}
+
+struct mount_inode *mount_file_inode(fuse_req_t req, fuse_ino_t number)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
+    assert(inode != NULL);
+    mount_inodes_leave(&mount->inodes, inode);
+    return inode;
+}
+
+bool mount_file_is_open(struct node_mount *mount, const struct mount_inode *inode)
+{
+    bool is_open;
+    pthread_mutex_lock(&mount->inodes.lock);
+    is_open = inode->opens > 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_open;
+}
+
+void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->pages = PAGES_OLD;
+    mount_inodes_saved_update(&mount->inodes, inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* Of one that the kernel opens: else it drops them, once it has the answer. */
+static bool has_current_pages(struct node_mount *mount, struct mount_inode *inode)
+{
+    const struct replica_contents_copy stored = node_file_source_copy(inode->file);
+    bool is_current;
+    pthread_mutex_lock(&mount->inodes.lock);
+    assert(inode->opens > 0);
+    mount_repair_check_copy(inode, &stored);
+    if (inode->pages == PAGES_OLD && !mount_repair_has_damaged_backing(inode))
+        inode->pages = PAGES_DROPPED;
+    inode->dropper = mount_request;
+    is_current = inode->pages == PAGES_CURRENT;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_current;
+}
+
+bool mount_file_may_write(const struct fuse_file_info *info)
+{
+    return (info->flags & O_ACCMODE) != O_RDONLY;
+}
+
+static int open_removed_lock_file(struct node_mount *mount, struct mount_inode *inode)
+{
+    const struct replica_entry empty = {.kind = REPLICA_KIND_FILE, .blob.kind = REPLICA_BLOB_INLINE};
+    struct node_file *file = NULL;
+    const int rv = node_files_open(node_get_files(mount->node), &mount->origin, &empty, &file);
+    if (rv == 0)
+        mount_file_adopt(mount, inode, &file, true);
+    if (file != NULL)
+        node_files_release(&file);
+    return rv;
+}
+
+static int open_for_writing(fuse_req_t req, struct mount_inode *inode)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const int rv = inode->standing == MOUNT_STALE ? REPLICA_E_STALE : mount_file_open(mount, inode, true);
+    return rv == REPLICA_E_STALE && mount_shared_recent_tolerates_race(req, inode)
+               ? open_removed_lock_file(mount, inode)
+               : rv;
+}
+
+void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
+    int rv = inode == NULL ? REPLICA_E_STALE : 0;
+    /* Whoever mounted it may have made it writable since, and what the kernel reads itself it would write, too. */
+    if (mount->options.read_only && mount_file_may_write(info))
+        rv = REPLICA_E_READONLY;
+    if (rv == 0)
+        rv = mount_open_drafts_admit(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
+    if (rv == 0)
+        rv = mount_audited_inode(req, inode, "open", mount_audited_access(info));
+    if (rv == 0)
+        rv = mount_file_may_write(info) ? open_for_writing(req, inode) : mount_file_open(mount, inode, false);
+    if (rv == 0)
+        rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info));
+    if (rv == 0) {
+        mount_open_drafts_add(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
+        node_file_lease_charge(inode->file, (uint64_t)fuse_req_ctx(req)->pid);
+        if (!mount_file_may_write(info))
+            node_file_use_open(inode->file);
+        if (!mount_file_may_write(info) && !(info->flags & O_DIRECT))
+            mount_pages_fill(mount, inode);
+        mount_defer_on_open(inode, info);
+        info->fh = mount_request;
+        info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
+        info->noflush = mount->options.read_only && !mount->options.shared;
+        info->direct_io = mount_shared_bypasses_cache(mount, info);
+        if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
+            if (!info->keep_cache)
+                mount_file_outdate(mount, inode);
+            mount_handles_close(mount, info->fh);
+        }
+    } else {
+        fuse_reply_err(req, mount_attributes_errno(
+                                rv)); /* of ESTALE the kernel looks the name up again, and comes back */
+    }
+    if (inode != NULL)
+        mount_inodes_leave(&mount->inodes, inode);
+}
+
+void mount_file_on_release(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+{
+    (void)number;
+    mount_handles_close(fuse_req_userdata(req), info->fh);
+    fuse_reply_err(req, 0);
+}
+
+/* Reading. An answer that is shorter than what was asked for ends the file for the kernel, and whoever has mapped
+ * it is killed: so it is all, up to the end, or an error. */
+
+struct reading {
+    struct node_file_reading reading;
+    struct node_mount *mount;
+    fuse_req_t req;
+    struct mount_interrupt interrupt;
+    char data[];
+};
+
+static void on_read(struct node_file_reading *done, int code, size_t n)
+{
+    struct reading *reading = (struct reading *)done;
+    if (code == 0)
+        fuse_reply_buf(reading->req, reading->data, n);
+    else
+        fuse_reply_err(reading->req, reading->interrupt.is_due ? EINTR : mount_attributes_errno(code));
+    mounts_let_go(reading->mount);
+    free(reading);
+}
+
+static bool is_interrupted(struct node_file_reading *waiting)
+{
+    struct reading *reading = (struct reading *)waiting;
+    return mount_interrupt_poll(&reading->interrupt, reading->req);
+}
+
+/* What has to come from other nodes is answered when it is here; this thread goes on. */
+static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint64_t offset)
+{
+    struct reading *reading = malloc(sizeof *reading + size);
+    if (reading == NULL) {
+        fuse_reply_err(req, ENOMEM);
+        return;
+    }
+    reading->req = req;
+    reading->interrupt = (struct mount_interrupt){.is_read = true};
+    reading->mount = fuse_req_userdata(req);
+    mounts_keep(reading->mount);
+    reading->reading = (struct node_file_reading){.file = file,
+                                                  .data = reading->data,
+                                                  .n = size,
+                                                  .offset = offset,
+                                                  .timeout_ms = mounts_read_timeout_ms(reading->mount),
+                                                  .verifies = reading->mount->options.verifies,
+                                                  .done = on_read,
+                                                  .is_abandoned = is_interrupted};
+    node_file_read_later(&reading->reading);
+}
+
+void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t offset,
+                        struct fuse_file_info *info)
+{
+    const struct node_mount *mount = fuse_req_userdata(req);
+    struct node_file *file = mount_file_inode(req, number)->file;
+    size_t n = 0;
+    int rv;
+    (void)info;
+    if (size > MOUNT_DATA_MAX)
+        size = MOUNT_DATA_MAX;
+    if (file == NULL)
+        rv = REPLICA_E_STALE;
+    else if (mount->options.verifies)
+        rv = node_file_read_verified(file, mount_buffer, size, (uint64_t)offset, &n);
+    else
+        rv = node_file_read(file, mount_buffer, size, (uint64_t)offset, &n);
+    if (rv == 0)
+        fuse_reply_buf(req, mount_buffer, n);
+    else if (rv == REPLICA_E_AGAIN)
+        read_later(req, file, size, (uint64_t)offset);
+    else
+        fuse_reply_err(req, mount_attributes_errno(rv));
+}
+
+void mount_file_on_lseek(fuse_req_t req, fuse_ino_t number, off_t offset, int whence,
+                         struct fuse_file_info *info)
+{
+    struct node_file *file = mount_file_inode(req, number)->file;
+    uint64_t found;
+    int rv = file == NULL ? REPLICA_E_STALE : node_file_seek(file, (uint64_t)offset, whence, &found);
+    (void)info;
+    if (rv == 0)
+        fuse_reply_lseek(req, (off_t)found);
+    else
+        fuse_reply_err(req, rv == REPLICA_E_NOTFOUND ? ENXIO : mount_attributes_errno(rv));
+}

@@ -1,0 +1,184 @@
+/* Writing to open files, and making it durable. */
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/calls/operations.h"
+#include "fs/mount/edits/draft.h"
+#include "fs/mount/edits/edit.h"
+#include "fs/mount/kernel/session.h"
+#include "fs/mount/resume/requests.h"
+#include "fs/mount/shared/shared.h"
+#include "fs/mount/snapshot/shown.h"
+
+#include "replica/error.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/falloc.h>
+#include <stdlib.h>
+#include <string.h>
+
+static int write_data(struct mount_change *change)
+{
+    return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
+}
+
+/* Whether the last node has made this write. The data alone does not tell, because other nodes may append the same bytes. It
+ * decides only if that node died between its two notes in the journal. */
+static bool is_appended(const struct mount_change *change)
+{
+    bool is_applied;
+    const uint64_t end = mount_requests_append_end(change->mount, change->request, &is_applied);
+    if (is_applied || end == 0 || end < change->n)
+        return is_applied;
+    char *found = malloc((size_t)change->n);
+    size_t n = 0;
+    is_applied = found != NULL &&
+                 node_file_read(change->file, found, (size_t)change->n, end - change->n, &n) == 0 &&
+                 n == change->n && memcmp(found, change->data, n) == 0;
+    free(found);
+    return is_applied;
+}
+
+/* The kernel does not know what other nodes have appended, so its offset may be behind. */
+static int append_data(struct mount_change *change)
+{
+    const uint64_t expected = change->offset;
+    struct node_file_times times;
+    if (is_appended(change)) {
+        change->is_moved = true;
+        return 0;
+    }
+    node_files_look(change->file, &times);
+    mount_requests_set_append(change->mount, change->request, times.size + change->n, false);
+    const int rv = node_file_append(change->file, change->data, (size_t)change->n, &change->offset);
+    mount_requests_set_append(change->mount, change->request, 0, rv == 0);
+    change->is_moved |= change->offset != expected;
+    return rv;
+}
+
+static void written(struct mount_change *change, int code)
+{
+    if (change->is_moved && !change->is_direct)
+        mount_pages_drop(change->mount, change->inode);
+    else if (change->is_moved)
+        mount_file_outdate(change->mount, change->inode);
+    if (code == 0)
+        fuse_reply_write(change->req, (size_t)change->n);
+    else
+        fuse_reply_err(change->req, mount_attributes_errno(code));
+}
+
+void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, size_t n, off_t offset,
+                          struct fuse_file_info *info)
+{
+    struct mount_inode *inode = mount_file_inode(req, number);
+    struct node_mount *mount = fuse_req_userdata(req);
+    const bool appends = mount->options.shared && info->flags & O_APPEND && !info->writepage;
+    const struct mount_change change = {.mount = mount,
+                                        .req = req,
+                                        .inode = inode,
+                                        .appends = appends,
+                                        .is_direct = mount_shared_bypasses_cache(mount, info),
+                                        .request = mount_request,
+                                        .act = appends ? append_data : write_data,
+                                        .done = written,
+                                        .keep = UINT64_MAX,
+                                        .data = data,
+                                        .is_write = true,
+                                        .is_writeback = info->writepage,
+                                        .n = n,
+                                        .offset = (uint64_t)offset,
+                                        .takes_privileges = mount_takes_privileges &&
+                                                            mount_change_has_privileges(mount, inode)};
+    mount_defer_on_write(change.inode, info);
+    mount_draft_change(&change);
+}
+
+/* fallocate(2) */
+
+static int allocate(struct mount_change *change)
+{
+    struct node_file *file = change->file;
+    bool keep_size = change->mode & FALLOC_FL_KEEP_SIZE;
+    int rv = 0;
+    if (change->mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+        rv = node_file_punch(file, change->offset, change->n);
+    if (rv == 0 && !(change->mode & FALLOC_FL_PUNCH_HOLE))
+        rv = node_file_allocate(file, change->offset, change->n, keep_size);
+    return rv;
+}
+
+static void answer(struct mount_change *change, int code)
+{
+    fuse_reply_err(change->req, mount_attributes_errno(code));
+}
+
+void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t offset, off_t n,
+                              struct fuse_file_info *info)
+{
+    struct mount_inode *inode = mount_file_inode(req, number);
+    const struct mount_change change = {.mount = fuse_req_userdata(req),
+                                        .req = req,
+                                        .inode = inode,
+                                        .act = allocate,
+                                        .done = answer,
+                                        .keep = UINT64_MAX,
+                                        .mode = mode,
+                                        .only_extends = mode == 0,
+                                        .n = (uint64_t)n,
+                                        .offset = (uint64_t)offset,
+                                        /* the kernel does not say who may keep them */
+                                        .takes_privileges =
+                                            fuse_req_ctx(req)->uid != 0 &&
+                                            mount_change_has_privileges(fuse_req_userdata(req), inode)};
+    if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
+        fuse_reply_err(req, EOPNOTSUPP);
+    else {
+        mount_defer_on_write(change.inode, info);
+        mount_draft_change(&change);
+    }
+}
+
+/* fsync(2) */
+
+struct syncing {
+    struct mount_wait wait;
+    struct node_file_syncing syncing;
+};
+
+static void synced(struct node_file_syncing *done, int code)
+{
+    struct syncing *syncing = done->context;
+    mount_wait_end(&syncing->wait, mount_attributes_errno(code));
+    free(syncing);
+}
+
+static void start_sync(struct mount_wait *wait)
+{
+    struct syncing *syncing = (struct syncing *)wait;
+    struct node_file *file = syncing->syncing.file;
+    node_file_sync(&syncing->syncing);
+    node_files_release(&file);
+}
+
+void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
+{
+    struct node_file *file = mount_file_inode(req, number)->file;
+    struct syncing *syncing = file == NULL ? NULL : malloc(sizeof *syncing);
+    (void)data_only;
+    (void)info;
+    if (syncing == NULL) {
+        fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
+        return;
+    }
+    node_files_keep(file); /* until start_sync: the mount may be left to the next node before */
+    syncing->syncing = (struct node_file_syncing){.file = file, .done = synced, .context = syncing};
+    mount_wait_begin(&syncing->wait, req, start_sync);
+}
+
+/* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. */
+void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
+{
+    (void)data_only;
+    (void)info;
+    mount_flush_directory(req, number == MOUNT_ROOT);
+}

@@ -1,0 +1,288 @@
+/* A change first acts at once, on the thread that took the request. If the file has no draft that takes writes, the change
+ * is copied and goes on by itself:
+ *
+ *   ask ──the loop has a draft made──▸ on_begun ──▸ begin_act ──a worker acts──▸ acted ──▸ end
+ *
+ * Before the worker comes to it, a commit may freeze the new draft: then it goes back to ask.
+ * A change that finds no space takes the same way, and acts again once cached data was evicted for it.
+ * If the mount is left to the next node meanwhile, the change ends: the kernel asks that node for it again (carry.c).
+ * Whatever happens, `done` is called once. */
+#include "fs/mount/edits/draft.h"
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/edits/edit.h"
+#include "fs/mount/life/life.h"
+#include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_pages.h"
+#include "fs/mount/shared/shared_ranges.h"
+#include "fs/mount/snapshot/shown.h"
+
+#include "replica/error.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <linux/falloc.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
+
+static bool is_range(const struct mount_change *change)
+{
+    return change->only_extends || (change->is_write && !change->appends);
+}
+
+static struct mount_shared_range range_of(const struct mount_change *change)
+{
+    const uint64_t end = change->offset + change->n;
+    return (struct mount_shared_range){
+        .offset = change->only_extends ? end : change->offset, .end = end, .is_mapped = change->is_writeback};
+}
+
+static int begin_shared_write(struct mount_change *change)
+{
+    if (!is_range(change))
+        return mount_shared_files_begin_write(change->mount, change->inode,
+                                              change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
+    const int rv = mount_shared_files_begin_range(change->mount, change->inode, range_of(change));
+    if (rv == 0 && change->is_writeback)
+        mount_shared_pages_begin_writeback(change);
+    return rv;
+}
+
+/* Before the kernel gets its reply. */
+static void reply_to(struct mount_change *change, int code)
+{
+    if (change->mount->options.shared && change->is_writeback)
+        mount_shared_pages_end_writeback(change);
+    if (change->mount->options.shared && is_range(change))
+        mount_shared_files_end_range(change->mount, change->inode, range_of(change));
+    else if (change->mount->options.shared)
+        mount_shared_files_end_write(change->mount, change->inode);
+    if (code == 0) {
+        mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
+        mount_handles_update_source(change->mount, change->inode);
+    }
+    if (code < 0 && code != REPLICA_E_CANCELLED && change->is_writeback)
+        mount_refused_note(change->mount, change->inode, code);
+    if (code == REPLICA_E_STALE)
+        mount_stale_report(change->mount, change->inode);
+    if (code != 0 && change->data != NULL) /* The kernel has put the bytes into its pages before it asked. */
+        mount_pages_drop(change->mount, change->inode);
+    change->done(change, code);
+}
+
+static void end(struct mount_change *change, int code)
+{
+    node_files_release(&change->file);
+    node_files_release(&change->missing.file);
+    reply_to(change, code);
+    mounts_let_go(change->mount);
+    if (change->copied)
+        free((char *)(uintptr_t)change->data);
+    free(change);
+}
+
+/* Loop only. Whether the node is ending. The next node carries the change out. */
+static bool is_carried(const struct mount_change *change)
+{
+    assert(mounts_is_on_loop(change->mount));
+    return change->mount->mounts->is_stopped;
+}
+
+static struct mount_change *change_of_job(struct node_job *job)
+{
+    return (struct mount_change *)((char *)job - offsetof(struct mount_change, job));
+}
+
+static void ask(struct mount_change *change);
+static void resume(struct mount_change *change, int code);
+
+static void run_act(struct node_job *job)
+{
+    struct mount_change *change = change_of_job(job);
+    change->code = change->act(change);
+}
+
+static void on_space(struct replica_space_waiter *waiter, int code)
+{
+    resume(waiter->context, code);
+}
+
+static bool is_wait_interrupted(struct replica_space_waiter *waiter)
+{
+    struct mount_change *change = waiter->context;
+    return mount_interrupt_poll(&change->interrupt, change->req);
+}
+
+static bool wait_for_space(struct mount_change *change)
+{
+    struct replica_space_waiter *waiter = &change->space_waiter;
+    waiter->disk_bytes = change->mode & FALLOC_FL_PUNCH_HOLE ? 0 : change->n;
+    waiter->done = on_space;
+    waiter->is_abandoned = is_wait_interrupted;
+    waiter->context = change;
+    return node_make_space(change->mount->node, waiter);
+}
+
+static void on_missing_fetched(struct node_file_fetching *fetching, int code)
+{
+    struct mount_change *change = fetching->context;
+    node_files_release(&fetching->file);
+    resume(change, code == 0 && ++change->attempts > ATTEMPTS_MAX ? REPLICA_E_BUSY : code);
+}
+
+static void fetch_missing(struct mount_change *change)
+{
+    change->missing.timeout_ms = mounts_read_timeout_ms(change->mount);
+    change->missing.done = on_missing_fetched;
+    change->missing.context = change;
+    node_file_fetch(&change->missing);
+}
+
+static void acted(struct node_job *job)
+{
+    struct mount_change *change = change_of_job(job);
+    if (is_carried(change))
+        end(change, REPLICA_E_CANCELLED);
+    else if (change->missing.file != NULL)
+        fetch_missing(change);
+    else if (change->code == REPLICA_E_AGAIN)
+        ask(change);
+    else if (change->code != REPLICA_E_NOSPACE || !wait_for_space(change))
+        end(change, change->code);
+}
+
+/* By a worker. */
+static void begin_act(struct mount_change *change)
+{
+    struct node_workers *workers = node_get_workers(change->mount->node);
+    assert(mounts_is_on_loop(change->mount));
+    if (workers == NULL) { /* the node ends */
+        end(change, REPLICA_E_CANCELLED);
+        return;
+    }
+    change->job = (struct node_job){.run = run_act, .done = acted};
+    node_workers_submit(workers, &change->job);
+}
+
+/* After a wait that ended with code. */
+static void resume(struct mount_change *change, int code)
+{
+    if (change->interrupt.is_due)
+        code = EINTR;
+    if (is_carried(change))
+        code = REPLICA_E_CANCELLED;
+    if (code != 0)
+        end(change, code);
+    else
+        begin_act(change);
+}
+
+static void on_begun(struct node_file_beginning *beginning, int code)
+{
+    struct mount_change *change = beginning->context;
+    if (code == REPLICA_E_STALE && change->mount->options.shared && !is_carried(change) &&
+        mount_shared_files_catch_up(change->mount, change->inode) == 0)
+        code = 0; /* The change finds no draft, and asks again. */
+    resume(change, code);
+}
+
+static bool is_interrupted(struct node_file_beginning *beginning)
+{
+    struct mount_change *change = beginning->context;
+    return mount_interrupt_poll(&change->interrupt, change->req);
+}
+
+static void ask(struct mount_change *change)
+{
+    struct node_file_beginning *beginning = &change->beginning;
+    *beginning = (struct node_file_beginning){.file = change->file,
+                                              .tracker = &change->tracker.base,
+                                              .keep = change->keep,
+                                              .offset = change->offset,
+                                              .n = change->n,
+                                              .timeout_ms = mounts_read_timeout_ms(change->mount),
+                                              .done = on_begun,
+                                              .is_abandoned = is_interrupted,
+                                              .context = change};
+    assert(change->file != NULL);
+    if (++change->attempts > ATTEMPTS_MAX) {
+        end(change, REPLICA_E_BUSY);
+        return;
+    }
+    mount_tracker_init(&change->tracker, change->mount, change->inode);
+    node_file_begin(beginning);
+}
+
+/* Not before it is needed: a node that ends does not answer the edit that takes privileges, and its files are closed. */
+static void take_file(struct mount_change *change)
+{
+    assert(change->file == NULL);
+    assert(change->inode->file != NULL);
+    change->file = change->inode->file;
+    node_files_keep(change->file);
+}
+
+static void on_privileges_taken(void *context, int code)
+{
+    struct mount_change *change = context;
+    if (code == 0 && is_carried(change))
+        code = REPLICA_E_CANCELLED;
+    if (code != 0) {
+        end(change, code);
+        return;
+    }
+    take_file(change);
+    begin_act(change);
+}
+
+void mount_draft_change(const struct mount_change *change)
+{
+    struct mount_change now = *change, *later;
+    int code = REPLICA_E_AGAIN;
+    assert(now.act != NULL && now.done != NULL);
+    if (now.req != NULL && !now.is_writeback)
+        mount_writers_note(&now.mount->writers, fuse_req_ctx(now.req)->uid);
+    if (now.mount->options.shared && begin_shared_write(&now) != 0) {
+        now.done(&now, REPLICA_E_NOMEM);
+        return;
+    }
+    now.file = now.inode->file;
+    if (now.inode->is_set_aside)
+        code = REPLICA_E_IO;
+    else if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
+        code = REPLICA_E_STALE;
+    else if (!now.takes_privileges)
+        code = now.act(&now);
+    node_files_release(&now.missing.file); /* Only the loop can fetch. */
+    if (code != REPLICA_E_AGAIN && code != REPLICA_E_NOSPACE) {
+        reply_to(&now, code);
+        return;
+    }
+    later = malloc(sizeof *later);
+    if (later == NULL) {
+        reply_to(&now, REPLICA_E_NOMEM);
+        return;
+    }
+    *later = now;
+    later->file = NULL;
+    mounts_keep(later->mount);
+    if (later->data != NULL) {
+        char *copy = malloc(later->n > 0 ? later->n : 1);
+        if (copy == NULL) {
+            later->data = NULL;
+            end(later, REPLICA_E_NOMEM);
+            return;
+        }
+        memcpy(copy, later->data, later->n);
+        later->data = copy;
+        later->copied = true;
+    }
+    if (later->takes_privileges) {
+        mount_change_drop_privileges(later->req, later->inode, on_privileges_taken, later);
+        return;
+    }
+    take_file(later);
+    ask(later);
+}

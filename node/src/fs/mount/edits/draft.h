@@ -1,0 +1,53 @@
+/* draft: doing something to a file that needs a draft of its own for it. Most writes find one; the first, and the
+ * first after a commit, have it made by the loop, and are carried out by a worker then. */
+#ifndef NODE_MOUNT_DRAFT_H
+#define NODE_MOUNT_DRAFT_H
+
+#include "daemon/shell/node.h"
+#include "fs/mount/edits/tracker.h"
+#include "fs/mount/inside.h"
+#include "fs/mount/kernel/interrupt.h"
+
+struct mount_change {
+    struct node_mount *mount;
+    fuse_req_t req;
+    struct mount_inode *inode; /* held, and open */
+    /* What is to be done, to `file`. Errors: those of node_file_write; AGAIN while there is no draft. */
+    int (*act)(struct mount_change *change);
+    /* Answers the kernel; on the thread that took the request, or a worker. change is freed after it. */
+    void (*done)(struct mount_change *change, int code);
+    uint64_t keep; /* of what the file is now (node_file_beginning) */
+    uint64_t offset, n;
+    int mode;
+    const char *data; /* of the request; copied if it has to wait */
+    struct stat status;
+    int what;
+    /* First the file loses its privileges (edit.h). If they cannot be taken, nothing is done: whoever hears of an
+     * error may rely on what the file was. */
+    bool takes_privileges;
+    bool is_write;     /* FUSE_WRITE */
+    bool only_extends; /* The file becomes at least offset + n bytes long, and keeps its data. */
+    bool is_writeback; /* of a mapping: no program waits for the result */
+    bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
+    bool is_moved;     /* … and the kernel had expected another offset */
+    bool is_direct;    /* mount_shared_bypasses_cache */
+    uint64_t request;  /* mount_request, of an append */
+    /* The inode's, for act; set here. */
+    struct node_file *file;
+
+    /* private */
+    struct node_file_beginning beginning;
+    struct mount_interrupt interrupt;
+    struct node_job job;
+    struct replica_space_waiter space_waiter;
+    struct mount_tracker tracker;
+    int attempts, code;
+    bool copied;
+    uint64_t began;                    /* of a writeback in a shared mount (shared_pages.h) … */
+    struct node_file_fetching missing; /* … and the bytes that it needs of another version */
+};
+
+/* change is copied. The inode stays held and open until done has returned. */
+void mount_draft_change(const struct mount_change *change);
+
+#endif

@@ -1,0 +1,114 @@
+/* Change times. A volume does not store them, but incremental backups and build tools rely on one rule: after any
+ * change to a file, its ctime is later than every moment at which the old state was visible.
+ *
+ * A version from the snapshot therefore has the time of the reload that brought it, or the time of its commit if the
+ * mount has shown it from the start. A version that the view wrote has the time of the change; if the kernel has
+ * forgotten the inode since, the time of the view's latest change stands in. A ctime may thus be too late, which costs
+ * a tool some needless work, but never too early. */
+#include "fs/mount/inodes/inodes_internal.h"
+
+#include <assert.h>
+#include <stdatomic.h>
+#include <string.h>
+
+void inodes_ctime_add_reload(struct mount_inodes *inodes, const struct mount_reloaded *reload)
+{
+    struct mount_reloaded *reloads = inodes->reloads;
+    if (inodes->reloads_n == MOUNT_RELOADS_MAX) { /* The oldest reload counts as part of the next one. */
+        memmove(reloads + 1, reloads + 2, (MOUNT_RELOADS_MAX - 2) * sizeof *reloads);
+        inodes->reloads_n--;
+    }
+    reloads[inodes->reloads_n++] = *reload;
+    inodes_saved_reload(inodes, reload);
+}
+
+void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree)
+{
+    pthread_mutex_lock(&inodes->lock);
+    inodes_ctime_add_reload(inodes, &(struct mount_reloaded){.apply_seq = apply_seq,
+                                                             .at_ns = inodes->reloads_n == 0 || is_same_tree
+                                                                          ? 0
+                                                                          : mount_inodes_now_ns()});
+    pthread_mutex_unlock(&inodes->lock);
+}
+
+void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    struct mount_inode *oldest = inodes->retained[inodes->retained_next];
+    assert(node_lock_is_held(&inodes->lock));
+    if (inode->is_retained)
+        return;
+    inode->is_retained = true;
+    mount_inodes_saved_update(inodes, inode);
+    inode->users++;
+    inodes->retained[inodes->retained_next] = inode;
+    inodes->retained_next = (inodes->retained_next + 1) % MOUNT_RETAINED_MAX;
+    if (oldest == NULL)
+        return;
+    oldest->is_retained = false;
+    mount_inodes_saved_update(inodes, oldest);
+    oldest->users--;
+    inodes_free_if_unused(inodes, oldest);
+}
+
+void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    const int64_t now_ns = mount_inodes_now_ns();
+    atomic_store(&inodes->edited_ns, now_ns);
+    if (inode == NULL)
+        return;
+    atomic_store(&inode->ctime_ns, now_ns);
+    atomic_store(&inode->told, 0);
+}
+
+static int64_t last_reload_ns(const struct mount_inodes *inodes)
+{
+    return inodes->reloads_n == 0 ? 0 : inodes->reloads[inodes->reloads_n - 1].at_ns;
+}
+
+static void advance(struct mount_inode *inode, int64_t ctime_ns)
+{
+    if (atomic_load(&inode->ctime_ns) < ctime_ns)
+        atomic_store(&inode->ctime_ns, ctime_ns);
+}
+
+void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    if (inode->found.object != 0)
+        advance(inode, last_reload_ns(inodes));
+}
+
+int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
+{
+    const int64_t edited_ns = atomic_load(&inodes->edited_ns);
+    int64_t reloaded_ns = found->apply_seq == MOUNT_SEQ_OF_LAYER ? last_reload_ns(inodes) : 0, now_ns;
+    /* Directories and files with hard links also change without getting a new version. */
+    if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
+        return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);
+    if (found->apply_seq == 0 && edited_ns != 0)
+        return edited_ns;
+    for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= found->apply_seq; i--)
+        reloaded_ns = inodes->reloads[i - 1].at_ns;
+    if (reloaded_ns != 0)
+        return reloaded_ns;
+    now_ns = mount_inodes_now_ns(); /* The writer's clock may be ahead. */
+    return found->commit_ms < (uint64_t)now_ns / 1000000 ? (int64_t)found->commit_ms * 1000000 : now_ns;
+}
+
+bool inodes_ctime_is_changed(const struct mount_inode *inode, const struct mount_found *found)
+{
+    const struct mount_found *before = &inode->found;
+    return found->mode != before->mode || found->uid != before->uid || found->gid != before->gid ||
+           found->links != before->links || found->xattrs != before->xattrs ||
+           (found->mtime_ns != before->mtime_ns && !inode->is_mtime_moving);
+}
+
+void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode *inode,
+                          const struct mount_found *found)
+{
+    if (inodes_ctime_is_changed(inode, found))
+        advance(inode, inodes_ctime_first(inodes, found));
+    if (found->mtime_ns != inode->found.mtime_ns)
+        inode->mtime_move = inodes->move;
+    inode->is_mtime_moving = found->draft;
+}

@@ -1,0 +1,93 @@
+/* libfuse 3.14 has no functions for passthrough, so this file amends its replies. */
+#include "fs/mount/kernel/passthrough.h"
+
+#include "fs/mountd/client.h"
+#include "fs/mountd/kernel.h"
+#include "replica/error.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define MINOR       40 /* of the protocol that has it */
+#define STACK_DEPTH 1  /* the copies lie on a plain file system, not on overlayfs */
+
+/* The kernel cannot exchange the backing file of an open inode, so such a file could never grow (grow.h). */
+void passthrough_offered(struct node_mount *mount, const struct wire_init_request *request)
+{
+    const bool offered = wire_offers(request, WIRE_PASSTHROUGH);
+    atomic_store(&mount->passes, offered && mount->options.read_only && !mount->options.verifies &&
+                                     !mount->options.shared &&
+                                     mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
+}
+
+void passthrough_accept(struct node_mount *mount, struct wire_init_reply *answer)
+{
+    if (!atomic_load(&mount->passes))
+        return;
+    answer->minor = MINOR;
+    answer->flags |= WIRE_INIT_EXT;
+    answer->flags2 |= WIRE_PASSTHROUGH;
+    answer->max_stack_depth = STACK_DEPTH;
+}
+
+/* Errors: those of mountd_client_register. What the kernel refuses once, because the node is not root or its data is on
+ * overlayfs, it always will. */
+static int32_t register_copy(int fuse, int fd)
+{
+    int32_t copy;
+    if (mountd_client_has_helper())
+        return mountd_client_register(fuse, fd);
+    copy = mountd_kernel_register(fuse, fd);
+    return copy > 0 ? copy : REPLICA_E_REFUSED;
+}
+
+int32_t passthrough_open(struct node_mount *mount, struct node_file *file)
+{
+    int32_t copy;
+    int fd;
+    if (!atomic_load(&mount->passes) || node_file_read_fd(file, &fd) != 0)
+        return 0;
+    copy = register_copy(fuse_session_fd(mount->session), fd);
+    close(fd);
+    if (copy == REPLICA_E_REFUSED)
+        atomic_store(&mount->passes, false);
+    return copy > 0 ? copy : 0;
+}
+
+/* 0: there is none. */
+static int32_t take_unclosed(struct node_mount *mount)
+{
+    int32_t copy = 0;
+    pthread_mutex_lock(&mount->lock);
+    if (mount->unclosed.size > 0) {
+        mount->unclosed.size -= sizeof copy;
+        memcpy(&copy, mount->unclosed.data + mount->unclosed.size, sizeof copy);
+    }
+    pthread_mutex_unlock(&mount->lock);
+    return copy;
+}
+
+/* A registered file keeps its disk space, so an id that cannot be closed while the helper restarts is closed with the next one.
+ * Their number is bounded by the files that were open, because nothing is registered meanwhile. */
+void passthrough_close(struct node_mount *mount, int32_t copy)
+{
+    if (copy > 0 && !mountd_client_has_helper()) {
+        (void)mountd_kernel_unregister(fuse_session_fd(mount->session), copy);
+        return;
+    }
+    while (copy > 0 &&
+           mountd_client_unregister(fuse_session_fd(mount->session), copy) != REPLICA_E_UNAVAILABLE)
+        copy = take_unclosed(mount);
+    if (copy > 0) {
+        pthread_mutex_lock(&mount->lock);
+        (void)replica_buffer_append(&mount->unclosed, &copy, sizeof copy);
+        pthread_mutex_unlock(&mount->lock);
+    }
+}
+
+int passthrough_reply(fuse_req_t req, const struct fuse_file_info *info, int32_t copy)
+{
+    const struct wire_open_reply answer = {
+        .fh = info->fh, .open_flags = WIRE_OPEN_PASSTHROUGH | WIRE_OPEN_NOFLUSH, .backing_id = copy};
+    return copy == 0 ? fuse_reply_open(req, info) : fuse_reply_buf(req, (const char *)&answer, sizeof answer);
+}

@@ -1,0 +1,51 @@
+/* session: what a mount says to the kernel beside its answers, and the threads that give these. */
+#ifndef NODE_MOUNT_SESSION_H
+#define NODE_MOUNT_SESSION_H
+
+#include "fs/mount/inside.h"
+#include "fs/mount/kernel/threads.h"
+
+/* Of the thread that answers the kernel: whether the request that it has in hand, a write or a setattr, takes away the set-user-id bit and, of a file
+ * that its group may execute, the set-group-id bit. */
+extern _Thread_local bool mount_takes_privileges;
+/* The same: the id of that request (requests.h). */
+extern _Thread_local uint64_t mount_request;
+/* The same: whether the last node may have carried that request out already. */
+extern _Thread_local bool mount_is_resent;
+/* With the kernel, on the descriptor of a mount that is made here, or was by somebody else. Not on the loop: the
+ * path may lie on a file system that does not answer. Errors: DENIED, UNAVAILABLE (the helper), IO, NOMEM, with
+ * mount->message. */
+int mount_session_begin(struct node_mount *mount);
+/* Around what the node itself asks of the kernel that may wait for answers to programs, as for the pages of a file that is
+ * being read. Not on the loop, which gives some of these answers. False: the session ends, or is left to the next node. */
+bool mount_session_enter(struct node_mount *mount);
+void mount_session_leave(struct node_mount *mount);
+/* The threads are ended, and with them the connection: whoever has files open there is cut off. Answers that come
+ * later reach nobody. */
+void mount_session_end(struct node_mount *mount);
+/* Stops the threads and leaves the connection open. Errors: IO (a call into the kernel does not return). */
+int mount_session_pause(struct node_mount *mount);
+/* Takes over the last node's session, without serving it yet. fd is taken on success. Errors: NOMEM. */
+int mount_session_adopt(struct node_mount *mount, int fd);
+/* Serves an adopted session, beginning with the requests that the last node has not answered. Errors: IO, NOMEM. */
+int mount_session_resume(struct node_mount *mount);
+/* The kernel asks for the attributes of this inode again. This never waits. Returns false if the kernel does not have
+ * the inode. */
+bool mount_session_expire(struct node_mount *mount, uint64_t number);
+/* Whether the kernel can expire a name. An older one would drop the name instead. */
+bool mount_session_can_expire_names(const struct node_mount *mount);
+/* Sends notifications that may wait for a lock in the kernel (notifier.h), and clears `notices`. On a worker only. */
+void mount_session_notify(struct node_mount *mount, struct replica_buffer *notices);
+
+/* barrier.c; for the threads that answer the kernel, each with its own slot */
+void mount_barrier_join(struct mount_slot *slot);
+void mount_barrier_mark(struct mount_slot *slot, bool may_have_release);
+/* These two are for any thread. Waking interrupts the read of the slot's thread, if it is in one. */
+bool mount_barrier_may_be_reading(const struct mount_slot *slot);
+void mount_barrier_wake(const struct mount_slot *slot);
+/* Returns when every release that the kernel sent before the caller's request has been handled. */
+void mount_barrier_wait(struct node_mount *mount);
+/* The same for the loop, which has no request: it first waits, for a limited time, until the kernel's queue is empty. */
+void mount_barrier_drain(struct node_mount *mount);
+
+#endif

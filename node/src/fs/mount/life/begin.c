@@ -1,0 +1,587 @@
+/* How a mount begins. Meanwhile it is OPENING (end.c has all of its states), and `fail` ends it from any step:
+ *
+ *   node_mounts_add ──▸ begin_view ──▸ on_view ──▸ begin_session ──▸ run_begin, on a worker ──▸ begun: LIVE
+ *
+ * The view has the path in its label, so that the next mount there finds what was not committed. begin_view looks for such
+ * a view: one that holds no changes is closed, and a new one opened in its place; one that does is shown again. Who brings a
+ * view of his own begins with begin_session. */
+#include "fs/mount/kernel/session.h"
+#include "fs/mount/life/hidden.h"
+#include "fs/mount/life/life.h"
+#include "fs/mount/locks/shared_locks.h"
+#include "fs/mount/resume/state.h"
+#include "fs/mount/snapshot/follow.h"
+#include "fs/mount/snapshot/shown.h"
+
+#include "fs/mountd/kernel.h"
+#include "platform/config/config.h"
+#include "platform/config/version_word.h"
+#include "platform/process/descriptors.h"
+#include "platform/process/log.h"
+#include "replica/error.h"
+#include "replica/fair_share.h"
+#include "replica/view_aside.h"
+#include "replica/view_sub.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
+
+#define OWNER_TEXT sizeof "4294967295"
+
+/* Labels */
+
+static void write_owner(uint32_t owner, char ret_text[OWNER_TEXT])
+{
+    if (owner == NODE_MOUNT_OWNER_ANY)
+        ret_text[0] = '\0';
+    else
+        snprintf(ret_text, OWNER_TEXT, "%u", (unsigned)owner);
+}
+
+static void write_label(const struct node_mount *mount, char ret_label[REPLICA_VIEW_LABEL_MAX + 1])
+{
+    const struct node_mount_options *options = &mount->options;
+    bool shows_owner = options->uid != NODE_MOUNT_OWNER_ANY || options->gid != NODE_MOUNT_OWNER_ANY;
+    char uid[OWNER_TEXT], gid[OWNER_TEXT];
+    write_owner(options->uid, uid);
+    write_owner(options->gid, gid);
+    if (shows_owner)
+        snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s:%s:%s", uid, gid, mount->path);
+    else
+        snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s", mount->path);
+}
+
+/* Moves *at behind a number, or nothing, and a colon. */
+static bool read_owner(const char **at, uint32_t *ret_owner)
+{
+    char *end = (char *)(uintptr_t)*at;
+    unsigned long owner = NODE_MOUNT_OWNER_ANY;
+    if (isdigit((unsigned char)**at))
+        owner = strtoul(*at, &end, 10);
+    if (*end != ':' || owner > NODE_MOUNT_OWNER_ANY)
+        return false;
+    *ret_owner = (uint32_t)owner;
+    *at = end + 1;
+    return true;
+}
+
+const char *mount_begin_read_label(const char *label, uint32_t *ret_uid, uint32_t *ret_gid)
+{
+    const char *at = label + strlen(NODE_MOUNT_LABEL);
+    *ret_uid = *ret_gid = NODE_MOUNT_OWNER_ANY;
+    if (strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) != 0)
+        return NULL;
+    if (*at != '/' && (!read_owner(&at, ret_uid) || !read_owner(&at, ret_gid)))
+        return NULL;
+    return *at == '/' ? at : NULL;
+}
+
+/* The session */
+
+static void fail(struct node_mount *mount, int code)
+{
+    assert(mount->state == MOUNT_OPENING);
+    mounts_answer(mount, code);
+    mounts_unlist(mount);
+}
+
+/* Then the node would look for its files in the mount, and wait for itself. */
+static bool covers_store(const struct node_mount *mount)
+{
+    char data[PATH_MAX];
+    size_t n = strlen(mount->path);
+    return !mount->is_lent && realpath(node_get_config(mount->node)->data, data) != NULL &&
+           strncmp(data, mount->path, n) == 0 && (data[n] == '/' || data[n] == '\0');
+}
+
+static void run_begin(struct node_job *job)
+{
+    struct node_mount *mount = mounts_of_job(job);
+    int beneath = -1;
+    if (mount->former != NULL)
+        mount_session_end(mount->former);
+    if (covers_store(mount)) {
+        snprintf(mount->message, sizeof mount->message, "%s: a mount there would cover the node's own data",
+                 mount->path);
+        mount->code = REPLICA_E_REFUSED;
+        return;
+    }
+    if (mount->options.fd < 0) {
+        mount_point_clear_dead(mount->path);
+        beneath = mount_hidden_open(mount->path);
+    }
+    mount->code = mount_session_begin(mount);
+    if (mount->code == 0 && !mount->is_lent)
+        mount_hidden_record(node_get_config(mount->node)->data, mount->path, beneath);
+    else if (beneath >= 0)
+        close(beneath);
+}
+
+/* Into mount->message, for whoever asked for the mount: the path may be mistyped. */
+static void tell_missing_sub(struct node_mount *mount)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    char word[VERSION_WORD_MAX + 1];
+    mount->message[0] = '\0';
+    if (view != NULL && replica_view_lookup_sub(view) == REPLICA_E_NOTFOUND)
+        snprintf(mount->message, sizeof mount->message, "%s: volume %s has no \"%.*s\"%s", mount->path,
+                 version_word_format(mount->volume_name, &mount->options.version, word),
+                 (int)mount->options.sub.size, mount->options.sub.text,
+                 mount->options.version.kind == REPLICA_VIEW_LATEST
+                     ? " yet, so the mount is empty until a file is written there"
+                     : ", so the mount is empty; check the path with `remora ls`");
+}
+
+static void begun(struct node_job *job)
+{
+    struct node_mount *mount = mounts_of_job(job);
+    assert(mount->state == MOUNT_OPENING && mount->request == 0);
+    if (mount->former != NULL)
+        mounts_unlist(mount->former);
+    mount->former = NULL;
+    if (mount->code != 0) {
+        if (mount->message[0] == '\0')
+            mounts_take_reason(mount, mount->code, NULL, 0);
+        fail(mount, mount->code);
+        return;
+    }
+    if (mount->mounts->is_stopped) { /* The workers are gone, so node_mounts_destroy undoes the mount. */
+        snprintf(mount->message, sizeof mount->message, "%s: the node is stopping", mount->path);
+        mounts_answer(mount, REPLICA_E_CANCELLED);
+        return;
+    }
+    mount->state = MOUNT_LIVE;
+    mount_shared_locks_holder_open(mount);
+    mount->is_opening = false;
+    mount_remembered_note_served(mount->mounts);
+    node_log(NODE_LOG_INFO, "mounted", "path=\"%s\" volume=%s", mount->path, mount->volume_name);
+    mount_follow_wake(mount);
+    tell_missing_sub(mount);
+    mounts_answer(mount, 0);
+    if (mount->has_ended)
+        mount_end_noticed(mount);
+    else if (mount->is_given_up)
+        mount_end(mount);
+}
+
+/* Only now: until here the former one may have ended by itself, with its last file. From here on it does not. */
+static void take_former(struct node_mount *mount)
+{
+    mount->former = mount->is_lent ? NULL : mounts_find(mount->mounts, mount->path, true);
+    if (mount->former != NULL)
+        mount->former->state = MOUNT_LEAVING;
+}
+
+/* Only a directory can be mounted, or what is missing: the first write makes that. Errors: NOTDIR, those of reading. */
+static int check_sub(struct node_mount *mount, struct replica_view *view)
+{
+    int rv = view == NULL ? REPLICA_E_NOTFOUND : replica_view_lookup_sub(view);
+    char word[VERSION_WORD_MAX + 1];
+    struct replica_path sub;
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        return 0;
+    sub = replica_view_sub_shown(&replica_view_info(view)->options);
+    snprintf(mount->message, sizeof mount->message, "%s:%.*s: %s",
+             version_word_format(mount->volume_name, &mount->options.version, word), (int)sub.size, sub.text,
+             rv == REPLICA_E_NOTDIR ? strerror(ENOTDIR) : replica_error_text(rv));
+    return rv;
+}
+
+/* The view's sub-path is the one that was asked for, with its symbolic links resolved. */
+static void take_sub(struct node_mount *mount, struct replica_path sub)
+{
+    if (sub.size > 0)
+        memcpy(mount->sub, sub.text, sub.size);
+    mount->options.sub.size = sub.size;
+}
+
+static void begin_session(struct node_mount *mount)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    int rv = check_sub(mount, view);
+    assert(mounts_is_on_loop(mount));
+    assert(mount->state == MOUNT_OPENING && mount->former == NULL);
+    if (mount->mounts->leaving || mount->mounts->is_stopped) { /* The workers may be gone already. */
+        snprintf(mount->message, sizeof mount->message, "%s: the node is stopping", mount->path);
+        rv = REPLICA_E_CANCELLED;
+    }
+    if (rv != 0) {
+        fail(mount, rv);
+        return;
+    }
+    take_sub(mount, replica_view_sub_shown(&replica_view_info(view)->options));
+    rv = mount_picture_publish(mount);
+    if (rv == 0)
+        rv = mount_state_create(mount);
+    if (rv != 0) {
+        mounts_take_reason(mount, rv, NULL, 0);
+        fail(mount, rv);
+        return;
+    }
+    mounts_count_space(mount);
+    take_former(mount);
+    mount->is_opening = true;
+    mount->job = (struct node_job){.run = run_begin, .done = begun};
+    node_workers_submit(node_get_app_workers(mount->node), &mount->job);
+}
+
+/* The view */
+
+static void on_view(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    mounts_tell_progress(mount, NULL);
+    if (!final)
+        return;
+    assert(mount->state == MOUNT_OPENING); /* who gives up cancels the request */
+    mount->request = 0;
+    if (code == 0) {
+        begin_session(mount);
+        return;
+    }
+    mounts_take_reason(mount, code, result, n);
+    fail(mount, code);
+}
+
+_Static_assert(MOUNT_WORDS_TIMEOUT_MS_MAX / 1000 <= UINT16_MAX, "the timeout fits into a view's flags");
+
+static uint32_t flags_of(const struct node_mount_options *options)
+{
+    const uint32_t timeout_s = (options->read_timeout_ms + 999) / 1000;
+    return timeout_s << REPLICA_VIEW_TIMEOUT_SHIFT | (options->read_only ? REPLICA_VIEW_READ_ONLY : 0u) |
+           (!options->read_only && !options->manual ? REPLICA_VIEW_AUTO : 0u) |
+           (options->shared ? REPLICA_VIEW_SHARED : 0u) | (options->no_links ? REPLICA_VIEW_NO_LINKS : 0u) |
+           (options->verifies ? REPLICA_VIEW_VERIFIES : 0u) | mount_follow_flags(options->follow);
+}
+
+static void open_view(struct node_mount *mount)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_QUORUM};
+    struct replica_view_options *options = &request.view_options;
+    if (getrandom(mount->origin.view.bytes, REPLICA_ID_SIZE, 0) != REPLICA_ID_SIZE)
+        abort(); /* never short for so few bytes */
+    request.volume = options->volume = mount->origin.volume;
+    options->id = mount->origin.view;
+    options->sub = mount->options.sub;
+    options->version = mount->options.version;
+    options->uid = mount->options.user;
+    options->flags = flags_of(&mount->options);
+    options->is_lazy = true;
+    write_label(mount, options->label);
+    request.timeout_ms = mount->options.timeout_ms;
+    mount->request = node_request(mount->node, &request, on_view, mount);
+}
+
+/* context: the flags. The edit may outlive a mount that is given up. */
+static int record_follow(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    replica_view_follow(view, (uint32_t)(uintptr_t)context, log);
+    return 0;
+}
+
+static void on_view_reloaded(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT,
+                                                .view = mount->origin.view,
+                                                .edit = record_follow,
+                                                .context = (void *)(uintptr_t)flags_of(&mount->options)};
+    if (final && code == 0)
+        mount->request = node_request(mount->node, &request, on_view, mount);
+    else
+        on_view(mount, code, result, n, final);
+}
+
+/* A view of an earlier mount there. What it holds is shown again, over the newest commit. */
+static void take_view(struct node_mount *mount, const struct replica_view_info *info)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_QUORUM};
+    request.view = mount->origin.view = info->options.id;
+    request.volume = info->options.volume;
+    request.timeout_ms = mount->options.timeout_ms;
+    mount->request = node_request(mount->node, &request, on_view_reloaded, mount);
+}
+
+/* NOTFOUND: somebody else has begun to close it. */
+static void on_closed(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    if (final && (code == 0 || code == REPLICA_E_NOTFOUND))
+        open_view(mount);
+    else if (final)
+        on_view(mount, code, result, n, true);
+}
+
+/* Whether the changes in that view can be shown by the mount. */
+static bool fits(const struct node_mount *mount, const struct replica_view_info *info)
+{
+    const uint32_t changeable = REPLICA_VIEW_HELD | REPLICA_VIEW_IN_DOUBT | REPLICA_VIEW_FOLLOWS |
+                                REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT |
+                                REPLICA_VIEW_LOCKED | REPLICA_VIEW_FRAGMENT;
+    return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
+           replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
+                                    mount->options.sub);
+}
+
+/* NULL: no earlier mount there has left one. */
+static const struct replica_view_info *find_view(const struct node_mount *mount)
+{
+    struct replica_views *views = mounts_views(mount->mounts);
+    uint32_t uid, gid;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const char *path = mount_begin_read_label(info->options.label, &uid, &gid);
+        if (path != NULL && strcmp(path, mount->path) == 0 &&
+            replica_id_equal(&info->options.volume, &mount->origin.volume) &&
+            replica_view_find(views, &info->options.id) != NULL)
+            return info;
+    }
+    return NULL;
+}
+
+/* A mount of a commit or a time keeps its view across a restart. By then its id may be ambiguous, or its history gone. */
+static bool is_same_cut(const struct node_mount *mount, const struct replica_view_info *info)
+{
+    char label[REPLICA_VIEW_LABEL_MAX + 1];
+    write_label(mount, label);
+    return replica_view_is_cut(&info->options) &&
+           strcmp(info->options.version.text, mount->options.version.text) == 0 &&
+           strcmp(info->options.label, label) == 0 && info->options.uid == mount->options.user &&
+           replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
+                                    mount->options.sub);
+}
+
+static void begin_view(struct node_mount *mount)
+{
+    const struct replica_view_info *info = find_view(mount);
+    struct gossip_peer_request close = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    assert(!mount->is_lent);
+    if (info == NULL) {
+        open_view(mount);
+    } else if (mounts_view_is_idle(info) && !is_same_cut(mount, info)) {
+        close.view = info->options.id;
+        mount->request = node_request(mount->node, &close, on_closed, mount);
+    } else if (is_same_cut(mount, info) || fits(mount, info)) {
+        take_view(mount, info);
+    } else {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: an earlier mount there, with other options, left changes that are not committed; "
+                 "`remora commit %s --label \"%s\"` commits them",
+                 mount->path, mount->volume_name, info->options.label);
+        fail(mount, REPLICA_E_REFUSED);
+    }
+}
+
+/* Beginning */
+
+/* A mount can outlive its program, so the share is the user's. Root and the node's user mount for everybody. */
+static bool has_share(const struct node_mount *mount)
+{
+    const uint32_t user = mount->options.user;
+    size_t held = 0;
+    REPLICA_LIST_EACH (const struct node_mount, other, &mount->mounts->all, link)
+        held += other != mount && other->options.user == user;
+    return user == 0 || user == geteuid() ||
+           replica_fair_share_allows(REPLICA_PROGRAM_FACTOR, held,
+                                     node_descriptors_mounts_max() + 1 - mount->mounts->all.n);
+}
+
+/* What is wrong with a mount that was just listed, with mount->message; 0: nothing. */
+static int check(struct node_mount *mount, bool exists)
+{
+    if (exists) {
+        snprintf(mount->message, sizeof mount->message,
+                 mount->is_lent ? "%s: this view is already mounted"
+                                : "%s: this node has a volume mounted there already",
+                 mount->path);
+        return REPLICA_E_EXISTS;
+    }
+    if (mount->mounts->all.n > node_descriptors_mounts_max()) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the node has %zu mounts, which is its limit; unmount some%s", mount->path,
+                 node_descriptors_mounts_max(),
+                 node_descriptors_mounts_max() < NODE_MOUNTS_MAX
+                     ? ", or raise its limit of open files (LimitNOFILE)"
+                     : "");
+        return REPLICA_E_NOSPACE;
+    }
+    if (!has_share(mount)) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: this user has its share of the node's %zu mounts; unmount some", mount->path,
+                 node_descriptors_mounts_max());
+        return REPLICA_E_NOSPACE;
+    }
+    const struct replica_view *lent =
+        mount->is_lent ? replica_view_find(mounts_views(mount->mounts), &mount->origin.view) : NULL;
+    if (mount->is_lent && lent == NULL) {
+        snprintf(mount->message, sizeof mount->message, "%s: the view was closed", mount->path);
+        return REPLICA_E_NOTFOUND;
+    }
+    if (lent != NULL && !mount->options.shared &&
+        replica_view_info(lent)->options.flags & REPLICA_VIEW_LOCKED) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the view has lost its file locks, and its changes have not been set aside yet; try "
+                 "again in a moment",
+                 mount->path);
+        return REPLICA_E_BUSY;
+    }
+    if (mount->options.fd >= 0 && !mountd_kernel_is_fuse(mount->options.fd)) {
+        snprintf(mount->message, sizeof mount->message, "%s: the descriptor does not refer to /dev/fuse",
+                 mount->path);
+        return REPLICA_E_INVALID;
+    }
+    return mount->options.shared ? mount_shared_check(mount) : 0;
+}
+
+static int record_shared(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_follow(view, replica_view_info(view)->options.flags | REPLICA_VIEW_SHARED, log);
+    return 0;
+}
+
+/* A lent view stays shared after its mount has ended. */
+static void share_view(struct node_mount *mount)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = mount->origin.view, .edit = record_shared};
+    mount->request = node_request(mount->node, &request, on_view, mount);
+}
+
+static void refuse(const struct node_mount_options *options, node_mount_done_fn done, void *context)
+{
+    if (options->fd >= 0)
+        node_workers_close(NULL, &options->fd, 1);
+    done(context, REPLICA_E_NOMEM, replica_error_text(REPLICA_E_NOMEM));
+}
+
+/* Whoever mounts things after each start of the node may find that it has done so: the same mount is then his. */
+static struct node_mount *find_same(const struct node_mounts *mounts,
+                                    const struct node_mount_options *options)
+{
+    struct node_mount *mount = mounts_find(mounts, options->path, false);
+    const struct replica_view *view =
+        mount == NULL ? NULL : replica_view_find(mounts_views(mounts), &mount->origin.view);
+    struct node_mount_options own = *options;
+    mounts_show_as_own(&own);
+    return view != NULL && mount->is_again && (mount->state == MOUNT_OPENING || mount->state == MOUNT_LIVE) &&
+                   options->fd < 0 && replica_id_equal(&mount->origin.volume, &own.volume) &&
+                   flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
+                   mount->options.gid == own.gid && mount->options.user == own.user &&
+                   strcmp(mount->options.version.text, own.version.text) == 0 &&
+                   replica_view_sub_matches(view, own.sub)
+               ? mount
+               : NULL;
+}
+
+/* Returns false if a mount stays at that path. */
+static bool vacate_path(struct node_mounts *mounts, const char *path)
+{
+    struct node_mount *mount = mounts_find(mounts, path, false);
+    if (mount == NULL || !mount->is_displaced || mount->state != MOUNT_LIVE)
+        return mount == NULL;
+    mount_end_displaced(mount);
+    return true;
+}
+
+void node_mounts_add(struct node_mounts *mounts, const struct node_mount_options *options,
+                     struct replica_id *ret_view, node_mount_done_fn done, void *context)
+{
+    bool is_lent = !replica_id_is_zero(&options->view);
+    bool exists =
+        is_lent ? mounts_find_view(mounts, &options->view) != NULL : !vacate_path(mounts, options->path);
+    const struct mount_asker asker = {
+        .ret_view = ret_view, .done = done, .context = context, .progress = options->progress};
+    struct node_mount *same = is_lent ? NULL : find_same(mounts, options);
+    struct node_mount *mount;
+    int rv;
+    if (same != NULL && same->joined.done == NULL) {
+        same->joined = asker;
+        if (same->state == MOUNT_LIVE)
+            mounts_answer(same, 0);
+        return;
+    }
+    mount = mounts_add_new(mounts, options);
+    if (mount == NULL) {
+        refuse(options, done, context);
+        return;
+    }
+    mount->asker = asker;
+    mount->is_lent = is_lent;
+    mount->origin.view = options->view;
+    rv = check(mount, exists);
+    if (rv != 0)
+        fail(mount, rv);
+    else if (is_lent && options->shared)
+        share_view(mount);
+    else if (is_lent)
+        begin_session(mount);
+    else
+        begin_view(mount);
+}
+
+static bool has_joined(const struct node_mount *mount, const void *context)
+{
+    return mount->joined.done != NULL && mount->joined.context == context;
+}
+
+bool node_mounts_give_up(struct node_mounts *mounts, const void *context)
+{
+    struct node_mount *mount = NULL;
+    REPLICA_LIST_EACH (struct node_mount, other, &mounts->all, link) {
+        if (has_joined(other, context)) {
+            other->joined = (struct mount_asker){0};
+            return true;
+        }
+        if (other->state == MOUNT_OPENING && other->asker.done != NULL && other->asker.context == context)
+            mount = other;
+    }
+    if (mount == NULL)
+        return false;
+    mount->asker = (struct mount_asker){0};
+    if (mount->request == 0) {
+        mount->is_given_up = true;
+        return true;
+    }
+    /* If its view is opened all the same, that is closed as one that an earlier life left. */
+    node_request_cancel(mount->node, mount->request);
+    mounts_unlist(mount);
+    return true;
+}
+
+void mount_begin_again(struct node_mounts *mounts, const struct replica_view_info *info, const char *path,
+                       node_mount_done_fn done, void *context)
+{
+    struct node_mount_options options = {.path = path,
+                                         .volume = info->options.volume,
+                                         .sub = replica_view_sub_shown(&info->options),
+                                         .version = info->options.version,
+                                         .follow = mount_follow_of_flags(info->options.flags),
+                                         .read_only = info->options.flags & REPLICA_VIEW_READ_ONLY,
+                                         .manual = !(info->options.flags & REPLICA_VIEW_AUTO),
+                                         .no_links = info->options.flags & REPLICA_VIEW_NO_LINKS,
+                                         .verifies = info->options.flags & REPLICA_VIEW_VERIFIES,
+                                         .shared = info->options.flags & REPLICA_VIEW_SHARED,
+                                         .user = info->options.uid,
+                                         .read_timeout_ms =
+                                             1000 * (info->options.flags >> REPLICA_VIEW_TIMEOUT_SHIFT),
+                                         .fd = -1};
+    struct node_mount *mount;
+    (void)mount_begin_read_label(info->options.label, &options.uid, &options.gid);
+    mount = mounts_add_new(mounts, &options);
+    if (mount == NULL) {
+        refuse(&options, done, context);
+        return;
+    }
+    mount->asker = (struct mount_asker){.done = done, .context = context};
+    mount->origin.view = info->options.id;
+    mount->is_again = true;
+    begin_session(mount);
+}

@@ -1,0 +1,161 @@
+/* Mounting as root; unmounting as root, or else by remora-mountd or fusermount3. */
+#include "fs/mount/life/point.h"
+
+#include "fs/mountd/client.h"
+#include "fs/mountd/kernel.h"
+#include "platform/process/syscalls.h"
+#include "replica/error.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <mntent.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/vfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define LISTED_TEXT (2 * PATH_MAX + 1024) /* of one mount: its source, its path and its options */
+#define LAYERS_MAX  100 /* mounts that lie dead over one another: more than restarts leave */
+
+extern char **environ;
+
+/* Quietly: what it would say is told by whoever asked. */
+static int run_fusermount(const char *path, bool lazy)
+{
+    char program[] = "fusermount3", unmount[] = "-u", quiet[] = "-q", detach[] = "-z", end[] = "--";
+    char target[PATH_MAX];
+    char *arguments[] = {program, unmount, quiet, lazy ? detach : end, lazy ? end : target, target, NULL};
+    posix_spawn_file_actions_t actions;
+    int status;
+    pid_t pid;
+    snprintf(target, sizeof target, "%s", path);
+    if (!lazy)
+        arguments[5] = NULL;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    status = posix_spawnp(&pid, program, &actions, NULL, arguments, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    if (status != 0)
+        return REPLICA_E_DENIED;
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return REPLICA_E_IO;
+    return WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : REPLICA_E_BUSY;
+}
+
+int mount_point_attach(const char *path, const char *volume, bool read_only, int *ret_fd)
+{
+    const int fd = mountd_kernel_mount(path, volume, read_only, 0);
+    if (fd < 0)
+        return REPLICA_E_DENIED;
+    *ret_fd = fd;
+    return 0;
+}
+
+/* umount2(2) takes the topmost mount at a path, which the kernel lists last. */
+static bool is_covered(const char *path)
+{
+    FILE *file = setmntent("/proc/self/mounts", "re");
+    char text[LISTED_TEXT];
+    struct mntent entry;
+    bool has_volume = false, is_on_top = false;
+    while (file != NULL && getmntent_r(file, &entry, text, sizeof text) != NULL)
+        if (strcmp(entry.mnt_dir, path) == 0) {
+            is_on_top = strcmp(entry.mnt_type, "fuse.remora") == 0;
+            has_volume |= is_on_top;
+        }
+    if (file != NULL)
+        endmntent(file);
+    return has_volume && !is_on_top;
+}
+
+int mount_point_detach(const char *path, bool lazy)
+{
+    int rv;
+    if (is_covered(path))
+        return REPLICA_E_DENIED;
+    if (umount2(path, UMOUNT_NOFOLLOW | (lazy ? MNT_DETACH : 0)) == 0 || errno == EINVAL || errno == ENOENT)
+        return 0; /* or somebody else has unmounted it */
+    if (errno == EBUSY)
+        return REPLICA_E_BUSY;
+    if (errno != EPERM)
+        return REPLICA_E_IO;
+    if (!mountd_client_has_helper())
+        return run_fusermount(path, lazy);
+    if (!lazy) /* The helper cannot tell whether files are open. */
+        return REPLICA_E_BUSY;
+    rv = mountd_client_unmount(path);
+    return rv == 0 || !mount_point_is_listed(path) ? 0 : rv;
+}
+
+bool mount_point_is_dead(const char *path)
+{
+    struct statfs status; /* stat(2) may be answered by what the kernel remembers */
+    return statfs(path, &status) != 0 && (errno == ENOTCONN || errno == ECONNABORTED);
+}
+
+bool mount_point_is_listed(const char *path)
+{
+    FILE *file = setmntent("/proc/self/mounts", "re");
+    char text[LISTED_TEXT];
+    struct mntent entry;
+    bool found = false;
+    while (file != NULL && !found && getmntent_r(file, &entry, text, sizeof text) != NULL)
+        found = strcmp(entry.mnt_dir, path) == 0;
+    if (file != NULL)
+        endmntent(file);
+    return found;
+}
+
+void mount_point_clear_dead(const char *path)
+{
+    /* Limited: of a mount that is locked into a container umount2(2) says EINVAL, as if it were gone. */
+    for (int i = 0; i < LAYERS_MAX && mount_point_is_dead(path) && mount_point_detach(path, true) == 0; i++) {
+    }
+}
+
+static enum mount_point_state settle(const char *path)
+{
+    if (!mount_point_is_dead(path))
+        return MOUNT_POINT_ANSWERS;
+    mount_point_clear_dead(path);
+    return mount_point_is_dead(path) ? MOUNT_POINT_DEAD : MOUNT_POINT_CLEARED;
+}
+
+/* A call into a silent mount cannot always be interrupted, so a child makes it, and is left behind. */
+enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
+{
+    struct pollfd answer = {.events = POLLIN};
+    uint8_t state = MOUNT_POINT_ANSWERS;
+    int ends[2], rv;
+    pid_t child;
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return settle(path);
+    child = fork();
+    if (child == 0) {
+        /* Only the pipe stays open, or a reader of this program's output would wait for the child. */
+        (void)dup2(ends[1], STDIN_FILENO);
+        syscalls_close_from(STDOUT_FILENO);
+        state = (uint8_t)settle(path);
+        _exit(write(STDIN_FILENO, &state, sizeof state) < 0);
+    }
+    close(ends[1]);
+    answer.fd = ends[0];
+    do
+        rv = poll(&answer, 1, timeout_ms > INT_MAX ? INT_MAX : (int)timeout_ms);
+    while (rv < 0 && errno == EINTR);
+    if (child < 0)
+        state = (uint8_t)settle(path);
+    else if (rv == 1 && read(ends[0], &state, sizeof state) >= 0)
+        waitpid(child, NULL, 0);
+    else
+        kill(child, SIGKILL);
+    close(ends[0]);
+    return rv == 0 ? MOUNT_POINT_SILENT : (enum mount_point_state)state;
+}

@@ -1,0 +1,395 @@
+/* Mounts that the node makes by itself: those of its settings, tried until they succeed; and those that it had when it
+ * ended, as they were. */
+#include "fs/mount/life/life.h"
+#include "fs/mount/life/served.h"
+
+#include "platform/config/config.h"
+#include "platform/config/mount_words.h"
+#include "platform/process/log.h"
+#include "replica/error.h"
+#include "replica/list.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <limits.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define AGAIN_MS     1000  /* after a first failure, then … */
+#define AGAIN_MAX_MS 10000 /* … twice as long each time, up to this */
+#define MODE         0755  /* of a directory that is missing */
+
+struct wanted {
+    struct replica_link link;
+    struct mount_wanted *of;
+    struct mount_words *words; /* of a setting. NULL: an earlier life's, of which there is only … */
+    struct replica_id view;    /* … this */
+    uint64_t setting;          /* a hash of the setting's text, or 0 */
+    char path[PATH_MAX];
+    bool has_volume;     /* of a setting: when the job began */
+    struct node_job job; /* looks at the path, on a worker */
+    int error;           /* what that said; an errno */
+    bool is_dead;
+    bool was_mounted; /* of an earlier life: when this node began, or when the last one ended in order */
+    bool is_under_way, is_done;
+    bool is_delayed; /* It has failed although its volume exists, or a restored mount is at its path. */
+    uint64_t again_ms, wait_ms;
+    char said[MOUNT_MESSAGE_MAX]; /* in the log, last */
+};
+
+struct mount_wanted {
+    struct node_mounts *mounts;
+    struct replica_list list;
+};
+
+/* As it may be written in settings, with slashes at its end. */
+static bool is_within(const char *path, const char *outer)
+{
+    size_t n = strlen(outer);
+    while (n > 0 && outer[n - 1] == '/')
+        n--;
+    return strncmp(outer, path, n) == 0 && path[n] == '/' && path[n + strspn(path + n, "/")] != '\0';
+}
+
+/* One that another one lies in comes first: it would hide the other, and takes it away where it replaces a dead mount. */
+static const struct wanted *find_outer(const struct wanted *wanted)
+{
+    REPLICA_LIST_EACH (struct wanted, outer, &wanted->of->list, link)
+        if (!outer->is_done && is_within(wanted->path, outer->path))
+            return outer;
+    return NULL;
+}
+
+/* It is said once, until there is something else to say. */
+static void say(struct wanted *wanted, const char *message)
+{
+    if (strcmp(wanted->said, message) == 0)
+        return;
+    snprintf(wanted->said, sizeof wanted->said, "%s", message);
+    node_log(NODE_LOG_WARNING, "mount", "path=\"%s\" text=\"%s\"", wanted->path, message);
+}
+
+static bool waits_for_another(struct wanted *wanted)
+{
+    const struct wanted *outer = find_outer(wanted);
+    char text[PATH_MAX + 64];
+    if (outer != NULL && outer->wait_ms > 0) { /* it has failed, and may do so for long */
+        snprintf(text, sizeof text, "waiting for the enclosing mount at %s", outer->path);
+        say(wanted, text);
+    }
+    return outer != NULL;
+}
+
+/* What has failed is tried again. */
+static void put_off(struct wanted *wanted, const char *message)
+{
+    char text[MOUNT_MESSAGE_MAX];
+    wanted->is_under_way = false;
+    wanted->is_delayed = wanted->words == NULL || wanted->has_volume;
+    wanted->wait_ms = wanted->wait_ms == 0                 ? AGAIN_MS
+                      : 2 * wanted->wait_ms < AGAIN_MAX_MS ? 2 * wanted->wait_ms
+                                                           : AGAIN_MAX_MS;
+    wanted->again_ms = node_now_ms() + wanted->wait_ms;
+    snprintf(text, sizeof text, "%.*s; the node keeps retrying", (int)(sizeof text - 32), message);
+    say(wanted, text);
+}
+
+static void on_mounted(void *context, int code, const char *message)
+{
+    struct wanted *wanted = context;
+    assert(wanted->is_under_way && !wanted->is_done);
+    wanted->is_under_way = false;
+    if (code == REPLICA_E_CANCELLED) /* the node ends */
+        return;
+    if (code == 0 || code == REPLICA_E_EXISTS) /* somebody else mounted it there meanwhile */
+        wanted->is_done = true;
+    else
+        put_off(wanted, message);
+    if (code == 0 && message[0] != '\0')
+        node_log(NODE_LOG_WARNING, "mount", "path=\"%s\" text=\"%s\"", wanted->path, message);
+}
+
+/* Of settings */
+
+static struct wanted *of_job(struct node_job *job)
+{
+    return (struct wanted *)((char *)job - offsetof(struct wanted, job));
+}
+
+static const struct gossip_volume *find_volume(const struct wanted *wanted)
+{
+    const struct gossip_peer *peer = node_get_peer(wanted->of->mounts->node);
+    return gossip_control_volume_by_name(gossip_peer_control(peer), wanted->words->name);
+}
+
+/* The directory is made for a volume that is there: its name may be mistyped. */
+static void find_directory(struct node_job *job)
+{
+    struct wanted *wanted = of_job(job);
+    const char *written = wanted->words->directory;
+    wanted->error = 0;
+    mount_point_clear_dead(written);
+    if (!wanted->has_volume)
+        return;
+    if ((mkdir(written, MODE) != 0 && errno != EEXIST) || realpath(written, wanted->path) == NULL)
+        wanted->error = errno;
+    else if (strlen(wanted->path) > NODE_MOUNT_PATH_MAX)
+        wanted->error = ENAMETOOLONG;
+}
+
+static void directory_found(struct node_job *job)
+{
+    struct wanted *wanted = of_job(job);
+    struct node_mounts *mounts = wanted->of->mounts;
+    const struct mount_words *words = wanted->words;
+    const struct gossip_volume *volume = wanted->has_volume ? find_volume(wanted) : NULL;
+    struct node_mount_options options = {.path = wanted->path,
+                                         .sub = {words->sub, strlen(words->sub)},
+                                         .version = words->version,
+                                         .follow = words->follow,
+                                         .read_only = words->read_only,
+                                         .verifies = words->verifies,
+                                         .shared = words->shared,
+                                         .read_timeout_ms = words->timeout_ms,
+                                         .manual = words->says_commit && !words->automatic,
+                                         .uid = NODE_MOUNT_OWNER_ANY,
+                                         .gid = NODE_MOUNT_OWNER_ANY,
+                                         .user = geteuid(),
+                                         .setting = wanted->setting,
+                                         .fd = -1};
+    char text[NODE_STANDING_TEXT];
+    assert(wanted->is_under_way);
+    if (wanted->error != 0) {
+        put_off(wanted, strerror(wanted->error));
+        return;
+    }
+    if (!words->read_only && node_standing_check_writes(mounts->node, text) != 0) {
+        put_off(wanted, text);
+        return;
+    }
+    if (volume == NULL) {
+        const struct node_lineage *own = node_keyring_lineage(node_get_keyring(mounts->node), 0);
+        snprintf(text, sizeof text, "there is no volume %s yet%s", words->name,
+                 own->keys[own->n - 1].is_scoped ? ", or this node's credential may not read it" : "");
+        put_off(wanted, text);
+        return;
+    }
+    options.volume = volume->id;
+    options.no_links = volume->version == 1;
+    node_mounts_add(mounts, &options, NULL, on_mounted, wanted);
+}
+
+/* Of an earlier life */
+
+/* Whether a setting is of that path: it may be written with slashes at its end, or lead there through links. With the
+ * slashes realpath(3) would ask the dead mount. */
+static bool is_of(const struct mount_words *words, const char *path)
+{
+    char text[PATH_MAX], real[PATH_MAX];
+    size_t n = strlen(words->directory);
+    while (n > 1 && words->directory[n - 1] == '/')
+        n--;
+    memcpy(text, words->directory, n);
+    text[n] = '\0';
+    return realpath(text, real) != NULL && strcmp(real, path) == 0;
+}
+
+/* The settings say anew what is mounted at their paths. */
+static bool is_set(const struct mount_wanted *all, const char *path)
+{
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
+        if (wanted->words != NULL && is_of(wanted->words, path))
+            return true;
+    return false;
+}
+
+static void look_whether_dead(struct node_job *job)
+{
+    struct wanted *wanted = of_job(job);
+    wanted->is_dead = !is_set(wanted->of, wanted->path) &&
+                      (mount_point_is_dead(wanted->path) ||
+                       (wanted->was_mounted && !mount_point_is_listed(wanted->path) &&
+                        access(wanted->path, F_OK) == 0)); /* a temporary directory may have gone */
+}
+
+/* Where nothing was mounted any more, somebody had unmounted it: the view is closed if it holds nothing, and else
+ * waits for the next mount there. */
+static void has_looked(struct node_job *job)
+{
+    struct wanted *wanted = of_job(job);
+    struct node_mounts *mounts = wanted->of->mounts;
+    const struct replica_view *view = replica_view_find(mounts_views(mounts), &wanted->view);
+    assert(wanted->is_under_way && wanted->words == NULL);
+    if (!wanted->is_dead || view == NULL || mounts_find(mounts, wanted->path, false) != NULL)
+        wanted->is_done = true;
+    else
+        mount_begin_again(mounts, replica_view_info(view), wanted->path, on_mounted, wanted);
+}
+
+/* Of resumed mounts, whose paths the node must not touch (carry.c) */
+
+static bool is_at(const struct wanted *wanted, const char *path)
+{
+    const size_t n = strlen(path);
+    return strncmp(wanted->path, path, n) == 0 && wanted->path[n + strspn(wanted->path + n, "/")] == '\0';
+}
+
+static const struct node_mount *find_restored(struct wanted *wanted)
+{
+    REPLICA_LIST_EACH (const struct node_mount, mount, &wanted->of->mounts->all, link) {
+        const bool is_its_own = wanted->setting != 0 && mount->options.setting == wanted->setting;
+        if (!mount->is_restored || mount->is_lent || !(is_its_own || is_at(wanted, mount->path)))
+            continue;
+        if (wanted->setting != 0 && mount->is_displaced)
+            continue;
+        if (wanted->setting != 0 && !is_its_own)
+            say(wanted, "an earlier mount was resumed at this path; --mount takes effect after a stop that "
+                        "unmounts it");
+        return mount;
+    }
+    return NULL;
+}
+
+bool mount_wanted_has_setting(const struct mount_wanted *all, uint64_t setting)
+{
+    REPLICA_LIST_EACH (struct wanted, wanted, &all->list, link)
+        if (wanted->setting == setting)
+            return true;
+    return false;
+}
+
+/* All */
+
+void mount_wanted_look(struct mount_wanted *all)
+{
+    uint64_t now_ms = node_now_ms();
+    const struct node_mount *restored;
+    REPLICA_LIST_EACH (struct wanted, wanted, &all->list, link) {
+        if (wanted->is_done || wanted->is_under_way || now_ms < wanted->again_ms || waits_for_another(wanted))
+            continue;
+        restored = find_restored(wanted);
+        wanted->is_done = restored != NULL && restored->resumed_ms != 0;
+        wanted->is_delayed |= restored != NULL;
+        if (restored != NULL)
+            continue;
+        wanted->is_under_way = true;
+        wanted->has_volume = wanted->words != NULL && find_volume(wanted) != NULL;
+        wanted->job.run = wanted->words != NULL ? find_directory : look_whether_dead;
+        wanted->job.done = wanted->words != NULL ? directory_found : has_looked;
+        node_workers_submit(node_get_app_workers(all->mounts->node), &wanted->job);
+    }
+}
+
+const char *mount_wanted_left_at(const struct mount_wanted *all, size_t index)
+{
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
+        if (wanted->words == NULL && wanted->was_mounted && !wanted->is_done && index-- == 0)
+            return wanted->path;
+    return NULL;
+}
+
+bool mount_wanted_is_looking(const struct mount_wanted *all)
+{
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
+        if (!wanted->is_done)
+            return true;
+    return false;
+}
+
+bool node_mounts_are_pending(const struct node_mounts *mounts)
+{
+    REPLICA_LIST_EACH (const struct wanted, wanted, &mounts->wanted->list, link)
+        if (!wanted->is_done && !wanted->is_delayed && find_outer(wanted) == NULL &&
+            (wanted->words != NULL ? find_volume(wanted) != NULL : wanted->was_mounted))
+            return true;
+    return false;
+}
+
+static struct wanted *add_wanted(struct mount_wanted *all, const char *path)
+{
+    struct wanted *wanted = calloc(1, sizeof *wanted);
+    if (wanted == NULL)
+        return NULL;
+    snprintf(wanted->path, sizeof wanted->path, "%s", path);
+    wanted->of = all;
+    replica_list_prepend(&all->list, &wanted->link);
+    return wanted;
+}
+
+static int add_setting(struct mount_wanted *all, const char *text)
+{
+    struct mount_words *words = malloc(sizeof *words);
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    struct wanted *wanted;
+    int rv = words == NULL ? REPLICA_E_NOMEM : mount_words_parse(text, words, message);
+    wanted = rv != 0 ? NULL : add_wanted(all, words->directory);
+    if (wanted != NULL) {
+        wanted->words = words;
+        crypto_shorthash((uint8_t *)&wanted->setting, (const uint8_t *)text, strlen(text),
+                         (uint8_t[crypto_shorthash_KEYBYTES]){0});
+        return 0;
+    }
+    free(words);
+    return rv != 0 ? rv : REPLICA_E_NOMEM;
+}
+
+static int add_left(struct mount_wanted *all)
+{
+    struct replica_views *views = mounts_views(all->mounts);
+    const char *data = node_get_config(all->mounts->node)->data;
+    uint32_t uid, gid;
+    size_t n;
+    char *remembered = mount_remembered_read(all->mounts, &n);
+    int rv = 0;
+    for (size_t i = 0; i < replica_view_table_count(views) && rv == 0; i++) {
+        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
+        const char *path = mount_begin_read_label(info->options.label, &uid, &gid);
+        struct wanted *wanted;
+        if (path == NULL)
+            continue;
+        wanted = add_wanted(all, path);
+        if (wanted == NULL) {
+            rv = REPLICA_E_NOMEM;
+            continue;
+        }
+        wanted->view = info->options.id;
+        wanted->was_mounted = mount_point_is_listed(path) || (mount_remembered_has(remembered, n, path) &&
+                                                              !mount_served_was_left(data, path));
+    }
+    free(remembered);
+    return rv;
+}
+
+int mount_wanted_new(struct node_mounts *mounts, struct mount_wanted **ret_wanted)
+{
+    const struct node_config *config = node_get_config(mounts->node);
+    struct mount_wanted *all = calloc(1, sizeof *all);
+    int rv = all == NULL ? REPLICA_E_NOMEM : 0;
+    if (rv == 0)
+        all->mounts = mounts;
+    for (size_t i = 0; rv == 0 && i < config->mounts_n; i++)
+        rv = add_setting(all, config->mounts[i]);
+    if (rv == 0)
+        rv = add_left(all);
+    if (rv == 0)
+        *ret_wanted = all;
+    else
+        mount_wanted_destroy(&all);
+    return rv;
+}
+
+void mount_wanted_destroy(struct mount_wanted **all)
+{
+    if (*all == NULL)
+        return;
+    REPLICA_LIST_EACH (struct wanted, gone, &(*all)->list, link) {
+        replica_list_remove(&(*all)->list, &gone->link);
+        free(gone->words);
+        free(gone);
+    }
+    free(*all);
+    *all = NULL;
+}

@@ -1,0 +1,82 @@
+/* shared_locks: the locks of a shared mount, which exclude programs on all nodes (gossip/lock.h).
+ *
+ * The mount's table (locks.h) has what its programs hold, so that ranges, closes and restarts work as in any mount. A lock enters
+ * the table once the volume's arbiter has granted it, and the core hears of each change to the table. The key of a file is
+ * derived from its path, because two nodes that create a lock file at once have different files until they commit.
+ *
+ *   shared_locks.c           the kernel's requests
+ *   shared_locks_publish.c   the commit that ends an exclusive lock
+ *   shared_locks_parts.c     locks on parts of a file
+ *   shared_locks_holder.c    which views are holders
+ *   shared_locks_recovery.c  the recovery from a lost session
+ *
+ * Loop only, unless a comment says otherwise. */
+#ifndef NODE_MOUNT_SHARED_LOCKS_H
+#define NODE_MOUNT_SHARED_LOCKS_H
+
+#include "fs/mount/shared/shared.h"
+
+#include "gossip/peer_locks.h"
+
+enum mount_lock_action {
+    MOUNT_LOCK_WAIT, /* takes, changes or releases a lock */
+    MOUNT_LOCK_TRY,
+    MOUNT_LOCK_TEST,
+    MOUNT_LOCK_FLUSH,
+    MOUNT_LOCK_RELEASED, /* The table has lost the locks of a handle. There is no request. */
+};
+
+/* The holder of a view. An *orphan* recovers a view whose mount has ended with locks, so that the view can commit again. */
+struct mount_shared_locks {
+    struct gossip_lock_call recovery;
+    bool is_serving; /* One of its orders is being carried out. */
+    bool is_closed;  /* The end of that order frees it. */
+    struct node_mounts *mounts;
+    struct replica_id view;
+    struct node_mount *mount; /* NULL: an orphan */
+    struct replica_link link; /* among the orphans */
+    /* At most one for each waiting thread of a program, and for each released handle */
+    struct replica_list requests;
+    bool is_lost; /* from a loss until its recovery has ended */
+    bool began_lost;
+    char aside[64]; /* the directory for the changes of the last loss */
+    size_t aside_n; /* its files */
+};
+
+static inline struct gossip_locks *mount_shared_locks_core(const struct node_mount *mount)
+{
+    return gossip_peer_locks(node_get_peer(mount->node));
+}
+
+/* shared_locks.c */
+/* Any thread. Answers the request later. The key of `lock` is used only by RELEASED. */
+void mount_shared_locks_request(struct node_mount *mount, fuse_req_t req, fuse_ino_t number,
+                                enum mount_lock_action action, const struct mount_lock *lock);
+/* Tells the core what the table has under call->lock.key. Errors: as gossip_lock_hold. */
+int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call *call);
+/* Whether a part of the file is locked exclusively in this mount, or such a lock is being released. Other nodes may then write
+ * to the rest. */
+bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode);
+/* Forgets the requests without a reply, so that the next node gets them again. */
+void mount_shared_locks_abandon(struct node_mount *mount);
+
+/* shared_locks_publish.c */
+/* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */
+void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter);
+
+/* shared_locks_parts.c; any thread */
+/* Whether an exclusive fcntl lock in the table leaves a part of the file to others. */
+bool mount_shared_locks_parts_exist(struct node_mount *mount, const struct mount_inode *inode);
+
+/* shared_locks_holder.c */
+/* Before a mount serves its first request; does nothing unless it is shared. Without memory, its locks fail with ENOLCK. */
+void mount_shared_locks_holder_open(struct node_mount *mount);
+/* No thread answers any more. It may be called again. */
+void mount_shared_locks_holder_close(struct node_mount *mount);
+/* Every second after the kept mounts have been resumed, and when the node stops: begins and ends the orphans. */
+void mount_shared_locks_holder_tick(struct node_mounts *mounts);
+
+/* shared_locks_recovery.c */
+void mount_shared_locks_recovery_serve(struct gossip_lock_call *call, enum gossip_lock_order order);
+
+#endif

@@ -1,0 +1,43 @@
+/* shared_pages: keeps the stale pages of a mapping from undoing the writes of other nodes.
+ *
+ * The kernel writes a mapping back in whole pages. When an open file *switches* to a newer version, its pages keep the old bytes
+ * until the kernel has dropped them, and it writes dirty ones back first. The mount therefore remembers the difference of each
+ * switch, and applies it to every writeback that begins before that drop has ended.
+ *
+ * The journal records only that a file has such a switch. The next node cannot tell stores from old bytes then, so it fails
+ * the file's writebacks until it has dropped the pages.
+ *
+ * mount->shared.pages_lock orders switches and writebacks. Any thread, unless a comment says otherwise. */
+#ifndef NODE_MOUNT_SHARED_PAGES_H
+#define NODE_MOUNT_SHARED_PAGES_H
+
+#include "fs/mount/edits/draft.h"
+#include "fs/mount/shared/shared_diff.h"
+
+struct mount_switch;
+
+/* Loop only. These bracket a switch, after which the caller drops the file's pages. `begin` returns NULL without memory, and
+ * `end` takes its result. diff is borrowed; NULL: the file has not switched. */
+struct mount_switch *mount_shared_pages_begin_switch(struct node_mount *mount, struct mount_inode *inode);
+void mount_shared_pages_end_switch(struct node_mount *mount, struct mount_inode *inode,
+                                   struct mount_switch *next, const struct mount_shared_diff *diff);
+/* Loop only. A whole switch of the inode's file to `entry`. Errors: as node_file_switch. */
+int mount_shared_pages_switch(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
+                              const struct replica_entry *entry);
+
+/* Loop only, before the session resumes: the inode has a switch of the last node. Errors: NOMEM. */
+int mount_shared_pages_inherit(struct node_mount *mount, struct mount_inode *inode);
+
+/* These bracket a drop of the inode's pages. */
+uint64_t mount_shared_pages_begin_drop(struct node_mount *mount);
+void mount_shared_pages_end_drop(struct node_mount *mount, struct mount_inode *inode, uint64_t began);
+
+/* These bracket a writeback, whose `act` the first one replaces. If that returns AGAIN, it may set change->missing, whose file
+ * the caller releases. */
+void mount_shared_pages_begin_writeback(struct mount_change *change);
+void mount_shared_pages_end_writeback(const struct mount_change *change);
+
+/* The mount is being freed. */
+void mount_shared_pages_close(struct node_mount *mount);
+
+#endif

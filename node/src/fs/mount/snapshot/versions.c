@@ -1,0 +1,400 @@
+#include "fs/mount/snapshot/versions.h"
+
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/kernel/cache.h"
+
+#include "platform/config/config.h"
+#include "platform/process/lock.h"
+#include "platform/process/log.h"
+#include "replica/error.h"
+#include "replica/tag_store.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CURRENT   "@current"
+#define HEX_SIZE  (2 * REPLICA_ID_SIZE)
+#define NAME_SIZE (1 + HEX_SIZE) /* of "@TREE" */
+#define UNUSED_MS 1000           /* The first lookup of the link may be under way during the switch. */
+
+struct mount_trees {
+    size_t n; /* at most REPLICA_VIEWS_MAX */
+    struct {
+        struct replica_id id;
+        struct replica_view_picture *picture;
+    } items[];
+};
+
+/* An item of mount->versions.kept. */
+struct kept_tree {
+    struct replica_id id;
+    uint64_t used_ms;
+};
+
+/* Names and labels */
+
+static bool parse_hex(const char *digits, struct replica_id *ret_id)
+{
+    char text[HEX_SIZE + 1] = "";
+    memcpy(text, digits, HEX_SIZE);
+    return strspn(text, "0123456789abcdef") == HEX_SIZE && replica_id_parse(text, ret_id) == 0;
+}
+
+/* Splits "@TREE/REST". ret_rest is borrowed from path. */
+static bool parse_path(struct replica_path path, struct replica_id *ret_tree, struct replica_path *ret_rest)
+{
+    struct replica_path name;
+    if (!replica_path_shift(&path, &name) || name.size != NAME_SIZE || name.text[0] != '@' ||
+        !parse_hex(name.text + 1, ret_tree))
+        return false;
+    *ret_rest = path;
+    return true;
+}
+
+static struct replica_id tree_of(const struct replica_view *view)
+{
+    struct replica_id tree = {{0}};
+    struct replica_path below;
+    (void)replica_tag_of_tree(replica_view_info(view)->options.sub, &tree, &below);
+    return tree;
+}
+
+/* Finds the id of the mount's view for which `view` keeps a tree. Users cannot open fixed views of tags. */
+static bool find_owner(const struct replica_view *view, struct replica_id *ret_owner)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    return (options->flags & REPLICA_VIEW_FIXED) != 0 && options->version.kind == REPLICA_VIEW_TAG &&
+           strncmp(options->label, NODE_MOUNT_VERSION_LABEL, strlen(NODE_MOUNT_VERSION_LABEL)) == 0 &&
+           parse_hex(options->label + strlen(NODE_MOUNT_VERSION_LABEL), ret_owner);
+}
+
+static bool is_shown_by(const struct node_mount *mount, const struct replica_view *view)
+{
+    const struct replica_id *id = &replica_view_info(view)->options.id;
+    struct replica_id owner = *id;
+    (void)find_owner(view, &owner);
+    return replica_id_equal(&owner, &mount->origin.view) &&
+           replica_view_find(mounts_views(mount->mounts), id) != NULL;
+}
+
+/* Pictures */
+
+int mount_versions_take(struct node_mount *mount, const struct replica_view *view,
+                        struct mount_trees **ret_trees)
+{
+    struct replica_views *views = mounts_views(mount->mounts);
+    struct mount_trees *trees;
+    size_t n = 0;
+    int rv = 0;
+    if (replica_view_info(view)->options.version.kind != REPLICA_VIEW_TAG)
+        return 0;
+    for (size_t i = 0; i < replica_view_table_count(views); i++)
+        n += is_shown_by(mount, replica_view_table_at(views, i));
+    trees = calloc(1, sizeof *trees + n * sizeof *trees->items);
+    if (trees == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; trees->n < n && rv == 0; i++) {
+        const struct replica_view *other = replica_view_table_at(views, i);
+        if (!is_shown_by(mount, other))
+            continue;
+        trees->items[trees->n].id = tree_of(other);
+        rv = replica_view_picture_new(other, &trees->items[trees->n++].picture);
+    }
+    if (rv != 0)
+        mount_versions_release(&trees);
+    *ret_trees = trees;
+    return rv;
+}
+
+void mount_versions_release(struct mount_trees **trees)
+{
+    for (size_t i = 0; *trees != NULL && i < (*trees)->n; i++)
+        replica_view_picture_destroy(&(*trees)->items[i].picture);
+    free(*trees);
+    *trees = NULL;
+}
+
+/* Reading */
+
+/* Returns the picture of the tree in which the reader's path lies, or NULL. */
+static const struct replica_view_picture *find_picture(const struct mount_reader *reader,
+                                                       struct replica_path *ret_rest)
+{
+    const struct mount_trees *trees = reader->picture->trees;
+    struct replica_id tree;
+    if (trees == NULL || !parse_path(reader->path, &tree, ret_rest))
+        return NULL;
+    for (size_t i = 0; i < trees->n; i++)
+        if (replica_id_equal(&trees->items[i].id, &tree))
+            return trees->items[i].picture;
+    return NULL;
+}
+
+/* All names of a link object share one inode. The inode at the mount's root may grow into the next version (grow.h), so
+ * the names below @TREE need another one. Shared tags have objects in common, and each tree expires on its own. */
+static void separate_object(const struct replica_view *view, struct replica_version *version)
+{
+    if (replica_id_is_zero(&version->object))
+        return;
+    const struct replica_id tree = tree_of(view);
+    if (replica_tag_store_generation(&tree) != 0)
+        version->object = replica_tag_object(&tree, &version->object);
+    version->object.bytes[0] ^= 1;
+}
+
+static int read_link(const struct mount_reader *reader, struct replica_version *version)
+{
+    const struct replica_id tree = tree_of(reader->view);
+    char target[NAME_SIZE + 1] = "@";
+    replica_id_format(&tree, target + 1);
+    replica_version_close(version);
+    replica_version_init(version);
+    if (replica_buffer_append(&version->bytes, target, NAME_SIZE) != 0)
+        return REPLICA_E_NOMEM;
+    version->links = 1;
+    version->entry = (struct replica_entry){.kind = REPLICA_KIND_SYMLINK,
+                                            .mode = 0777,
+                                            .target = (const char *)version->bytes.data,
+                                            .target_size = NAME_SIZE};
+    return 0;
+}
+
+static bool is_link(const struct mount_reader *reader)
+{
+    return reader->picture->trees != NULL &&
+           replica_bytes_compare(reader->path.text, reader->path.size, CURRENT, strlen(CURRENT)) == 0;
+}
+
+int mount_versions_lookup(struct node_mount *mount, const struct mount_reader *reader,
+                          struct replica_version *ret_version)
+{
+    struct replica_path rest;
+    const struct replica_view_picture *picture = find_picture(reader, &rest);
+    struct replica_view *view = NULL;
+    int rv;
+    if (picture != NULL || is_link(reader))
+        atomic_store(&mount->versions.is_used, true);
+    if (picture == NULL) {
+        rv = replica_view_lookup(reader->view, reader->path, ret_version);
+        return rv == REPLICA_E_NOTFOUND && is_link(reader) ? read_link(reader, ret_version) : rv;
+    }
+    rv = replica_view_reader_new(picture, &view);
+    if (rv == 0)
+        rv = replica_view_lookup(view, rest, ret_version);
+    if (rv == 0)
+        separate_object(view, ret_version);
+    replica_view_reader_destroy(&view);
+    return rv;
+}
+
+struct visitor {
+    const struct replica_view *view;
+    mount_versions_visit_fn *visit;
+    void *context;
+};
+
+static int visit_separated(void *context, struct replica_path name, const struct replica_version *version)
+{
+    const struct visitor *visitor = context;
+    struct replica_version borrowed = *version;
+    separate_object(visitor->view, &borrowed);
+    return visitor->visit(visitor->context, name, &borrowed);
+}
+
+int mount_versions_list(const struct mount_reader *reader, struct replica_path after, size_t max,
+                        bool *ret_more, mount_versions_visit_fn *visit, void *context)
+{
+    struct replica_path rest;
+    const struct replica_view_picture *picture = find_picture(reader, &rest);
+    struct replica_view *view = NULL;
+    size_t reads = 0;
+    int rv;
+    if (picture == NULL)
+        return replica_view_list(reader->view, reader->path, after, max, &reads, ret_more, visit, context);
+    rv = replica_view_reader_new(picture, &view);
+    if (rv == 0)
+        rv = replica_view_list(view, rest, after, max, &reads, ret_more, visit_separated,
+                               &(struct visitor){view, visit, context});
+    replica_view_reader_destroy(&view);
+    return rv;
+}
+
+struct replica_path mount_versions_strip(const struct node_mount *mount, struct replica_path path)
+{
+    struct replica_id tree;
+    if (mount->options.version.kind == REPLICA_VIEW_TAG)
+        (void)parse_path(path, &tree, &path);
+    return path;
+}
+
+struct replica_id mount_versions_find_view(const struct node_mount *mount, struct replica_path *path)
+{
+    struct replica_views *views = mounts_views(mount->mounts);
+    struct replica_path rest;
+    struct replica_id wanted;
+    if (mount->options.version.kind != REPLICA_VIEW_TAG || !parse_path(*path, &wanted, &rest))
+        return mount->origin.view;
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        const struct replica_view *view = replica_view_table_at(views, i);
+        const struct replica_id tree = tree_of(view);
+        if (is_shown_by(mount, view) && replica_id_equal(&tree, &wanted)) {
+            *path = rest;
+            return replica_view_info(view)->options.id;
+        }
+    }
+    return mount->origin.view;
+}
+
+/* Use. The lock of inodes is held. */
+
+static struct kept_tree *find_kept(struct node_mount *mount, const struct replica_id *tree)
+{
+    struct kept_tree *kept = (void *)mount->versions.kept.data;
+    assert(node_lock_is_held(&mount->inodes.lock));
+    for (size_t i = 0; i < mount->versions.kept.size / sizeof *kept; i++)
+        if (replica_id_equal(&kept[i].id, tree))
+            return &kept[i];
+    return NULL;
+}
+
+/* Without memory the tree has no record, and so does not expire yet. */
+static void renew(struct node_mount *mount, const struct replica_id *tree)
+{
+    const struct kept_tree now = {*tree, node_now_ms()};
+    struct kept_tree *kept = find_kept(mount, tree);
+    if (kept != NULL)
+        *kept = now;
+    else
+        (void)replica_buffer_append(&mount->versions.kept, &now, sizeof now);
+}
+
+static void forget(struct node_mount *mount, struct kept_tree *kept)
+{
+    mount->versions.kept.size -= sizeof *kept;
+    memmove(kept, mount->versions.kept.data + mount->versions.kept.size, sizeof *kept);
+}
+
+void mount_versions_note_use(struct node_mount *mount, const struct mount_inode *inode)
+{
+    const struct mount_name *name = inode->names;
+    struct replica_path rest;
+    struct replica_id tree;
+    if (mount->versions.kept.size == 0)
+        return;
+    while (name != NULL && name->parent != &mount->inodes.root)
+        name = name->parent->names;
+    if (name != NULL && parse_path((struct replica_path){name->text, name->size}, &tree, &rest) &&
+        find_kept(mount, &tree) != NULL)
+        renew(mount, &tree);
+}
+
+/* Keeping and expiry */
+
+void mount_versions_keep(struct node_mount *mount, node_answer_fn answer, void *context)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .volume = mount->origin.volume};
+    struct replica_view_options *options = &request.view_options;
+    char owner_text[HEX_SIZE + 1], tree_text[HEX_SIZE + 1];
+    if (view == NULL) { /* The reload reports that. */
+        answer(context, 0, NULL, 0, true);
+        return;
+    }
+    const struct replica_id tree = tree_of(view);
+    *options = replica_view_info(view)->options;
+    options->id = (struct replica_id){{0}};
+    options->flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_FIXED;
+    replica_id_format(&mount->origin.view, owner_text);
+    replica_id_format(&tree, tree_text);
+    snprintf(options->label, sizeof options->label, NODE_MOUNT_VERSION_LABEL "%s:%s", owner_text, tree_text);
+    pthread_mutex_lock(&mount->inodes.lock);
+    renew(mount, &tree);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    node_request(mount->node, &request, answer, context);
+}
+
+/* A mount from before a restart does not know whether programs have resolved its link. */
+static uint64_t grace_ms(const struct node_mount *mount)
+{
+    return atomic_load(&mount->versions.is_used) || mount->is_restored || mount->is_again
+               ? UNUSED_MS + 1000ull * node_get_config(mount->node)->deploy_grace_s
+               : UNUSED_MS;
+}
+
+/* The time of a tree starts again after a restart, and while the mount still shows the tree. */
+static bool has_expired(struct node_mount *mount, const struct replica_view *shown,
+                        const struct replica_view *view)
+{
+    const struct replica_id tree = tree_of(view), current = tree_of(shown);
+    bool expired = false;
+    pthread_mutex_lock(&mount->inodes.lock);
+    struct kept_tree *kept = find_kept(mount, &tree);
+    if (kept == NULL)
+        atomic_store(&mount->versions.is_used, true);
+    if (kept == NULL || replica_id_equal(&tree, &current))
+        renew(mount, &tree);
+    else
+        expired = node_now_ms() >= kept->used_ms + grace_ms(mount);
+    if (expired)
+        forget(mount, kept);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return expired;
+}
+
+/* context: the mount, which is kept, or NULL. */
+static void on_closed(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    (void)code;
+    (void)result;
+    (void)n;
+    if (!final || mount == NULL)
+        return;
+    if (mount->picture != NULL && !mount->mounts->is_stopped && atomic_load(&mount->versions.is_used)) {
+        mount_cache_begin_change(mount);
+        (void)mount_picture_publish(mount);
+        mount_cache_end_change(mount, NULL);
+    }
+    mounts_let_go(mount);
+}
+
+static void close_if_expired(struct node_mounts *mounts, const struct replica_view *view,
+                             const struct replica_id *owner)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE,
+                                                .view = replica_view_info(view)->options.id};
+    const struct replica_view *shown = replica_view_find(mounts_views(mounts), owner);
+    struct node_mount *mount = mounts_find_view(mounts, owner);
+    const struct replica_id tree = tree_of(view);
+    char name[HEX_SIZE + 1];
+    if (shown != NULL && (mount == NULL || mount->picture == NULL || !has_expired(mount, shown, view)))
+        return;
+    replica_id_format(&tree, name);
+    node_log(NODE_LOG_INFO, "version_released", "path=\"%s\" name=@%s", mount == NULL ? "" : mount->path,
+             name);
+    if (mount != NULL)
+        mounts_keep(mount);
+    node_request(mounts->node, &request, on_closed, mount);
+}
+
+static void note_open_handles(struct node_mount *mount)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (mount->versions.kept.size > 0)
+        REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+            mount_versions_note_use(mount, handle->inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_versions_expire(struct node_mounts *mounts)
+{
+    struct replica_views *views = mounts_views(mounts);
+    struct replica_id owner;
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
+        note_open_handles(mount);
+    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++)
+        if (find_owner(replica_view_table_at(views, i), &owner))
+            close_if_expired(mounts, replica_view_table_at(views, i), &owner);
+}

@@ -4,7 +4,10 @@
  *   shared.c         refreshes, and what follows each step of the view
  *   shared_calls.c   the kernel's requests that wait for a refresh or a commit
  *   shared_change.c  changes of names and attributes, which are committed before their reply
- *   shared_files.c   written files, which are committed when they are closed, and open files that other nodes change
+ *   shared_writes.c  the record of each file's uncommitted writes
+ *   shared_files.c   the commit of such a file
+ *   shared_idle.c    commits without a close
+ *   shared_update.c  open files that other nodes change
  *   shared_append.c  merging appends, and written ranges
  *   shared_ranges.c  the list of such ranges
  *   shared_diff.c    the bytes that other nodes have changed
@@ -110,7 +113,7 @@ void mount_shared_change_show(struct node_mount *mount);
 void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
                                struct mount_shared_waiter *waiter);
 
-/* shared_files.c */
+/* shared_writes.c, shared_files.c, shared_idle.c and shared_update.c */
 enum mount_write {
     MOUNT_WRITE_DATA,
     MOUNT_WRITE_APPEND,

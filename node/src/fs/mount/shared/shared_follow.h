@@ -47,7 +47,7 @@ void mount_shared_follow_begin(struct mount_shared_follow *follow, struct node_m
  * `follow`, because the edit's answer may come after that of its own request. */
 void mount_shared_follow_finish_move(struct node_mount *mount, struct mount_shared_follow *follow);
 
-/* shared_files.c */
+/* shared_follow_commit.c */
 /* A commit has a file with that identity at the path. */
 void mount_shared_files_note_path(struct node_mount *mount, uint64_t identity, struct replica_path path);
 /* Returns NULL if no file with that identity has uncommitted writes. */

@@ -1,0 +1,101 @@
+/* Switches open files to what other nodes have written. */
+#include "fs/mount/calls/handles.h"
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_pages.h"
+#include "fs/mount/snapshot/shown.h"
+
+#include "replica/error.h"
+
+#include <stdlib.h>
+
+/* The file is returned to the caller. NULL: it is not open. */
+static struct node_file *keep_open_file(struct node_mount *mount, const struct mount_inode *inode)
+{
+    struct node_file *file;
+    pthread_mutex_lock(&mount->inodes.lock);
+    file = inode->file;
+    if (file != NULL)
+        node_files_keep(file);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return file;
+}
+
+int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_version version;
+    struct node_file *file;
+    int rv;
+    replica_version_init(&version);
+    rv = mount_lookup_at(mount, inode, &version);
+    file = rv == 0 && inode->is_behind ? keep_open_file(mount, inode) : NULL;
+    if (file != NULL) {
+        rv = mount_shared_pages_switch(mount, inode, file, &version.entry);
+        inode->is_behind = rv != 0 && rv != REPLICA_E_EXISTS;
+        if (rv == 0) {
+            mount_handles_update_source(mount, inode);
+            mount_pages_drop(mount, inode);
+        }
+        node_files_release(&file);
+    }
+    replica_version_close(&version);
+    return rv == REPLICA_E_EXISTS ? 0 : rv;
+}
+
+static struct mount_shared_waiter *waiter_of_job(struct node_job *job)
+{
+    return (struct mount_shared_waiter *)((char *)job - offsetof(struct mount_shared_waiter, job));
+}
+
+static void follow_page_drop(struct node_job *job)
+{
+    (void)job;
+}
+
+static void end_page_drop(struct node_job *job)
+{
+    struct mount_shared_waiter *waiter = waiter_of_job(job);
+    waiter->done(waiter, 0);
+}
+
+/* The empty job takes the same way as the one of mount_pages_drop, so it ends after it. The kernel discards the size in a GETATTR
+ * reply that crosses a drop, so no drop may be under way when the program continues. */
+static void await_page_drop(void *context)
+{
+    struct mount_shared_waiter *waiter = context;
+    struct node_workers *notifier = node_get_notifier(waiter->mount->node);
+    if (notifier == NULL)
+        waiter->done(waiter, REPLICA_E_CANCELLED);
+    else
+        node_workers_submit(notifier, &waiter->job);
+}
+
+/* A file that was removed keeps its bytes. */
+static void on_own_changes(struct mount_shared_waiter *first, int code)
+{
+    struct mount_shared_waiter *waiter = first->context;
+    free(first);
+    if (code == 0 && (code = mount_shared_files_catch_up(waiter->mount, waiter->inode)) == REPLICA_E_STALE)
+        code = 0;
+    if (code != 0 || waiter->inode->drops == 0) {
+        waiter->done(waiter, code);
+        return;
+    }
+    waiter->job = (struct node_job){
+        .run = follow_page_drop, .done = end_page_drop, .post = {.call = await_page_drop, .context = waiter}};
+    node_loop_post(node_get_loop(waiter->mount->node), &waiter->job.post);
+}
+
+void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,
+                               struct mount_shared_waiter *waiter)
+{
+    struct mount_shared_waiter *first = malloc(sizeof *first);
+    if (first == NULL) {
+        waiter->done(waiter, REPLICA_E_NOMEM);
+        return;
+    }
+    waiter->mount = mount;
+    waiter->inode = inode;
+    *first = (struct mount_shared_waiter){.done = on_own_changes, .context = waiter};
+    mount_shared_files_publish(mount, inode, first);
+}

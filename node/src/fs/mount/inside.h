@@ -79,10 +79,11 @@ struct mount_follow {
     char problem[512]; /* why the last round failed, or "" */
 };
 
-/* The state of a shared mount (shared.h). All but the first six fields are for the loop only. */
+/* The state of a shared mount (shared.h). All but the first seven fields are for the loop only. */
 struct mount_shared {
     struct replica_list unpublished; /* under the lock of inodes */
     _Atomic uint64_t refreshed_ms;   /* when the last refresh was requested */
+    _Atomic uint64_t current_ms;     /* The picture has all commits that had returned by this time. */
     struct mount_recent *recent;
     pthread_mutex_t pages_lock; /* the next two (shared_pages.h) */
     struct replica_list switches;

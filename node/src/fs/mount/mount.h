@@ -79,6 +79,7 @@ struct node_mount_options {
     uint32_t
         timeout_ms; /* how long a majority of the volume's voters is waited for; 0: as long as for any reload */
     uint32_t read_timeout_ms;        /* how long a read waits without progress; 0: NODE_FILES_TIMEOUT_MS */
+    uint32_t cache_time_ms;          /* how long a shared mount may show outdated names and attributes */
     node_mount_progress_fn progress; /* may be NULL */
 };
 
@@ -121,7 +122,7 @@ struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
     bool read_only, manual, verifies;
-    uint32_t read_timeout_ms;
+    uint32_t read_timeout_ms, cache_time_ms;
     bool is_warming; /* It fetches the files of a newer version, which has not stalled it before. */
     enum node_mount_follow follow;
     const char *follow_state;   /* as docs/reference/api.md lists them; "" unless it follows */

@@ -1,4 +1,4 @@
-/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:shared]
+/* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:shared][:cache-time=S]
  * [:commit=auto|manual][:follow[=warm]][:verify][:timeout=S].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
@@ -10,9 +10,11 @@
 #include <limits.h>
 #include <stdbool.h>
 
-#define MOUNT_WORDS_SCHEME         "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
-#define MOUNT_WORDS_MESSAGE_MAX    512
-#define MOUNT_WORDS_TIMEOUT_MS_MAX (12u * 3600 * 1000) /* of a mount's reads */
+#define MOUNT_WORDS_SCHEME            "remora://" /* "remora://VOL/PATH:DIR" is "VOL:DIR:sub=PATH". */
+#define MOUNT_WORDS_MESSAGE_MAX       512
+#define MOUNT_WORDS_TIMEOUT_MS_MAX    (12u * 3600 * 1000) /* of a mount's reads */
+#define MOUNT_WORDS_CACHE_TIME_MS_MAX (3600u * 1000)
+#define MOUNT_WORDS_CACHE_TIME_FORM   "a duration of at most 1h, such as 1s or 500ms"
 
 /* Whether a mount reloads by itself: never, after each commit, or once the new files are local. */
 enum node_mount_follow { NODE_MOUNT_FOLLOW_OFF, NODE_MOUNT_FOLLOW_ON, NODE_MOUNT_FOLLOW_WARM };
@@ -28,6 +30,7 @@ struct mount_words {
     bool automatic;   /* … is auto, or the mount is shared */
     enum node_mount_follow follow;
     uint32_t timeout_ms; /* of reads; 0: it was not given */
+    uint32_t cache_time_ms;
 };
 
 /* Reads text. Returns 0, or REPLICA_E_INVALID with a sentence that names the word and what it should be. */
@@ -42,5 +45,10 @@ int mount_words_check_follow(const struct replica_view_version *version,
 /* The same for a shared mount of that version, with these other options. */
 int mount_words_check_shared(const struct replica_view_version *version, bool is_manual,
                              enum node_mount_follow follow, char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* Returns false unless text is MOUNT_WORDS_CACHE_TIME_FORM. A bare number counts seconds. */
+bool mount_words_parse_cache_time(const char *text, uint32_t *ret_ms);
+/* Returns 0 if a mount can have that cache time, or REPLICA_E_INVALID with a message. */
+int mount_words_check_cache_time(uint32_t cache_time_ms, bool is_shared,
+                                 char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
 
 #endif

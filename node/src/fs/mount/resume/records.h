@@ -10,27 +10,28 @@
 
 /* Each comment gives the body. A later record about the same object replaces an earlier one. */
 enum mount_record_kind {
-    RECORD_MOUNT = 1,     /* record_mount, path; the first record */
-    RECORD_INIT = 2,      /* the kernel's INIT request */
-    RECORD_REFUSAL = 3,   /* int32 code, message; code 0: it has been reported (refused.c) */
-    RECORD_INODE = 10,    /* record_inode */
-    RECORD_LOOKUPS = 11,  /* record_lookups */
-    RECORD_NAME = 12,     /* record_name, name */
-    RECORD_RELOAD = 13,   /* record_reload */
-    RECORD_OPEN = 20,     /* record_open */
-    RECORD_CLOSE = 21,    /* uint64 handle */
-    RECORD_SOURCE = 22,   /* record_source, inline bytes */
-    RECORD_POSITION = 23, /* uint64 handle, then a position as handles.h describes it */
-    RECORD_LOCK = 30,     /* record_lock, for mount_locks_set */
-    RECORD_FLUSH = 31,    /* record_lock, for mount_locks_flush */
-    RECORD_RELEASE = 32,  /* record_lock, for mount_locks_release */
-    RECORD_REQUEST = 40,  /* record_request, and the request itself if the next node must replay it */
-    RECORD_REPLY = 41,    /* uint64 request */
-    RECORD_STRIKES = 42,  /* record_strikes, after the RECORD_REQUEST */
-    RECORD_COMMIT = 43,   /* record_commit, after the RECORD_REQUEST; only in shared mounts */
-    RECORD_APPEND = 44,   /* record_append, likewise */
-    RECORD_INTENT = 50,   /* record_intent, name, 0, new name, 0 */
-    RECORD_RESOLVED = 51, /* empty: the last intent was applied or abandoned */
+    RECORD_MOUNT = 1,      /* record_mount, path; the first record */
+    RECORD_INIT = 2,       /* the kernel's INIT request */
+    RECORD_REFUSAL = 3,    /* int32 code, message; code 0: it has been reported (refused.c) */
+    RECORD_CACHE_TIME = 9, /* uint32 milliseconds; only if the mount has a cache time */
+    RECORD_INODE = 10,     /* record_inode */
+    RECORD_LOOKUPS = 11,   /* record_lookups */
+    RECORD_NAME = 12,      /* record_name, name */
+    RECORD_RELOAD = 13,    /* record_reload */
+    RECORD_OPEN = 20,      /* record_open */
+    RECORD_CLOSE = 21,     /* uint64 handle */
+    RECORD_SOURCE = 22,    /* record_source, inline bytes */
+    RECORD_POSITION = 23,  /* uint64 handle, then a position as handles.h describes it */
+    RECORD_LOCK = 30,      /* record_lock, for mount_locks_set */
+    RECORD_FLUSH = 31,     /* record_lock, for mount_locks_flush */
+    RECORD_RELEASE = 32,   /* record_lock, for mount_locks_release */
+    RECORD_REQUEST = 40,   /* record_request, and the request itself if the next node must replay it */
+    RECORD_REPLY = 41,     /* uint64 request */
+    RECORD_STRIKES = 42,   /* record_strikes, after the RECORD_REQUEST */
+    RECORD_COMMIT = 43,    /* record_commit, after the RECORD_REQUEST; only in shared mounts */
+    RECORD_APPEND = 44,    /* record_append, likewise */
+    RECORD_INTENT = 50,    /* record_intent, name, 0, new name, 0 */
+    RECORD_RESOLVED = 51,  /* empty: the last intent was applied or abandoned */
 };
 
 struct record_mount {

@@ -105,6 +105,7 @@ struct gossip_upload {
     uint32_t following;
     struct replica_bases bases; /* Each chunk may be sent as a difference against one of them. */
     bool is_far;                /* The receiver is in another zone. */
+    bool is_express;            /* It is small, and must not wait behind other pieces. */
 };
 
 /* That source may send chunks of the content as differences against these bases (gossip/permits.h). */

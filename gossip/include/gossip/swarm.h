@@ -89,6 +89,8 @@ struct gossip_swarm_directory {
     bool (*caches)(void *context, const struct replica_id *volume);
     /* Whether that peer has to ask for the volume's data again later. NULL: never. */
     bool (*defers)(void *context, const struct replica_id *volume, const struct replica_id *store);
+    /* Whether the content only appends a few bytes to a file, and a program waits for its commit. NULL: none does. */
+    bool (*is_small_append)(void *context, const struct replica_content_id *content);
     /* Finds contents of the volume that are here and may resemble `content`. False: this node knows no path of it. NULL: this
      * node requests no differences. */
     bool (*bases)(void *context, const struct replica_id *volume, const struct replica_content_id *content,

@@ -200,6 +200,8 @@ struct gossip_quorum {
     /* Appends the conditions of a shared view's commit. Errors: TOOBIG, and those of the store. */
     int (*add_conditions)(void *context, struct replica_view *view, const struct replica_buffer *ops,
                           struct replica_buffer *conditions);
+    /* Sees the ops of a shared view's commit before any data is sent, and may detach the commit. It has the same context. */
+    int (*review)(void *context, struct replica_view *view, struct commit *commit);
     void *add_conditions_context;
     struct offer *offers;
     size_t offers_n, offers_capacity;

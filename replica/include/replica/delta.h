@@ -58,6 +58,8 @@ struct replica_op {
     bool tombstone;
     bool
         extends; /* The writer says that the file begins with all bytes of its base. No data may depend on that. */
+    const uint8_t *writes; /* borrowed: how a shared mount has changed the base; not checked here */
+    size_t writes_size;    /* 0: that is unknown. */
     /* Pointers borrowed; of a tombstone: the last entry if it was a directory, else kind 0 */
     struct replica_entry entry;
 };

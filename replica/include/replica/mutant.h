@@ -122,6 +122,11 @@
     X(SHARED_EDIT_WHILE_TENTATIVE, "edits wait while a change is tentative")                                 \
     X(SHARED_COMMIT_ALL, "a commit leaves out the files that are still open")                                \
     X(SHARED_CLEAN_WHILE_FROZEN, "a close waits for the commit that has its file")                           \
+    X(WRITES_TRUNCATE_UNSEEN, "a truncation spares what other nodes write later")                            \
+    X(WRITES_REPEAT_COMMITTED, "a merge does not repeat committed writes")                                   \
+    X(WRITES_COMPARE_BYTES, "a write counts even if it leaves the bytes as they were")                       \
+    X(WRITES_GUESS, "a merge that lacks a record of the writes fails")                                       \
+    X(WRITES_EMPTY_CHECKPOINT, "a large file is not committed while it is being rewritten")                  \
     X(SHARED_WITHOUT_MERGE, "a write that changes no data keeps that of others")                             \
     X(SHARED_STRAND_IN_SILENCE, "a file whose directory was renamed is reported")                            \
     X(REFRESH_BEFORE_SYNC, "a refresh is told only what a voter holds durably")

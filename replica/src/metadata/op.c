@@ -1,6 +1,6 @@
 /* One change of a commit, and lists of them.
  *
- * Op: array [target, path or object, base, entry or nil, last directory entry or nil, extends?]. */
+ * Op: array [target, path or object, base, entry or nil, last directory entry or nil, extends?, writes?]. */
 #include "replica/delta.h"
 
 #include "replica/error.h"
@@ -9,11 +9,11 @@
 
 #define OP_FIELDS_MAX 32 /* All releases must refuse the same ops. */
 
-/* Any other item is skipped, as older releases skip this one. */
-static bool has_extends(const struct replica_codec *c, const struct replica_op *op)
+/* Any other item is skipped, as older releases skip these. */
+static bool has_item(const struct replica_codec *c, bool is_written, enum replica_pack_type type)
 {
-    return replica_codec_has_more(c, op->extends) &&
-           (!replica_codec_is_decoding(c) || replica_pack_peek(c->reader) == REPLICA_PACK_BOOL);
+    return replica_codec_has_more(c, is_written) &&
+           (!replica_codec_is_decoding(c) || replica_pack_peek(c->reader) == type);
 }
 
 void replica_op_code(struct replica_codec *c, struct replica_op *op)
@@ -34,8 +34,11 @@ void replica_op_code(struct replica_codec *c, struct replica_op *op)
     if (replica_codec_has_value(c, op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY) &&
         replica_codec_require(c, op->tombstone))
         replica_entry_code(c, &op->entry);
-    if (has_extends(c, op))
+    if (has_item(c, op->extends || op->writes_size > 0, REPLICA_PACK_BOOL)) {
         replica_codec_bool(c, &op->extends);
+        if (has_item(c, op->writes_size > 0, REPLICA_PACK_BIN))
+            replica_codec_bin(c, &op->writes, &op->writes_size, REPLICA_OPS_SIZE_MAX);
+    }
     replica_codec_end(c);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_op_is_sound(op));

@@ -193,7 +193,8 @@ struct replica_views {
     uint64_t wall_ms;                  /* as it was last told */
     replica_view_limit_fn find_limits; /* may be NULL */
     void *limits_context;
-    struct replica_unseen *unseen; /* It saves the notes of the views; may be NULL. */
+    struct replica_view_writes_hook *writes_hook; /* may be NULL */
+    struct replica_unseen *unseen;                /* It saves the notes of the views; may be NULL. */
 };
 
 /* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */

@@ -32,6 +32,7 @@ static void check_claims(const uint8_t *data, size_t n)
         struct lock_party *party = &parties[message.session.bytes[0] % PARTIES];
         party->heard_ms = now_ms;
         assert(lock_queue_set(&queue, party, claims, message.n, now_ms) == 0);
+        lock_queue_set_probed(&queue, party, message.probed);
         lock_queue_touch_all(&queue);
         lock_queue_decide(&queue, now_ms);
         assert(lock_queue_decisions(party, decisions) <= message.n);

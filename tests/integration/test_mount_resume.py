@@ -376,6 +376,19 @@ class Upgrade(ServiceTest):
             self.node.cli("commit", self.top)
             self.assertEqual(self.node.cli("cat", "v", "f").stdout, b"xx")
 
+    def test_a_shared_lock_does_not_fence_an_upgraded_shared_mount(self):
+        installed = f"{self.enterContext(scratch())}/remora"
+        os.symlink(PREVIOUS, installed)
+        self.begin("--shared", program=installed)
+        fcntl.flock(self.open("shard", "w+b"), fcntl.LOCK_SH)
+        os.unlink(installed)
+        os.symlink(REMORA, installed)
+        for name in "first", "second":
+            self.service.restart(signal.SIGTERM)
+            with self.open(name, "wb") as file:
+                file.write(b"weights")
+            self.assertEqual(self.node.cli("cat", "v", name).stdout, b"weights")
+
 
 class OldKernel(ServiceTest):
     def test_a_node_ends_after_it_has_read_its_own_request(self):

@@ -15,10 +15,11 @@ import sys
 import time
 import unittest
 import urllib.request
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
+import lock_programs
 from remora import READY_S, Cluster, Threads, free_ports, full, scale, wait_for
-from restarts import Service, needs_resend
+from restarts import Service, ServiceTest, needs_resend
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
 from test_mount import FUSE, mounted
 
@@ -35,6 +36,12 @@ def conflict(fd, kind, start, length):
     """The type, start and length of the lock that is in the way, or None."""
     kind, _, start, length, _ = lock_range(fd, kind, start, length, fcntl.F_OFD_GETLK)
     return None if kind == fcntl.F_UNLCK else (kind, start, length)
+
+
+def try_path(path):
+    """The errno of an attempt to lock the file, which is created if it is missing."""
+    with open(path, "ab") as file:
+        return errno_of(fcntl.flock, file, EX | NB)
 
 
 def metric(node, name):
@@ -183,6 +190,61 @@ class Semantics(LockingMounts):
         fcntl.lockf(b, UN)
         waiter.result(READY_S)
 
+    def test_a_cycle_of_open_file_descriptions_is_no_deadlock(self):
+        private = self.enterContext(mounted(self.cluster[3], self.volume, name="private"))
+        for a, b in self.open_all()[:2], [self.open(f"{private}/g", os.O_RDWR | os.O_CREAT) for _ in range(2)]:
+            lock_range(a, fcntl.F_WRLCK, 0, 1)
+            lock_range(b, fcntl.F_WRLCK, 1, 1)
+            with ThreadPoolExecutor(2) as pool:
+                waiters = [pool.submit(lock_range, fd, fcntl.F_WRLCK, start, 1, fcntl.F_OFD_SETLKW) for fd, start in ((a, 1), (b, 0))]
+                ended = wait(waiters, 0.5).done
+                lock_range(a, fcntl.F_UNLCK, 0, 1)
+                lock_range(b, fcntl.F_UNLCK, 1, 1)
+            self.assertEqual((ended, [waiter.exception() for waiter in waiters]), (set(), [None, None]))
+
+    def test_a_lock_is_free_when_its_last_descriptor_is_closed(self):
+        log = self.open(f"{self.a}/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
+        rival = self.open_all(b"data")[1]
+        for lock in [lambda fd: fcntl.flock(fd, EX | NB), lambda fd: lock_range(fd, fcntl.F_WRLCK, 0, 0)] * 5:
+            fd = self.open(f"{self.a}/f", os.O_RDWR)
+            lock(fd)
+            with open(os.dup(fd), "rb"):
+                os.close(fd)
+                self.assertEqual(errno_of(lock, rival), errno.EAGAIN)
+                os.write(log, b"The release has to commit this line.")
+            lock(rival)
+            os.close(rival)
+            rival = self.open(f"{self.b}/f", os.O_RDWR)
+
+    def test_a_lock_stays_with_its_file(self):
+        def attempts(name):
+            return [try_path(f"{top}/{name}") for top in self.tops]
+
+        os.mkdir(f"{self.a}/d")
+        holder = self.open(f"{self.a}/d/f", os.O_RDWR | os.O_CREAT)
+        fcntl.flock(holder, EX)
+        os.rename(f"{self.b}/d/f", f"{self.b}/d/g")
+        self.assertEqual(attempts("d/f") + attempts("d/g"), [0] * 3 + [errno.EAGAIN] * 3)
+        os.rename(f"{self.b}/d", f"{self.b}/moved")
+        os.link(f"{self.c}/moved/g", f"{self.c}/link")
+        self.assertEqual(attempts("moved/g") + attempts("link"), [errno.EAGAIN] * 6)
+        os.close(holder)
+        fcntl.flock(self.open(f"{self.a}/link", os.O_RDONLY), EX | NB)
+        os.unlink(f"{self.b}/link")
+        self.assertEqual(attempts("link") + attempts("moved/g"), [0] * 3 + [errno.EAGAIN] * 3)
+
+    def test_identical_shared_locks_count_once(self):
+        _, b, _ = self.open_all()
+        readers = [self.open(f"{self.a}/f", os.O_RDWR) for _ in range(scale(4, 40))]
+        for fd in readers:
+            for start in range(0, 60, 2):
+                lock_range(fd, fcntl.F_RDLCK, start, 1)
+        self.assertEqual(metric(self.cluster[1], "remora_locks_held"), 30)
+        while len(readers) > 1:
+            self.assertEqual([errno_of(lock_range, fd, fcntl.F_WRLCK, 0, 1) for fd in (b, readers[0], readers[-1])], [errno.EAGAIN] * 3)
+            os.close(readers.pop())
+        lock_range(readers[0], fcntl.F_WRLCK, 0, 1)
+
     def test_a_lock_refreshes_the_file_and_its_release_commits_all_files(self):
         a, b, _ = self.open_all(b"old")
         self.assertEqual(os.pread(b, 100, 0), b"old")
@@ -315,6 +377,25 @@ class Programs(LockingMounts):
             self.assertEqual(connection.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
 
 
+class SingleNode(ServiceTest):
+    @needs_resend
+    def test_locks_and_their_writes_outlast_restarts(self):
+        self.begin("--shared")
+        other = self.enterContext(mounted(self.node, "v", "--shared", name="other"))
+        data, shard = self.open("data", "wb"), self.open("shard", "wb")
+        fcntl.flock(data, EX)
+        fcntl.flock(shard, SH)
+        for stop in signal.SIGTERM, signal.SIGKILL:
+            data.write(b"x")
+            self.service.restart(stop)
+            write(f"{self.top}/checkpoint", b"weights")
+            self.assertEqual([try_path(f"{other}/data"), try_path(f"{other}/shard")], [errno.EAGAIN] * 2)
+        fcntl.flock(data, UN)
+        shard.close()
+        self.assertEqual([read(f"{other}/data"), try_path(f"{other}/data"), try_path(f"{other}/shard")], [b"xx", 0, 0])
+        self.assertNotIn("locks_lost", self.node.tail(1 << 20))
+
+
 class Failures(unittest.TestCase):
     def begin(self, restarting):
         """Three voters and a cache, each with a mount. The nodes with those numbers restart by themselves."""
@@ -356,6 +437,18 @@ class Failures(unittest.TestCase):
         self.assertEqual(read(f"{other}/data"), b"again")
         wait_for("the arbiter's log", lambda: any("locks_revoked" in voter.tail(1 << 20) for voter in self.cluster.nodes))
 
+    @contextlib.contextmanager
+    def absent(self):
+        """The cache is killed, and is restarted only at the end."""
+        supervisor = self.cluster[4].process.pid
+        os.kill(supervisor, signal.SIGSTOP)
+        try:
+            os.kill(self.services[0].pid(), signal.SIGKILL)
+            yield
+        finally:
+            os.kill(supervisor, signal.SIGCONT)
+        self.cluster[4].wait_ready()
+
     @full("it waits for a lease")
     def test_a_paused_holder_loses_its_lock_and_keeps_its_data(self):
         @contextlib.contextmanager
@@ -370,9 +463,47 @@ class Failures(unittest.TestCase):
         self.expect_loss(paused)
 
     @full("it waits for a lease")
-    def test_a_restarted_holder_loses_its_lock_and_keeps_its_data(self):
+    def test_a_holder_that_returns_too_late_loses_its_lock_and_keeps_its_data(self):
         self.begin(restarting=[4])
-        self.expect_loss(lambda: contextlib.nullcontext(self.services[0].restart(signal.SIGTERM)))
+        self.expect_loss(self.absent)
+
+    @full("it waits for a lease")
+    def test_a_lost_shared_lock_fails_only_calls_on_its_file(self):
+        self.begin(restarting=[4])
+        other, top = self.tops[0], self.tops[3]
+        with open(f"{top}/data", "xb", buffering=0) as data:
+            fcntl.flock(data, SH)
+            with open(f"{other}/data", "rb") as successor, self.absent():
+                fcntl.flock(successor, EX)
+            wait_for("the loss", lambda: "locks_lost" in self.cluster[4].tail(1 << 20))
+            for name in "first", "second":
+                write(f"{top}/{name}", b"saved")
+                self.assertEqual([read(f"{other}/{name}"), try_path(f"{top}/{name}"), try_path(f"{other}/data")], [b"saved", 0, 0])
+                self.assertEqual([errno_of(data.write, b"x"), try_path(f"{top}/data")], [errno.EIO] * 2)
+                self.services[0].restart(signal.SIGTERM)
+            self.assertEqual(errno_of(fcntl.flock, data, UN), errno.EIO)
+            fcntl.flock(data, EX)
+            data.write(b"again")
+        self.assertEqual(sorted(os.listdir(other)), ["data", "first", "second"])
+
+    @full("it restarts four nodes")
+    def test_a_rolling_restart_keeps_all_locks_and_fails_no_call(self):
+        self.begin(restarting=range(1, 5))
+        write(f"{self.tops[0]}/counter", b"0")
+        for i, top in enumerate(self.tops):
+            fcntl.flock(self.enterContext(open(f"{top}/{i}", "wb")), (EX, SH)[i % 2])
+        values = []
+
+        def count(top, stop):
+            with contextlib.closing(lock_programs.in_place(top)) as program:
+                while not stop.is_set():
+                    values.append(next(program))
+
+        with Threads(*(functools.partial(count, top) for top in self.tops)):
+            for service in self.services:
+                service.restart(signal.SIGTERM)
+                self.assertEqual([try_path(f"{self.tops[i - 1]}/{i}") for i in range(4)], [errno.EAGAIN] * 4)
+        self.assertEqual(sorted(values), list(range(1, len(values) + 1)))
 
     @needs_resend
     def test_no_acknowledged_increment_is_lost_while_nodes_are_killed(self):

@@ -199,6 +199,63 @@ static void an_interrupted_waiter_leaves_the_queue(void **state)
     assert_int_equal(try_lock(THIRD, (struct world_lock_program){.is_exclusive = true}), 0);
 }
 
+static int try_file(size_t node, uint64_t path, uint64_t id, bool is_id_final)
+{
+    return try_lock(node, (struct world_lock_program){
+                              .path = path, .id = id, .is_id_final = is_id_final, .is_exclusive = true});
+}
+
+static void a_lock_claims_its_path_and_its_id(void **state)
+{
+    (void)state;
+    const struct world_lock_program *reader =
+        hold(FIRST, (struct world_lock_program){.id = 7, .is_id_final = true, .hold_ms = 5000});
+    assert_int_equal(try_file(SECOND, 1 /* another name */, 7, true), REPLICA_E_BUSY);
+    assert_int_equal(try_file(SECOND, 0, 0 /* as in release 0.3 */, false), REPLICA_E_BUSY);
+    assert_int_equal(try_file(SECOND, 0, 8, false /* It may still be merged. */), REPLICA_E_BUSY);
+    assert_int_equal(try_file(SECOND, 0, 8, true), 0);
+    assert_int_equal(
+        finish(start(SECOND, (struct world_lock_program){.path = 1, .id = 7, .is_exclusive = true})), 0);
+    assert_int_equal(reader->code, 0);
+}
+
+static void a_closed_file_is_not_reported_as_locked(void **state)
+{
+    (void)state;
+    for (size_t node = FIRST; node <= SECOND; node++) {
+        hold(FIRST, (struct world_lock_program){
+                        .is_exclusive = true, .writes_early = true, .has_closed = true, .hold_ms = 10000});
+        assert_int_equal(try_lock(node, (struct world_lock_program){.is_exclusive = true}), 0);
+    }
+    assert_int_equal(await_grant(increment(THIRD))->value, 4);
+}
+
+static void an_attempt_does_not_wait_for_the_lease_of_a_silent_holder(void **state)
+{
+    (void)state;
+    hold(FIRST, (struct world_lock_program){.is_exclusive = true, .hold_ms = 10000});
+    set_filter(GOSSIP_LOCK_CLAIMS, FIRST, NODES, 1 /* drop */);
+    assert_int_equal(try_lock(SECOND, (struct world_lock_program){0}), REPLICA_E_BUSY);
+    set_filter(0, NODES, NODES, 0);
+}
+
+static void no_owner_of_identical_locks_can_upgrade(void **state)
+{
+    const struct world_lock_program *readers[4];
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++)
+        readers[i] = hold(FIRST, (struct world_lock_program){.hold_ms = 3000 * (i + 1)});
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(totals_of(FIRST).held, 1);
+        for (uint64_t owner = 1; owner <= 4; owner++)
+            assert_int_equal(
+                try_lock(FIRST, (struct world_lock_program){.owner = owner, .is_exclusive = true}),
+                REPLICA_E_BUSY);
+        assert_int_equal(finish(readers[i]), 0);
+    }
+    assert_int_equal(try_lock(SECOND, (struct world_lock_program){.is_exclusive = true}), REPLICA_E_BUSY);
+}
+
 /* Holders that fail */
 
 static void the_lock_of_a_node_that_never_returns_ends(void **state)
@@ -438,6 +495,74 @@ static void without_voters_a_request_waits_and_then_fails(void **state)
     assert_in_range(world_now(three.world) - asked_ms, GOSSIP_LOCK_TIMEOUT_MS, GOSSIP_LOCK_TIMEOUT_MS + 2000);
 }
 
+/* Sessions that are resumed, or lost without an exclusive lock */
+
+static const struct world_lock_program RESUMING = {
+    .is_exclusive = true, .writes_early = true, .survives = true, .has_journal = true, .hold_ms = 30000};
+
+/* The second holder's node is the arbiter. The earlier locks raise the seq that the arbiter knows. */
+static void a_graceful_restart_keeps_the_locks(void **state)
+{
+    (void)state;
+    for (size_t round = 0; round < 2; round++) {
+        const size_t node = round == 0 ? FIRST : find_arbiter();
+        for (size_t i = 0; i < 5; i++)
+            assert_int_equal(finish(increment(node)), 0);
+        const struct world_lock_program *holder = hold(node, RESUMING);
+        const struct world_lock_program *waiter = increment(SECOND);
+        world_node_leave(three.world, node);
+        world_run_for(three.world, 10000);
+        world_node_boot(three.world, node);
+        expect_lock_survives(holder, waiter);
+        assert_in_range(waiter->granted_ms - holder->granted_ms, RESUMING.hold_ms, RESUMING.hold_ms + 2000);
+    }
+}
+
+static void a_resumed_holder_ends_an_interrupted_release(void **state)
+{
+    (void)state;
+    hold(FIRST, (struct world_lock_program){
+                    .is_exclusive = true, .writes_early = true, .has_journal = true, .hold_ms = LONG_MS});
+    const struct world_lock_program *waiter = increment(SECOND);
+    world_run_for(three.world, 1000);
+    world_node_crash(three.world, FIRST, true);
+    world_node_boot(three.world, FIRST);
+    assert_int_equal(await_grant(waiter)->value, 1);
+    assert_int_equal(totals_of(FIRST).lost, 0);
+}
+
+/* No arbiter tells the holder, so only its reload can. */
+static void a_revoked_session_is_not_resumed(void **state)
+{
+    (void)state;
+    const struct world_lock_program *former = hold(FIRST, RESUMING);
+    set_filter(GOSSIP_LOCK_STATUS, NODES, FIRST, 1 /* drop */);
+    world_node_crash(three.world, FIRST, true);
+    assert_int_equal(finish(increment(SECOND)), 0);
+    world_node_boot(three.world, FIRST);
+    world_run_for(three.world, 5000);
+    assert_int_equal(totals_of(FIRST).lost, 1);
+    set_filter(0, NODES, NODES, 0);
+    assert_int_equal(finish(former), REPLICA_E_STALE);
+    assert_int_equal(world_locks_aside(three.world), 1);
+}
+
+static void a_lost_shared_lock_affects_only_its_file(void **state)
+{
+    (void)state;
+    const struct world_lock_program *reader =
+        hold(FIRST, (struct world_lock_program){.id = 7, .is_id_final = true, .hold_ms = 40000});
+    world_link_isolate(three.world, FIRST);
+    assert_int_equal(finish(increment(SECOND)), 0);
+    world_link_rejoin(three.world, FIRST);
+    world_run_for(three.world, 10000);
+    assert_int_equal(try_file(FIRST, 1, 8, true), 0);
+    assert_int_equal(try_file(FIRST, 0, 7, true), REPLICA_E_STALE);
+    assert_int_equal(try_file(SECOND, 0, 7, true), 0);
+    assert_int_equal(finish(reader), REPLICA_E_STALE);
+    assert_int_equal(try_file(FIRST, 0, 7, true), 0);
+}
+
 /* Permissions and limits */
 
 /* A session whose messages the test writes. */
@@ -489,8 +614,8 @@ static void begin_reader(struct speaker *speaker, uint8_t store, uint8_t session
 
 static void an_exclusive_lock_needs_write_permission(void **state)
 {
-    struct lock_claim claims[] = {{1, GOSSIP_LOCK_WAIT, {.key = 2, .is_exclusive = true}},
-                                  {2, GOSSIP_LOCK_WAIT, {.key = 2, .owner = 1}}};
+    struct lock_claim claims[] = {{1, GOSSIP_LOCK_WAIT, {.key = 2, .is_exclusive = true}, false},
+                                  {2, GOSSIP_LOCK_WAIT, {.key = 2, .owner = 1}, false}};
     struct speaker reader;
     (void)state;
     assert_int_equal(finish(increment(FIRST)), 0);
@@ -505,13 +630,27 @@ static void an_exclusive_lock_needs_write_permission(void **state)
     assert_int_equal(say_claims(&reader, &claims[1], 1), LOCK_DENIED);
 }
 
+/* The speaker's messages are those of release 0.3. */
+static void a_holder_without_ids_and_probes_excludes_others_at_once(void **state)
+{
+    struct lock_claim claim = {1, GOSSIP_LOCK_WAIT, {.key = 1 /* path 0 */}, false};
+    struct speaker reader;
+    (void)state;
+    assert_int_equal(finish(increment(FIRST)), 0);
+    begin_reader(&reader, 9, 7);
+    assert_int_equal(say_claims(&reader, &claim, 1), LOCK_SERVED);
+    const uint64_t asked_ms = world_now(three.world);
+    assert_int_equal(try_file(FIRST, 0, 7, true), REPLICA_E_BUSY);
+    assert_in_range(world_now(three.world) - asked_ms, 0, 500);
+}
+
 /* Claim i is on byte i. */
 static struct lock_claim *many_claims(size_t n, enum gossip_lock_mode mode, struct gossip_lock lock)
 {
     static struct lock_claim claims[LOCK_CLAIMS_MAX];
     for (size_t i = 0; i < n; i++) {
         lock.first = lock.last = i;
-        claims[i] = (struct lock_claim){i + 1, mode, lock};
+        claims[i] = (struct lock_claim){i + 1, mode, lock, false};
     }
     return claims;
 }
@@ -574,6 +713,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(overlapping_readers_do_not_starve_a_writer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_waiting_writer_does_not_block_readers_for_good, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_interrupted_waiter_leaves_the_queue, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lock_claims_its_path_and_its_id, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_closed_file_is_not_reported_as_locked, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_attempt_does_not_wait_for_the_lease_of_a_silent_holder, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(no_owner_of_identical_locks_can_upgrade, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_lock_of_a_node_that_never_returns_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_silent_holder_that_blocks_nobody_keeps_its_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_commit_of_a_revoked_holder_is_refused_and_kept, set_up,
@@ -591,7 +735,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_late_grant_of_a_former_arbiter_is_ignored, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_late_list_of_claims_frees_no_lock, set_up, tear_down),
         cmocka_unit_test_setup_teardown(without_voters_a_request_waits_and_then_fails, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_graceful_restart_keeps_the_locks, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_resumed_holder_ends_an_interrupted_release, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_revoked_session_is_not_resumed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lost_shared_lock_affects_only_its_file, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_exclusive_lock_needs_write_permission, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_holder_without_ids_and_probes_excludes_others_at_once, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(one_node_cannot_fill_the_queue, set_up, tear_down),
         cmocka_unit_test(a_crowded_file_is_examined_in_parts),
     };

@@ -327,6 +327,16 @@
     X(LOCK_GRANT_BEFORE_RECLAIM, "a new arbiter waits for the claims of all sessions")                       \
     X(LOCK_OBEY_FORMER_ARBITER, "a holder ignores the grants of earlier arbiters")                           \
     X(LOCK_TAKE_OLD_CLAIMS, "an arbiter ignores claims that it has seen replaced")                           \
+    X(LOCK_BY_PATH_ONLY, "a lock covers the other names of its file")                                        \
+    X(LOCK_TRUST_ANY_ID, "only final ids tell two files at one path apart")                                  \
+    X(LOCK_WITHOUT_PROBE, "an arbiter asks a holder before it reports a conflict")                           \
+    X(LOCK_BUSY_WHILE_CLOSED, "an attempt waits for the release of a closed file")                           \
+    X(LOCK_WITHOUT_TWIN, "the arbiter knows two owners of identical shared locks")                           \
+    X(LOCK_RESUME_UNCHECKED, "a session is resumed only if a reload shows its token")                        \
+    X(LOCK_RESUME_WITHOUT_COMMIT, "a resumed holder first ends an interrupted release")                      \
+    X(LOCK_RESUME_OLD_NUMBERS, "a resumed holder continues with higher numbers")                             \
+    X(LOCK_REVOKE_AFTER_LEAVE, "a node that has stopped gracefully keeps its whole lease")                   \
+    X(LOCK_GRANT_ON_LOST_FILE, "a file with a lost lock gets no further lock")                               \
     X(LOCK_OVERTAKE, "a request yields to an earlier one")
 #define REPLICA_MUTANT_TABLE_PURGE(X)                                                                        \
     X(REPEAT_WITHOUT_WIPE, "a proposal that has missed a purge makes the voter remove all garbage again")    \

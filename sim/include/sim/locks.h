@@ -12,12 +12,18 @@
 #define WORLD_LOCK_SLOTS 4
 
 struct world_lock_program {
+    uint64_t path, id; /* of the lock file; all lock files protect the same counters */
+    bool is_id_final;
+    uint64_t owner; /* 0: the program's number, which counts from 1 */
     uint64_t first, last;
     enum gossip_lock_mode mode;
     bool is_exclusive;
     bool closes;       /* It publishes the counter before it releases the lock. */
     bool writes_early; /* It writes before it waits. */
     bool survives;     /* a restart */
+    bool has_journal;  /* From now on, its mount resumes its session after a restart that loses no data. */
+    bool
+        has_closed; /* It closes the lock file before it waits, which the mount notices only if it is asked. */
     uint32_t hold_ms;
     uint32_t patience_ms; /* It is interrupted after waiting so long for the lock; 0: never. */
 

@@ -318,6 +318,17 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_OBEY_FORMER_ARBITER] =
         "test_world_locks/a_late_grant_of_a_former_arbiter_is_ignored",
     [REPLICA_MUTANT_LOCK_TAKE_OLD_CLAIMS] = "test_world_locks/a_late_list_of_claims_frees_no_lock",
+    [REPLICA_MUTANT_LOCK_BY_PATH_ONLY] = "test_world_locks/a_lock_claims_its_path_and_its_id",
+    [REPLICA_MUTANT_LOCK_TRUST_ANY_ID] = "test_world_locks/a_lock_claims_its_path_and_its_id",
+    [REPLICA_MUTANT_LOCK_WITHOUT_PROBE] = "test_world_locks/a_closed_file_is_not_reported_as_locked",
+    [REPLICA_MUTANT_LOCK_BUSY_WHILE_CLOSED] = "test_world_locks/a_closed_file_is_not_reported_as_locked",
+    [REPLICA_MUTANT_LOCK_WITHOUT_TWIN] = "test_world_locks/no_owner_of_identical_locks_can_upgrade",
+    [REPLICA_MUTANT_LOCK_RESUME_UNCHECKED] = "test_world_locks/a_revoked_session_is_not_resumed",
+    [REPLICA_MUTANT_LOCK_RESUME_WITHOUT_COMMIT] =
+        "test_world_locks/a_resumed_holder_ends_an_interrupted_release",
+    [REPLICA_MUTANT_LOCK_RESUME_OLD_NUMBERS] = "test_world_locks/a_graceful_restart_keeps_the_locks",
+    [REPLICA_MUTANT_LOCK_REVOKE_AFTER_LEAVE] = "test_world_locks/a_graceful_restart_keeps_the_locks",
+    [REPLICA_MUTANT_LOCK_GRANT_ON_LOST_FILE] = "test_world_locks/a_lost_shared_lock_affects_only_its_file",
     [REPLICA_MUTANT_LOCK_OVERTAKE] = "test_world_locks/overlapping_readers_do_not_starve_a_writer",
     [REPLICA_MUTANT_STAY_PREPARED] = "test_world_age/a_fleet_leaves_nothing_behind",
     [REPLICA_MUTANT_LOCK_WITHOUT_SHARE] = "test_world_locks/one_node_cannot_fill_the_queue",

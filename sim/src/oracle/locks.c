@@ -52,6 +52,11 @@ static bool is_revoked(const struct world *world, const struct locks_program *pr
     return false;
 }
 
+static bool are_different_files(const struct world_lock_program *a, const struct world_lock_program *b)
+{
+    return a->is_id_final && b->is_id_final && a->id != b->id;
+}
+
 void oracle_locks_granted(struct world *world, const struct locks_program *program)
 {
     const struct world_lock_program *is = &program->is;
@@ -63,7 +68,7 @@ void oracle_locks_granted(struct world *world, const struct locks_program *progr
     for (size_t i = 0; i < world->locks->programs_n; i++) {
         const struct locks_program *other = world->locks->programs[i];
         if (other == program || !locks_is_holding(other) || !(is->is_exclusive || other->is.is_exclusive) ||
-            is->first > other->is.last || other->is.first > is->last)
+            is->first > other->is.last || other->is.first > is->last || are_different_files(is, &other->is))
             continue;
         oracle_mark(world, WORLD_MARK_LOCK_TAKEN_OVER);
         if (!is_revoked(world, other) && !is_revoked(world, program))

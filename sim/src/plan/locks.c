@@ -3,6 +3,7 @@
 
 #include "sim/locks.h"
 
+#define FILE_ID  7
 #define ATTEMPTS 3 /* A node may restart because of a fault that hits only now. */
 
 void plan_locks_start(struct run *run, const struct plan_step *step, const struct replica_id *view_id)
@@ -24,6 +25,10 @@ void plan_locks_start(struct run *run, const struct plan_step *step, const struc
                                     .closes = bits >> 2 & 1,
                                     .writes_early = bits >> 3 & 1,
                                     .survives = bits >> 4 & 1,
+                                    .has_journal = (bits >> 12 & 3) != 0,
+                                    .has_closed = (bits >> 9 & 7) == 6,
+                                    .id = bits >> 14 == 0 ? 0 : FILE_ID,
+                                    .is_id_final = bits >> 15 & 1,
                                     .mode = (bits >> 5 & 15) < 13   ? GOSSIP_LOCK_WAIT
                                             : (bits >> 5 & 15) < 15 ? GOSSIP_LOCK_TRY
                                                                     : GOSSIP_LOCK_TEST,

@@ -1,5 +1,6 @@
 /* Starts and ends of processes. */
 #include "world/inside.h"
+#include "world/locks.h"
 
 #include "replica/error.h"
 
@@ -128,6 +129,8 @@ void life_stop(struct world *world, size_t at, bool lose_nothing)
     node->crash_at_write = node->fail_at_write = 0;
     node->failed = node->fail_sync = false;
     call_gone(world, at, false);
+    if (loss != ORACLE_LOST_NOTHING)
+        locks_lose_journal(world, at);
     oracle_node_stopped(world, at, loss);
 }
 

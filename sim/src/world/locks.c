@@ -75,6 +75,8 @@ static void note_order(struct gossip_lock_call *core, enum gossip_lock_order ord
     call->order = order;
 }
 
+static void report_closes(struct locks_mount *mount);
+
 /* Returns true once the call is done. */
 static bool serve_order(struct locks_call *call)
 {
@@ -94,9 +96,10 @@ static bool serve_order(struct locks_call *call)
         start_request(call, (struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_EDIT,
                                                          .edit = set_aside,
                                                          .context = call->mount->world->locks});
-    else if (call->order == GOSSIP_LOCK_REPORT_LOSS)
+    else if (call->order == GOSSIP_LOCK_REPORT_CLOSES)
+        report_closes(call->mount);
+    if (call->order == GOSSIP_LOCK_REPORT_LOSS || call->order == GOSSIP_LOCK_REPORT_SHARED_LOSS) {
         gossip_lock_continue(&call->call, 0);
-    if (call->order == GOSSIP_LOCK_REPORT_LOSS) {
         world_trace(call->mount->world, "node %zu has lost its locks", call->mount->node);
         oracle_mark(call->mount->world, WORLD_MARK_LOCKS_LOST);
     }
@@ -107,8 +110,10 @@ static bool serve_order(struct locks_call *call)
 
 static struct gossip_lock lock_of(const struct locks_program *program)
 {
-    return (struct gossip_lock){.key = LOCK_KEY,
-                                .owner = program->number,
+    return (struct gossip_lock){.key = LOCK_KEY + program->is.path,
+                                .id = program->is.id,
+                                .is_id_final = program->is.is_id_final,
+                                .owner = program->is.owner != 0 ? program->is.owner : program->number,
                                 .first = program->is.first,
                                 .last = program->is.last,
                                 .pid = (uint32_t)program->number,
@@ -116,20 +121,23 @@ static struct gossip_lock lock_of(const struct locks_program *program)
 }
 
 /* A grant whose order has not been served yet counts as held. */
-static int report_held(struct locks_mount *mount, struct gossip_lock_call *call)
+static int report_held(const struct locks_program *program, struct gossip_lock_call *call)
 {
+    const struct locks_mount *mount = program->call.mount;
     const struct world_locks *locks = mount->world->locks;
     struct gossip_lock held[GOSSIP_LOCK_HELD_MAX];
     size_t n = 0;
+    call->lock = lock_of(program);
     for (size_t i = 0; i < locks->programs_n; i++) {
         const struct locks_program *other = locks->programs[i];
         const bool is_granted = other->state == PROGRAM_ASKING && other->call.has_order &&
                                 other->call.order == GOSSIP_LOCK_DONE && other->call.call.code == 0 &&
                                 other->is.mode != GOSSIP_LOCK_TEST;
-        if (other->call.mount == mount && (locks_is_holding(other) || is_granted))
-            held[n++] = lock_of(other);
+        const struct gossip_lock lock = lock_of(other);
+        if (other->call.mount == mount && (locks_is_holding(other) || is_granted) &&
+            gossip_lock_file(&lock) == gossip_lock_file(&call->lock))
+            held[n++] = lock;
     }
-    call->lock.key = LOCK_KEY;
     return gossip_lock_hold(locks_of(mount), &mount->view, call, held, n);
 }
 
@@ -195,6 +203,8 @@ static void take_lock(struct locks_program *program)
     struct locks_mount *mount = program->call.mount;
     program->state = PROGRAM_HOLDING;
     program->is.granted_ms = mount->world->now_ms;
+    if (report_held(program, &program->call.call) != 0)
+        abort();
     program->error = read_counter(program);
     world_trace(mount->world, "program %" PRIu64 " on node %zu has its lock, and reads %" PRIu64,
                 program->number, mount->node, program->is.value);
@@ -219,6 +229,27 @@ static void continue_asking(struct locks_program *program)
     }
 }
 
+static void release_lock(struct locks_program *program)
+{
+    program->state = PROGRAM_RELEASING;
+    program->call.call.is_closed = program->is.has_closed;
+    program->call.call.is_unlock = !program->is.has_closed;
+    const int rv = report_held(program, &program->call.call);
+    if (rv != REPLICA_E_AGAIN)
+        end_program(program, rv);
+}
+
+static void report_closes(struct locks_mount *mount)
+{
+    const struct world_locks *locks = mount->world->locks;
+    for (size_t i = 0; i < locks->programs_n; i++) {
+        struct locks_program *program = locks->programs[i];
+        if (program->call.mount == mount && program->state == PROGRAM_HOLDING && program->is.has_closed)
+            release_lock(program);
+    }
+    gossip_lock_continue(&mount->recovery.call, 0);
+}
+
 static void continue_holding(struct locks_program *program)
 {
     char text[PATH_SIZE];
@@ -236,10 +267,7 @@ static void continue_holding(struct locks_program *program)
         start_request(&program->call, (struct gossip_peer_request){.kind = GOSSIP_PEER_PUBLISH,
                                                                    .path = counter_path(program, text)});
     } else {
-        program->state = PROGRAM_RELEASING;
-        const int rv = report_held(program->call.mount, &program->call.call);
-        if (rv != REPLICA_E_AGAIN)
-            end_program(program, rv);
+        release_lock(program);
     }
 }
 
@@ -265,23 +293,30 @@ static void continue_program(struct locks_program *program)
 
 /* Mounts */
 
-/* Returns whether a program still believes in its lock. */
-static bool end_former_life(struct locks_mount *mount, bool has_view)
+/* Returns the number of locks in which programs still believe. */
+static size_t end_former_life(struct locks_mount *mount, bool has_view, struct gossip_lock *ret_held)
 {
     const struct world_locks *locks = mount->world->locks;
-    bool has_locks = false;
+    const struct node *node = node_at(mount->world, mount->node);
+    size_t n = 0;
+    if (!has_view || !mount->has_journal || node->has_lost_store)
+        mount->saved = (struct gossip_lock_session){0};
     for (size_t i = 0; i < locks->programs_n; i++) {
         struct locks_program *program = locks->programs[i];
         if (program->call.mount != mount || program->state == PROGRAM_NEW || program->state == PROGRAM_ENDED)
             continue;
         program->call.call = (struct gossip_lock_call){.serve = note_order};
         program->call.has_order = false;
-        if (has_view && program->is.survives && locks_is_holding(program))
-            has_locks = true;
-        else
+        if (has_view && program->is.survives && locks_is_holding(program)) {
+            ret_held[n] = lock_of(program);
+            ret_held[n++].is_lost = !replica_id_is_zero(&mount->saved.id) &&
+                                    !replica_id_equal(&program->session, &mount->saved.id);
+        } else {
+            mount->saved.is_releasing |= program->state != PROGRAM_ASKING;
             end_program(program, WORLD_GONE);
+        }
     }
-    return has_locks;
+    return n;
 }
 
 static void fail_new_programs(struct locks_mount *mount, int code)
@@ -301,6 +336,18 @@ static bool has_programs(const struct locks_mount *mount)
     return false;
 }
 
+static void save_session(struct locks_mount *mount)
+{
+    if (is_mount_open(mount))
+        mount->saved = gossip_lock_session(locks_of(mount), &mount->view);
+}
+
+void locks_lose_journal(struct world *world, size_t node)
+{
+    if (world->locks != NULL)
+        world->locks->mounts[node].saved = (struct gossip_lock_session){0};
+}
+
 static void open_mount(struct locks_mount *mount)
 {
     struct world *world = mount->world;
@@ -314,13 +361,14 @@ static void open_mount(struct locks_mount *mount)
                 .view;
     mount->opening = NULL;
     const bool has_view = world_view_find(world, mount->node, &mount->view) != NULL;
-    const bool has_locks = end_former_life(mount, has_view);
+    struct gossip_lock held[GOSSIP_LOCK_HELD_MAX];
+    const size_t n = end_former_life(mount, has_view, held);
     mount->recovery = (struct locks_call){.call.serve = note_order, .mount = mount};
     mount->life = has_view ? node_at(world, mount->node)->life : 0;
-    if (has_view && gossip_lock_open(locks_of(mount), &mount->view, has_locks, &mount->recovery.call) != 0)
+    if (has_view &&
+        gossip_lock_open(locks_of(mount), &mount->view, &mount->saved, held, n, &mount->recovery.call) != 0)
         abort();
-    if (has_locks)
-        (void)report_held(mount, &(struct gossip_lock_call){0});
+    save_session(mount);
     if (!has_view && has_programs(mount))
         mount->opening =
             world_call_request(world, mount->node,
@@ -374,6 +422,7 @@ void locks_after_step(struct world *world, size_t node)
     struct locks_mount *mount = world->locks == NULL ? NULL : &world->locks->mounts[node];
     if (mount == NULL || world_peer(world, node) == NULL)
         return;
+    save_session(mount);
     gossip_lock_deliver(locks_of(mount));
     if (is_mount_due(mount) && mount->planned_life != node_at(world, node)->life) {
         mount->planned_life = node_at(world, node)->life;
@@ -434,6 +483,7 @@ const struct world_lock_program *world_locks_start(struct world *world, size_t n
     if (program == NULL)
         abort();
     is.code = WORLD_PENDING;
+    locks->mounts[node].has_journal = is.has_journal;
     *program =
         (struct locks_program){.call.mount = &locks->mounts[node], .is = is, .number = locks->programs_n + 1};
     locks->programs = world_grow(locks->programs, locks->programs_n, &locks->programs_capacity,

@@ -47,6 +47,8 @@ struct locks_mount {
     uint64_t life; /* in which the holder was opened; 0: it is not open */
     struct replica_id view;
     struct world_call *opening;
+    bool has_journal;
+    struct gossip_lock_session saved;
     uint64_t planned_life; /* The life of the node that has an immediate event queued; 0: there is none. */
 };
 
@@ -65,6 +67,8 @@ static inline bool locks_is_holding(const struct locks_program *program)
 }
 
 void locks_after_step(struct world *world, size_t node);
+/* The node has lost data, so its mount cannot be resumed. */
+void locks_lose_journal(struct world *world, size_t node);
 void locks_event(struct world *world, const struct event *event);
 /* Why a node's locks are not at rest, or NULL. */
 const char *locks_at_rest(const struct world *world, size_t node);

@@ -1,5 +1,6 @@
 /* What is done to nodes by hand: starts, crashes, pauses. */
 #include "world/inside.h"
+#include "world/locks.h"
 
 void world_node_boot(struct world *world, size_t node)
 {
@@ -12,6 +13,7 @@ void world_node_crash(struct world *world, size_t node, bool lose_nothing)
         life_stop(world, node, lose_nothing);
     else if (!lose_nothing) { /* what its last life wrote was in memory only */
         disk_lose_power(world, node);
+        locks_lose_journal(world, node);
         oracle_node_stopped(world, node,
                             world->nodes[node].disk.lies ? ORACLE_LOST_ANYTHING : ORACLE_LOST_UNSYNCED);
     }

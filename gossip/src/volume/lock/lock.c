@@ -35,7 +35,7 @@ int lock_start(struct gossip_locks *locks)
         const struct replica_view_options *view =
             &replica_view_info(replica_view_table_at(locks->views, i))->options;
         if (view->flags & REPLICA_VIEW_LOCKED && !REPLICA_MUTANT(LOCK_FORGET_AT_RESTART))
-            rv = lock_holder_shut(locks, &view->id);
+            rv = lock_recovery_shut(locks, &view->id);
     }
     return rv;
 }
@@ -106,7 +106,7 @@ struct gossip_lock_totals gossip_lock_totals(const struct gossip_locks *locks)
     struct gossip_lock_totals totals = locks->totals;
     REPLICA_LIST_EACH (struct lock_holder, holder, &locks->holders, link)
         for (size_t i = 0; i < holder->claims_n; i++) {
-            totals.held += holder->claims[i].state == CLAIM_HELD;
+            totals.held += holder->claims[i].state == CLAIM_HELD && !holder->claims[i].is_twin;
             totals.waiting += holder->claims[i].state < CLAIM_HELD;
         }
     totals.sessions = lock_arbiter_count_sessions(locks);

@@ -1,6 +1,7 @@
 /* The inside of the lock module:
  *   lock.c          wiring, and what the shell reads
- *   lock_holder.c   the calls of a view, and its fence
+ *   lock_holder.c   the calls of a view, and their claims
+ *   lock_recovery.c a holder's fence, and what follows a loss or a restart
  *   lock_session.c  a holder's exchange with the arbiter
  *   lock_arbiter.c  a voter's sessions, their leases and their records
  *   lock_queue.c    which request is granted next */
@@ -36,7 +37,8 @@ struct gossip_locks {
     struct lock_scratch {
         struct lock_claim claims[LOCK_CLAIMS_MAX];
         struct lock_decision decisions[GOSSIP_LOCK_HELD_MAX];
-    } * scratch; /* for messages; NULL until locks are used */
+        struct gossip_lock held[LOCK_CLAIMS_MAX];
+    } * scratch; /* NULL until locks are used */
     uint64_t commits_n;
     struct gossip_lock_totals totals;
     uint64_t revoked_taken;

@@ -83,7 +83,8 @@ static void tell_session(struct lock_arbiter *arbiter, struct arbiter_session *s
                                       .seq = session->seq,
                                       .token = session->record.stamp,
                                       .n = lock_queue_decisions(&session->party, decisions),
-                                      .decisions = decisions});
+                                      .decisions = decisions,
+                                      .probe = session->party.probe});
 }
 
 /* Sessions */
@@ -203,6 +204,14 @@ static int follow_record(struct lock_arbiter *arbiter)
     return 0;
 }
 
+/* A node that has stopped gracefully is probably being restarted, and will resume its sessions. */
+static bool has_died(const struct gossip_member *member, const struct replica_id *store)
+{
+    struct gossip_member_record record;
+    return !gossip_member_find(member, store, &record) || record.state == GOSSIP_MEMBER_DEAD ||
+           (record.state == GOSSIP_MEMBER_LEFT && REPLICA_MUTANT(LOCK_REVOKE_AFTER_LEAVE));
+}
+
 static bool has_lapsed(const struct lock_arbiter *arbiter, const struct arbiter_session *session)
 {
     const uint64_t silent_ms = arbiter_now(arbiter) - session->party.heard_ms;
@@ -211,7 +220,7 @@ static bool has_lapsed(const struct lock_arbiter *arbiter, const struct arbiter_
     if (silent_ms < SHORT_LEASE_MS || !(session->party.is_blocking || session->must_reclaim))
         return false;
     return silent_ms >= GOSSIP_LOCK_LEASE_MS || session->is_superseded ||
-           !gossip_member_is_alive(arbiter->locks->rpc->member, &session->record.store);
+           has_died(arbiter->locks->rpc->member, &session->record.store);
 }
 
 static int list_changes(struct lock_arbiter *arbiter, struct replica_op_list *ops)
@@ -428,6 +437,7 @@ static int take_claims(struct lock_arbiter *arbiter, struct arbiter_session *ses
         lock_queue_set(&arbiter->queue, &session->party, message->claims, message->n, arbiter_now(arbiter));
     if (rv != 0)
         return rv == REPLICA_E_LIMIT ? 0 : rv;
+    lock_queue_set_probed(&arbiter->queue, &session->party, message->probed);
     session->seq = message->seq;
     session->party.is_blocking = false;
     note_reclaimed(arbiter, session);

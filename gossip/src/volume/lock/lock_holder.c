@@ -1,13 +1,12 @@
-/* The calls of a view, and its fence. The shell's functions only record what it wants, and lock_holder_tick acts on that within
+/* The calls of a view, and their claims. The shell's functions only record what it wants, and lock_holder_tick acts on that within
  * a step.
  *
  * Invariant: an order leaves with the step that has set the fence for it. So the view's commits carry the token before a program
- * knows that it has a lock, and REPLICA_VIEW_LOCKED precedes that program's writes in the log. */
+ * knows that it has an exclusive lock, and REPLICA_VIEW_LOCKED precedes that program's writes in the log. */
 #include "volume/lock/lock_holder.h"
 
 #include "replica/array.h"
 #include "replica/mutant.h"
-#include "replica/view_aside.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -26,7 +25,7 @@ static void wake_peer(const struct gossip_locks *locks)
         locks->rpc->wake(locks->rpc->wake_context);
 }
 
-static void give_order(struct gossip_lock_call *call, enum gossip_lock_order order, int code)
+void lock_holder_order(struct gossip_lock_call *call, enum gossip_lock_order order, int code)
 {
     call->phase = LOCK_CALL_ORDERED;
     call->order = order;
@@ -34,7 +33,7 @@ static void give_order(struct gossip_lock_call *call, enum gossip_lock_order ord
     replica_list_append(&call->holder->locks->due, &call->due);
 }
 
-static void adopt_call(struct lock_holder *holder, struct gossip_lock_call *call)
+void lock_holder_adopt(struct lock_holder *holder, struct gossip_lock_call *call)
 {
     assert(call->holder == NULL);
     call->holder = holder;
@@ -47,7 +46,7 @@ static void adopt_call(struct lock_holder *holder, struct gossip_lock_call *call
     wake_peer(holder->locks);
 }
 
-static void forget_call(struct gossip_lock_call *call)
+void lock_holder_forget(struct gossip_lock_call *call)
 {
     replica_list_remove(&call->holder->locks->due, &call->due);
     replica_list_remove(&call->holder->calls, &call->link);
@@ -59,7 +58,7 @@ static void forget_call(struct gossip_lock_call *call)
 static int add_claim(struct lock_holder *holder, enum holder_claim_state state,
                      const struct gossip_lock *lock, struct gossip_lock_call *call)
 {
-    const struct holder_claim claim = {++holder->last_number, state, *lock, call};
+    const struct holder_claim claim = {++holder->last_number, state, *lock, call, false};
     assert(lock->first <= lock->last && lock->last <= INT64_MAX);
     holder->seq++;
     return replica_array_insert(&holder->claims, &holder->claims_n, &holder->claims_capacity, sizeof claim,
@@ -84,7 +83,7 @@ static void end_request(const struct holder_claim *claim, int code)
 {
     struct gossip_lock_call *call = claim->call;
     remove_claim(call->holder, claim);
-    give_order(call, GOSSIP_LOCK_DONE, code);
+    lock_holder_order(call, GOSSIP_LOCK_DONE, code);
 }
 
 static bool has_claim_from(const struct lock_holder *holder, enum holder_claim_state state)
@@ -95,10 +94,53 @@ static bool has_claim_from(const struct lock_holder *holder, enum holder_claim_s
     return false;
 }
 
+bool lock_holder_has_exclusive(const struct lock_holder *holder)
+{
+    for (size_t i = 0; i < holder->claims_n; i++)
+        if (holder->claims[i].state >= CLAIM_HELD && holder->claims[i].lock.is_exclusive)
+            return true;
+    return false;
+}
+
+static bool is_held_on(const struct holder_claim *claim, const struct gossip_lock *lock)
+{
+    return claim->state == CLAIM_HELD && gossip_lock_file(&claim->lock) == gossip_lock_file(lock);
+}
+
+static bool is_file_lost(const struct lock_holder *holder, const struct gossip_lock *lock)
+{
+    for (size_t i = 0; i < holder->claims_n; i++)
+        if (holder->claims[i].lock.is_lost && is_held_on(&holder->claims[i], lock))
+            return true;
+    return false;
+}
+
+static bool has_same_target(const struct gossip_lock *a, const struct gossip_lock *b)
+{
+    return a->key == b->key && a->id == b->id && a->is_id_final == b->is_id_final &&
+           a->is_flock == b->is_flock;
+}
+
+/* Twins are shared locks that differ at most in their owners. */
+static bool are_twins(const struct gossip_lock *a, const struct gossip_lock *b)
+{
+    return has_same_target(a, b) && !a->is_exclusive && !b->is_exclusive && a->first == b->first &&
+           a->last == b->last;
+}
+
+/* Searches the first n claims. */
+static bool holds_twin(const struct lock_holder *holder, size_t n, const struct gossip_lock *lock)
+{
+    for (size_t i = 0; i < n; i++)
+        if (holder->claims[i].state == CLAIM_HELD && are_twins(&holder->claims[i].lock, lock))
+            return true;
+    return false;
+}
+
 static bool lock_covers(const struct gossip_lock *a, const struct gossip_lock *b)
 {
-    return a->key == b->key && a->owner == b->owner && a->is_flock == b->is_flock &&
-           a->is_exclusive >= b->is_exclusive && a->first <= b->first && a->last >= b->last;
+    return has_same_target(a, b) && a->owner == b->owner && a->is_exclusive >= b->is_exclusive &&
+           a->first <= b->first && a->last >= b->last;
 }
 
 void lock_holder_decide(struct lock_holder *holder, const struct lock_decision *decision)
@@ -115,7 +157,7 @@ void lock_holder_decide(struct lock_holder *holder, const struct lock_decision *
         if (REPLICA_MUTANT(LOCK_WITHOUT_REFRESH))
             claim->call->phase = LOCK_CALL_ANSWERED;
         else
-            give_order(claim->call, GOSSIP_LOCK_REFRESH, 0);
+            lock_holder_order(claim->call, GOSSIP_LOCK_REFRESH, 0);
     } else if (decision->verdict == LOCK_BUSY) {
         claim->call->lock = decision->conflict;
         end_request(claim, REPLICA_E_BUSY);
@@ -135,82 +177,6 @@ void lock_holder_refuse(struct lock_holder *holder, int code)
     }
 }
 
-/* Loss and recovery */
-
-static void begin_recovery(struct lock_holder *holder, int code)
-{
-    holder->state = HOLDER_REPORTING;
-    holder->locks->totals.lost++;
-    adopt_call(holder, holder->recovery);
-    holder->recovery->code = code;
-}
-
-void lock_holder_lose(struct lock_holder *holder, int code)
-{
-    lock_session_end(holder);
-    for (size_t i = 0; i < holder->claims_n; i++)
-        if (holder->claims[i].state == CLAIM_GRANTED)
-            holder->claims[i].state = CLAIM_VOID;
-    if (holder->state == HOLDER_SOUND && has_claim_from(holder, CLAIM_HELD))
-        begin_recovery(holder, code);
-}
-
-/* Programs that believe in a lost lock can write to any file, so the fence stays shut until they have released it. */
-static void continue_recovery(struct lock_holder *holder)
-{
-    struct gossip_lock_call *call = holder->recovery;
-    if (call->phase == LOCK_CALL_ORDERED)
-        return;
-    if (holder->state == HOLDER_REPORTING && call->phase == LOCK_CALL_WAITING) {
-        give_order(call, GOSSIP_LOCK_REPORT_LOSS, call->code);
-    } else if (holder->state == HOLDER_PUBLISHING) {
-        holder->state = HOLDER_SOUND;
-        holder->wants_session = true;
-        give_order(call, GOSSIP_LOCK_DONE, call->code);
-    } else if (holder->state == HOLDER_SETTING_ASIDE && call->code == 0) {
-        holder->state = HOLDER_PUBLISHING;
-        give_order(call, GOSSIP_LOCK_PUBLISH_ALL, 0);
-    } else if (holder->state == HOLDER_SETTING_ASIDE) {
-        holder->state = HOLDER_DRAINING;
-        holder->retry_ms = holder_now(holder) + LOCK_RENEW_MS;
-    } else if (holder_now(holder) >= holder->retry_ms &&
-               (!has_claim_from(holder, CLAIM_HELD) || REPLICA_MUTANT(LOCK_RECOVER_WHILE_HELD))) {
-        holder->state = HOLDER_SETTING_ASIDE;
-        give_order(call, GOSSIP_LOCK_SET_ASIDE, 0);
-    } else {
-        holder->state = HOLDER_DRAINING;
-    }
-}
-
-int lock_holder_shut(struct gossip_locks *locks, const struct replica_id *view)
-{
-    const struct replica_tag_path path = replica_catalog_lock_path(&(struct replica_id){{0}});
-    const struct replica_condition never = lock_condition(&path, &(struct replica_stamp){.hlc = 1});
-    return locks->set_fence(locks->context, view, &never);
-}
-
-static int update_fence(struct lock_holder *holder)
-{
-    struct gossip_locks *locks = holder->locks;
-    struct replica_view *view = replica_view_find(locks->views, &holder->view);
-    const bool is_sound = holder->state == HOLDER_SOUND;
-    const unsigned wanted = holder->state == HOLDER_PUBLISHING   ? FENCE_NONE
-                            : !is_sound                          ? FENCE_SHUT
-                            : has_claim_from(holder, CLAIM_HELD) ? FENCE_TOKEN
-                                                                 : FENCE_NONE;
-    if (wanted == holder->fence || view == NULL)
-        return 0;
-    holder->fence = wanted;
-    if (locks->running->failed == 0)
-        replica_view_aside_mark(view, wanted != FENCE_NONE, &locks->running->update->log);
-    if (wanted == FENCE_SHUT)
-        return lock_holder_shut(locks, &holder->view);
-    const struct replica_tag_path path = replica_catalog_lock_path(&holder->session.id);
-    const struct replica_condition token = lock_condition(&path, &holder->session.token);
-    return locks->set_fence(locks->context, &holder->view,
-                            wanted == FENCE_TOKEN && !REPLICA_MUTANT(LOCK_WITHOUT_FENCE) ? &token : NULL);
-}
-
 /* Requests */
 
 /* The reload began after the grant, so it shows the session's record unless the session has been revoked. */
@@ -221,14 +187,14 @@ static int confirm_grant(struct lock_holder *holder, struct holder_claim *claim)
     if (rv != 0)
         return rv;
     if (claim->state == CLAIM_GRANTED && replica_stamp_compare(&record.stamp, &holder->session.token) != 0)
-        lock_holder_lose(holder, REPLICA_E_EXPIRED);
+        lock_recovery_lose(holder, REPLICA_E_EXPIRED);
     if (claim->state == CLAIM_VOID) {
         claim->state = CLAIM_ASKED;
         claim->call->phase = LOCK_CALL_WAITING;
         holder->seq++;
         return 0;
     }
-    give_order(claim->call, GOSSIP_LOCK_DONE, 0);
+    lock_holder_order(claim->call, GOSSIP_LOCK_DONE, 0);
     claim->call->number = claim->number;
     claim->state = CLAIM_HELD;
     claim->call = NULL;
@@ -250,7 +216,7 @@ static bool has_lost_lock(const struct lock_holder *holder, const struct gossip_
 /* A waiter has no deadline while an arbiter serves it, or while it waits for this holder's own lost locks. */
 static int check_request(const struct lock_holder *holder, struct gossip_lock_call *call)
 {
-    const bool is_draining = holder->state != HOLDER_SOUND && has_claim_from(holder, CLAIM_HELD);
+    const bool is_draining = holder->state != HOLDER_SOUND && lock_holder_has_exclusive(holder);
     if (holder->locks->running->failed != 0)
         return holder->locks->running->failed;
     if (is_draining && has_lost_lock(holder, &call->lock))
@@ -266,12 +232,15 @@ static int check_request(const struct lock_holder *holder, struct gossip_lock_ca
 
 static int continue_request(struct lock_holder *holder, struct gossip_lock_call *call)
 {
-    const int code = call->phase == LOCK_CALL_WAITING ? check_request(holder, call) : call->code;
+    int code = call->phase == LOCK_CALL_WAITING ? check_request(holder, call) : call->code;
+    if (code == 0 && holder->state == HOLDER_SOUND && is_file_lost(holder, &call->lock) &&
+        !REPLICA_MUTANT(LOCK_GRANT_ON_LOST_FILE))
+        code = REPLICA_E_STALE;
     if (code == 0)
         return call->phase == LOCK_CALL_ANSWERED ? confirm_grant(holder, claim_of(call)) : 0;
     end_request(claim_of(call), code);
     /* After a rewind of the volume, no arbiter may ever reach the session's generation. */
-    if (code == REPLICA_E_UNAVAILABLE && !has_claim_from(holder, CLAIM_GRANTED))
+    if (code == REPLICA_E_UNAVAILABLE && !has_claim_from(holder, CLAIM_GRANTED) && !holder->owes_commit)
         lock_session_end(holder);
     return 0;
 }
@@ -284,14 +253,15 @@ static enum gossip_lock_order choose_publication(const struct lock_holder *holde
     for (size_t i = 0; i < holder->claims_n; i++)
         if (holder->claims[i].call == call && holder->claims[i].lock.is_exclusive)
             return GOSSIP_LOCK_PUBLISH_ALL;
-    return GOSSIP_LOCK_PUBLISH_FILE;
+    return holder->owes_commit ? GOSSIP_LOCK_PUBLISH_ALL : GOSSIP_LOCK_PUBLISH_FILE;
 }
 
 /* Changes that a failed commit has left must not be published after the next holder's. */
 static void finish_publication(struct lock_holder *holder, struct gossip_lock_call *call)
 {
-    if (call->code != 0 && !REPLICA_MUTANT(LOCK_RELEASE_AFTER_FAILURE))
-        lock_holder_lose(holder, call->code);
+    if (call->code != 0 && call->order == GOSSIP_LOCK_PUBLISH_ALL &&
+        !REPLICA_MUTANT(LOCK_RELEASE_AFTER_FAILURE))
+        lock_recovery_lose(holder, call->code);
     else if (call->order == GOSSIP_LOCK_DONE && holder->state != HOLDER_SOUND)
         call->code = REPLICA_E_STALE;
     for (size_t i = holder->claims_n; i > 0; i--)
@@ -306,20 +276,20 @@ static void finish_publication(struct lock_holder *holder, struct gossip_lock_ca
 static bool is_announced(const struct lock_holder *holder, const struct gossip_lock_call *call)
 {
     if (holder->state != HOLDER_SOUND)
-        return has_claim_from(holder, CLAIM_HELD);
+        return lock_holder_has_exclusive(holder);
     return replica_id_is_zero(&holder->session.id) || holder->session.acked_seq >= call->seq ||
            call->code != 0;
 }
 
 static void continue_release(struct lock_holder *holder, struct gossip_lock_call *call)
 {
-    if (call->phase == LOCK_CALL_WAITING && holder->state == HOLDER_SOUND)
-        give_order(call, choose_publication(holder, call), 0);
+    if (call->phase == LOCK_CALL_WAITING && holder->state == HOLDER_SOUND && call->code == 0)
+        lock_holder_order(call, choose_publication(holder, call), 0);
     else if (call->phase != LOCK_CALL_ANNOUNCING)
         finish_publication(holder, call);
     if (call->phase == LOCK_CALL_ANNOUNCING &&
         (is_announced(holder, call) || holder_now(holder) >= call->since_ms + ANNOUNCE_MS))
-        give_order(call, GOSSIP_LOCK_DONE, call->code);
+        lock_holder_order(call, GOSSIP_LOCK_DONE, call->code);
 }
 
 /* Steps */
@@ -337,10 +307,11 @@ static int finish_holder(struct lock_holder *holder)
     const struct replica_view *view = replica_view_find(holder->locks->views, &holder->view);
     int rv = 0;
     holder->state = HOLDER_SOUND;
+    holder->owes_commit = false;
     if (view != NULL && replica_view_info(view)->dirty == 0 &&
         replica_view_info(view)->commit == REPLICA_COMMIT_NONE &&
         lock_holder_find(holder->locks, &holder->view) == NULL)
-        rv = update_fence(holder);
+        rv = lock_recovery_update_fence(holder);
     lock_session_end(holder);
     lock_holder_free(holder);
     return rv;
@@ -368,17 +339,15 @@ int lock_holder_tick(struct lock_holder *holder)
     if (holder->recovery == NULL)
         return finish_holder(holder);
     if (running->failed != 0)
-        lock_holder_lose(holder, running->failed);
-    const int rv = continue_calls(holder);
-    if (holder->state != HOLDER_SOUND) {
-        continue_recovery(holder);
-        running->update->again |= holder->state == HOLDER_SOUND;
-    } else if (running->failed == 0) {
+        lock_recovery_lose(holder, running->failed);
+    int rv = continue_calls(holder);
+    if (rv == 0)
+        rv = lock_recovery_tick(holder);
+    if (holder->state == HOLDER_SOUND && !holder->session.is_unconfirmed && running->failed == 0)
         lock_session_tick(holder);
-    }
-    if (holder->calls.n > 0)
+    if (holder->calls.n > 0 || holder->state != HOLDER_SOUND || holder->session.is_unconfirmed)
         gossip_update_wake(running->update, running->time.now_ms + LOCK_RENEW_MS);
-    return rv != 0 ? rv : update_fence(holder);
+    return rv != 0 ? rv : lock_recovery_update_fence(holder);
 }
 
 /* The shell's calls */
@@ -391,37 +360,27 @@ struct lock_holder *lock_holder_find(const struct gossip_locks *locks, const str
     return NULL;
 }
 
-int gossip_lock_open(struct gossip_locks *locks, const struct replica_id *id, bool has_locks,
-                     struct gossip_lock_call *recovery)
-{
-    const struct replica_view *view = replica_view_find(locks->views, id);
-    struct lock_holder *holder;
-    if (view == NULL || lock_holder_find(locks, id) != NULL)
-        return view == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_EXISTS;
-    const struct replica_view_options *options = &replica_view_info(view)->options;
-    const bool is_lost =
-        has_locks || (options->flags & REPLICA_VIEW_LOCKED && !REPLICA_MUTANT(LOCK_FORGET_AT_RESTART));
-    if (lock_ensure_scratch(locks) != 0 || (is_lost && lock_holder_shut(locks, id) != 0) ||
-        (holder = malloc(sizeof *holder)) == NULL)
-        return REPLICA_E_NOMEM;
-    *holder =
-        (struct lock_holder){.locks = locks, .view = *id, .volume = options->volume, .recovery = recovery};
-    replica_list_append(&locks->holders, &holder->link);
-    if (is_lost)
-        begin_recovery(holder, REPLICA_E_CANCELLED);
-    return 0;
-}
-
 void gossip_lock_close(struct gossip_locks *locks, const struct replica_id *view)
 {
     struct lock_holder *holder = lock_holder_find(locks, view);
     if (holder == NULL)
         return;
     REPLICA_LIST_EACH (struct gossip_lock_call, call, &holder->calls, link)
-        forget_call(call);
+        lock_holder_forget(call);
     holder->recovery = NULL;
     holder->claims_n = 0;
     wake_peer(locks);
+}
+
+static bool has_room(const struct lock_holder *holder, bool is_twin)
+{
+    size_t distinct_n = 0, requests_n = 0;
+    for (size_t i = 0; i < holder->claims_n; i++) {
+        distinct_n += !holder->claims[i].is_twin;
+        requests_n += holder->claims[i].state < CLAIM_HELD;
+    }
+    return (is_twin || distinct_n < GOSSIP_LOCK_HELD_MAX) && requests_n < GOSSIP_LOCK_HELD_MAX &&
+           holder->claims_n < LOCK_CLAIMS_MAX;
 }
 
 int gossip_lock_acquire(struct gossip_locks *locks, const struct replica_id *view,
@@ -429,12 +388,49 @@ int gossip_lock_acquire(struct gossip_locks *locks, const struct replica_id *vie
 {
     struct lock_holder *holder = lock_holder_find(locks, view);
     assert(call->mode != LOCK_MODE_HELD);
-    if (holder == NULL || holder->claims_n >= GOSSIP_LOCK_HELD_MAX)
-        return holder == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_LIMIT;
-    const int rv = add_claim(holder, CLAIM_ASKED, &call->lock, call);
-    if (rv == 0)
-        adopt_call(holder, call);
-    return rv;
+    if (holder == NULL)
+        return REPLICA_E_NOTFOUND;
+    const bool is_twin = holds_twin(holder, holder->claims_n, &call->lock);
+    const int rv =
+        has_room(holder, is_twin) ? add_claim(holder, CLAIM_ASKED, &call->lock, call) : REPLICA_E_LIMIT;
+    if (rv != 0)
+        return rv;
+    holder->claims[holder->claims_n - 1].is_twin = is_twin;
+    lock_holder_adopt(holder, call);
+    return 0;
+}
+
+static size_t count_twins(const struct gossip_lock *locks, size_t n, const struct gossip_lock *lock)
+{
+    size_t twins_n = 0;
+    for (size_t i = 0; i < n; i++)
+        twins_n += are_twins(&locks[i], lock);
+    return twins_n;
+}
+
+/* Two twins stand for any number: whichever owner asks for an exclusive lock, one of them is in its way. Errors: LIMIT. */
+static int drop_twins(const struct gossip_lock *held, size_t *n, struct gossip_lock ret_kept[LOCK_CLAIMS_MAX])
+{
+    size_t kept_n = 0;
+    for (size_t i = 0; i < *n; i++) {
+        if (count_twins(ret_kept, kept_n, &held[i]) >= (REPLICA_MUTANT(LOCK_WITHOUT_TWIN) ? 1u : 2u))
+            continue;
+        if (kept_n == LOCK_CLAIMS_MAX)
+            return REPLICA_E_LIMIT;
+        ret_kept[kept_n++] = held[i];
+    }
+    *n = kept_n;
+    return 0;
+}
+
+/* Searches the first n claims. */
+static bool holds_exactly(const struct lock_holder *holder, size_t n, const struct gossip_lock *lock)
+{
+    for (size_t i = 0; i < n; i++)
+        if (holder->claims[i].state == CLAIM_HELD && lock_covers(&holder->claims[i].lock, lock) &&
+            lock_covers(lock, &holder->claims[i].lock))
+            return true;
+    return false;
 }
 
 /* Claims that stay as they are keep their numbers, so that the usual report after a grant sends no message. */
@@ -442,16 +438,23 @@ static int add_new_claims(struct lock_holder *holder, const struct gossip_lock *
 {
     const size_t old_n = holder->claims_n;
     int rv = 0;
-    for (size_t i = 0; i < n && rv == 0; i++) {
-        bool is_known = false;
-        for (const struct holder_claim *old = holder->claims; !is_known && old != holder->claims + old_n;
-             old++)
-            is_known = old->state == CLAIM_HELD && lock_covers(&old->lock, &held[i]) &&
-                       lock_covers(&held[i], &old->lock);
-        if (!is_known)
+    for (size_t i = 0; i < n && rv == 0; i++)
+        if (!holds_exactly(holder, old_n, &held[i]))
             rv = holder->claims_n < LOCK_CLAIMS_MAX ? add_claim(holder, CLAIM_HELD, &held[i], NULL)
                                                     : REPLICA_E_LIMIT;
-    }
+    if (rv != 0) /* The old claims cover the new ones, so the holder only keeps more than it needs. */
+        holder->claims_n = old_n;
+    return rv;
+}
+
+int lock_holder_restore(struct lock_holder *holder, const struct gossip_lock *held, size_t n)
+{
+    int rv = drop_twins(held, &n, holder->locks->scratch->held);
+    if (rv == 0)
+        rv = add_new_claims(holder, holder->locks->scratch->held, n);
+    for (size_t i = 0; i < holder->claims_n; i++)
+        holder->claims[i].is_twin = holds_twin(holder, i, &holder->claims[i].lock);
+    wake_peer(holder->locks);
     return rv;
 }
 
@@ -471,46 +474,70 @@ static bool retire_claim(struct lock_holder *holder, struct holder_claim *claim,
 {
     for (size_t i = 0; i < n; i++)
         if (lock_covers(&held[i], &claim->lock)) {
-            if (!lock_covers(&claim->lock, &held[i]))
+            if (!lock_covers(&claim->lock, &held[i]) ||
+                holds_exactly(holder, (size_t)(claim - holder->claims), &held[i]))
                 remove_claim(holder, claim);
             return false;
         }
+    if (count_twins(held, n, &claim->lock) > 0) {
+        remove_claim(holder, claim);
+        return false;
+    }
     claim->state = CLAIM_RETIRING;
     return true;
+}
+
+/* Returns AGAIN if a claim gives something up. Errors: LIMIT, NOMEM. */
+static int replace_claims(struct lock_holder *holder, struct gossip_lock_call *call,
+                          const struct gossip_lock *held, size_t n)
+{
+    struct gossip_lock *kept = holder->locks->scratch->held;
+    const size_t old_n = holder->claims_n;
+    int rv = drop_twins(held, &n, kept);
+    if (rv != 0 || (rv = add_new_claims(holder, kept, n)) != 0)
+        return rv;
+    for (size_t i = old_n; i > 0; i--) {
+        struct holder_claim *claim = &holder->claims[i - 1];
+        if (is_held_on(claim, &call->lock) && !is_undelivered(holder, claim) &&
+            retire_claim(holder, claim, kept, n)) {
+            claim->call = call;
+            rv = REPLICA_E_AGAIN;
+        }
+    }
+    return rv;
 }
 
 int gossip_lock_hold(struct gossip_locks *locks, const struct replica_id *view, struct gossip_lock_call *call,
                      const struct gossip_lock *held, size_t n)
 {
     struct lock_holder *holder = lock_holder_find(locks, view);
-    bool gives_up = false;
     if (holder == NULL)
         return REPLICA_E_NOTFOUND;
-    const size_t old_n = holder->claims_n;
+    const bool is_lost = is_file_lost(holder, &call->lock);
     const uint64_t old_seq = holder->seq;
-    const int rv = add_new_claims(holder, held, n);
-    if (rv != 0) { /* The old claims cover the new ones, so the holder only keeps more than it needs. */
-        holder->claims_n = old_n;
-        return rv;
-    }
-    for (size_t i = old_n; i > 0; i--) {
-        struct holder_claim *claim = &holder->claims[i - 1];
-        if (claim->state == CLAIM_HELD && claim->lock.key == call->lock.key &&
-            !is_undelivered(holder, claim) && retire_claim(holder, claim, held, n)) {
-            claim->call = call;
-            gives_up = true;
+    int rv = replace_claims(holder, call, held, n);
+    for (size_t i = 0; i < holder->claims_n; i++) {
+        struct holder_claim *claim = &holder->claims[i];
+        if (is_held_on(claim, &call->lock)) {
+            claim->lock.is_lost |= is_lost;
+            claim->is_twin = holds_twin(holder, i, &claim->lock);
+        } else if (claim->state == CLAIM_RETIRING &&
+                   gossip_lock_file(&claim->lock) == gossip_lock_file(&call->lock)) {
+            claim->call->is_closed |= call->is_closed; /* An earlier report may have included this close. */
         }
     }
-    if (!gives_up) {
-        if (holder->seq != old_seq)
-            wake_peer(locks);
-        return 0;
+    if (rv == 0 && call->is_unlock && (n > 0 || holder->owes_commit))
+        rv = REPLICA_E_AGAIN;
+    if (rv == REPLICA_E_AGAIN) {
+        call->mode = LOCK_MODE_HELD;
+        holder->seq += REPLICA_MUTANT(LOCK_RELEASE_BEFORE_COMMIT);
+        lock_holder_adopt(holder, call);
+        call->number = holder->last_number;
+        call->code = is_lost ? REPLICA_E_STALE : 0;
+    } else if (holder->seq != old_seq) {
+        wake_peer(locks);
     }
-    call->mode = LOCK_MODE_HELD;
-    holder->seq += REPLICA_MUTANT(LOCK_RELEASE_BEFORE_COMMIT);
-    adopt_call(holder, call);
-    call->number = holder->last_number;
-    return REPLICA_E_AGAIN;
+    return rv;
 }
 
 void gossip_lock_continue(struct gossip_lock_call *call, int code)
@@ -530,7 +557,7 @@ bool gossip_lock_cancel(struct gossip_lock_call *call)
     if (holder == NULL || call->mode == LOCK_MODE_HELD || call->phase == LOCK_CALL_ORDERED)
         return false;
     remove_claim(holder, claim_of(call));
-    forget_call(call);
+    lock_holder_forget(call);
     wake_peer(holder->locks);
     return true;
 }
@@ -540,6 +567,7 @@ void lock_holder_check_invariants(const struct lock_holder *holder)
     const bool has_session = !replica_id_is_zero(&holder->session.id);
     assert(holder->claims_n <= LOCK_CLAIMS_MAX);
     assert(holder->state == HOLDER_SOUND || !has_session);
+    assert(!holder->owes_commit || has_session);
     assert(holder->session.acked_seq <= holder->session.sent_seq);
     assert(holder->session.sent_seq <= holder->seq);
     for (size_t i = 0; i < holder->claims_n; i++) {

@@ -17,20 +17,29 @@
 /* Comparisons of two claims, after which lock_queue_decide examines no further request. */
 #define WORK_MAX (256 * 1024)
 
+/* The claims on one path, or on one id. */
 struct lock_file {
     struct replica_slot slot;
     uint64_t key;
-    struct replica_list granted, undecided; /* oldest first */
+    struct replica_list granted, undecided; /* of lock_place, oldest first */
     struct replica_link changed;
     /* An examination that runs out of work continues at `next` (NULL: the oldest request), and wraps around. */
     struct replica_link *next;
     size_t unexamined_n;
 };
 
+struct lock_place {
+    struct replica_link link;
+    struct lock_file *file;
+    struct lock_entry *entry;
+};
+
 struct lock_entry {
-    struct replica_link in_party, in_file;
+    struct replica_link in_party;
     struct lock_party *party;
-    struct lock_file *file; /* NULL once it is refused, or only a test */
+    struct lock_place places[2]; /* under its path, and under its id */
+    size_t places_n;             /* 0 once it is refused, or only a test */
+    uint64_t since;              /* the queue's clock at its request or grant; 0: it came as a lock */
     struct lock_claim claim;
     enum lock_verdict verdict;
     struct gossip_lock conflict;
@@ -71,44 +80,65 @@ static void free_if_unused(struct lock_queue *queue, struct lock_file *file)
     free(file);
 }
 
-static struct replica_list *list_of(const struct lock_entry *entry)
+static struct replica_list *list_of(const struct lock_place *place)
 {
-    return entry->verdict == LOCK_GRANTED ? &entry->file->granted : &entry->file->undecided;
+    return place->entry->verdict == LOCK_GRANTED ? &place->file->granted : &place->file->undecided;
 }
 
-static int add_entry(struct lock_queue *queue, struct lock_party *party, struct replica_link *before,
-                     const struct lock_claim *claim, uint64_t now_ms)
+static int add_place(struct lock_queue *queue, struct lock_entry *entry, uint64_t key)
 {
-    struct lock_entry *entry = malloc(sizeof *entry);
-    struct lock_file *file = entry == NULL ? NULL : ensure_file(queue, claim->lock.key);
-    if (file == NULL) {
-        free(entry);
+    struct lock_place *place = &entry->places[entry->places_n];
+    *place = (struct lock_place){.file = ensure_file(queue, key), .entry = entry};
+    if (place->file == NULL)
         return REPLICA_E_NOMEM;
-    }
-    *entry = (struct lock_entry){.party = party,
-                                 .file = file,
-                                 .claim = *claim,
-                                 .verdict = claim->mode == LOCK_MODE_HELD ? LOCK_GRANTED : LOCK_UNDECIDED,
-                                 .came_ms = now_ms};
-    replica_list_insert(&party->entries, before, &entry->in_party);
-    replica_list_append(list_of(entry), &entry->in_file);
-    mark_changed(queue, file);
-    queue->n++;
+    entry->places_n++;
+    replica_list_append(list_of(place), &place->link);
+    mark_changed(queue, place->file);
     return 0;
+}
+
+static void leave_place(struct lock_place *place)
+{
+    struct lock_file *file = place->file;
+    if (file->next == &place->link)
+        file->next = place->link.next;
+    replica_list_remove(list_of(place), &place->link);
+    if (file->unexamined_n > file->undecided.n)
+        file->unexamined_n = file->undecided.n;
 }
 
 static void remove_entry(struct lock_queue *queue, struct lock_entry *entry)
 {
     replica_list_remove(&entry->party->entries, &entry->in_party);
-    if (entry->file != NULL) {
-        if (entry->file->next == &entry->in_file)
-            entry->file->next = entry->in_file.next;
-        replica_list_remove(list_of(entry), &entry->in_file);
-        mark_changed(queue, entry->file);
-        free_if_unused(queue, entry->file);
+    for (size_t i = 0; i < entry->places_n; i++) {
+        leave_place(&entry->places[i]);
+        mark_changed(queue, entry->places[i].file);
+        free_if_unused(queue, entry->places[i].file);
     }
     queue->n--;
     free(entry);
+}
+
+static int add_entry(struct lock_queue *queue, struct lock_party *party, struct replica_link *before,
+                     const struct lock_claim *claim, uint64_t now_ms)
+{
+    const struct gossip_lock *lock = &claim->lock;
+    struct lock_entry *entry = malloc(sizeof *entry);
+    if (entry == NULL)
+        return REPLICA_E_NOMEM;
+    *entry = (struct lock_entry){.party = party,
+                                 .since = claim->mode == LOCK_MODE_HELD ? 0 : ++queue->clock,
+                                 .claim = *claim,
+                                 .verdict = claim->mode == LOCK_MODE_HELD ? LOCK_GRANTED : LOCK_UNDECIDED,
+                                 .came_ms = now_ms};
+    replica_list_insert(&party->entries, before, &entry->in_party);
+    queue->n++;
+    int rv = add_place(queue, entry, lock->key);
+    if (rv == 0 && lock->id != 0 && lock->id != lock->key && !REPLICA_MUTANT(LOCK_BY_PATH_ONLY))
+        rv = add_place(queue, entry, lock->id);
+    if (rv != 0)
+        remove_entry(queue, entry);
+    return rv;
 }
 
 int lock_queue_set(struct lock_queue *queue, struct lock_party *party, const struct lock_claim *claims,
@@ -121,14 +151,26 @@ int lock_queue_set(struct lock_queue *queue, struct lock_party *party, const str
     REPLICA_LIST_EACH (struct lock_entry, entry, &party->entries, in_party) {
         while (rv == 0 && i < n && claims[i].number < entry->claim.number)
             rv = add_entry(queue, party, &entry->in_party, &claims[i++], now_ms);
-        if (i < n && claims[i].number == entry->claim.number)
+        if (i < n && claims[i].number == entry->claim.number) {
+            entry->claim.is_closed = claims[i].is_closed;
             entry->claim.mode = claims[i++].mode;
-        else
+        } else {
             remove_entry(queue, entry);
+        }
     }
     while (rv == 0 && i < n)
         rv = add_entry(queue, party, NULL, &claims[i++], now_ms);
     return rv;
+}
+
+void lock_queue_set_probed(struct lock_queue *queue, struct lock_party *party, uint64_t probed)
+{
+    if (party->probed == probed)
+        return;
+    party->probed = probed;
+    REPLICA_LIST_EACH (struct lock_entry, entry, &party->entries, in_party)
+        for (size_t i = 0; i < entry->places_n; i++)
+            mark_changed(queue, entry->places[i].file);
 }
 
 void lock_queue_close(struct lock_queue *queue)
@@ -145,19 +187,23 @@ static bool is_same_owner(const struct lock_entry *a, const struct lock_entry *b
     return a->party == b->party && a->claim.lock.owner == b->claim.lock.owner;
 }
 
+/* The entries have the same path or the same id. */
 static bool entries_conflict(const struct lock_entry *a, const struct lock_entry *b, size_t *work)
 {
     const struct gossip_lock *x = &a->claim.lock, *y = &b->claim.lock;
     ++*work;
+    if (x->id != y->id && ((x->is_id_final && y->is_id_final) || REPLICA_MUTANT(LOCK_TRUST_ANY_ID)))
+        return false;
     return x->is_flock == y->is_flock && (x->is_exclusive || y->is_exclusive) && x->first <= y->last &&
            y->first <= x->last && !is_same_owner(a, b);
 }
 
 static const struct lock_entry *find_blocker(const struct lock_entry *request, size_t *work)
 {
-    REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
-        if (entries_conflict(held, request, work))
-            return held;
+    for (size_t i = 0; i < request->places_n; i++)
+        REPLICA_LIST_EACH (struct lock_place, held, &request->places[i].file->granted, link)
+            if (entries_conflict(held->entry, request, work))
+                return held->entry;
     return NULL;
 }
 
@@ -187,10 +233,13 @@ static bool is_party_silent(const struct lock_entry *entry, uint64_t now_ms)
 /* Whether the process that makes the request has a lock for which `earlier` is waiting. */
 static bool keeps_waiting(const struct lock_entry *request, const struct lock_entry *earlier, size_t *work)
 {
-    REPLICA_LIST_EACH (struct lock_entry, held, &request->file->granted, in_file)
-        if (entries_conflict(held, earlier, work) && held->party == request->party &&
-            (is_same_owner(held, request) || held->claim.lock.pid == request->claim.lock.pid))
-            return true;
+    for (size_t i = 0; i < earlier->places_n; i++)
+        REPLICA_LIST_EACH (struct lock_place, place, &earlier->places[i].file->granted, link) {
+            const struct lock_entry *held = place->entry;
+            if (entries_conflict(held, earlier, work) && held->party == request->party &&
+                (is_same_owner(held, request) || held->claim.lock.pid == request->claim.lock.pid))
+                return true;
+        }
     return false;
 }
 
@@ -198,20 +247,40 @@ static bool keeps_waiting(const struct lock_entry *request, const struct lock_en
 static bool must_yield(const struct lock_entry *request, uint64_t now_ms, size_t *work)
 {
     const size_t work_max = *work + WORK_MAX;
-    REPLICA_LIST_EACH (struct lock_entry, earlier, &request->file->undecided, in_file) {
-        if (earlier == request || *work >= work_max)
-            break;
-        uint64_t age_ms = YIELD_MS_MIN;
-        while (earlier->came_ms + age_ms <= request->came_ms)
-            age_ms *= 2;
-        if (entries_conflict(earlier, request, work) && !is_party_silent(earlier, now_ms) &&
-            now_ms < earlier->came_ms + age_ms && !keeps_waiting(request, earlier, work))
-            return true;
-    }
+    for (size_t i = 0; i < request->places_n; i++)
+        REPLICA_LIST_EACH (struct lock_place, place, &request->places[i].file->undecided, link) {
+            const struct lock_entry *earlier = place->entry;
+            if (earlier == request || *work >= work_max)
+                break;
+            uint64_t age_ms = YIELD_MS_MIN;
+            while (earlier->came_ms + age_ms <= request->came_ms)
+                age_ms *= 2;
+            if (entries_conflict(earlier, request, work) && !is_party_silent(earlier, now_ms) &&
+                now_ms < earlier->came_ms + age_ms && !keeps_waiting(request, earlier, work))
+                return true;
+        }
     return false;
 }
 
-static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_ms, size_t *work)
+/* A close returns before the holder hears of it. So a conflict counts only if the lock was granted after the request came, or if
+ * its holder has confirmed it since. This asks for such a confirmation. */
+static bool may_be_closed(struct lock_queue *queue, const struct lock_entry *held,
+                          const struct lock_entry *request, uint64_t now_ms)
+{
+    struct lock_party *party = held->party;
+    if (party->probed == 0 || is_party_silent(held, now_ms) || held->since > request->since)
+        return false;
+    if (party->probed > request->since || REPLICA_MUTANT(LOCK_WITHOUT_PROBE))
+        return held->claim.is_closed && !REPLICA_MUTANT(LOCK_BUSY_WHILE_CLOSED);
+    if (party->probe < request->since) {
+        party->probe = ++queue->clock;
+        party->has_news = true;
+    }
+    return true;
+}
+
+static enum lock_verdict judge_request(struct lock_queue *queue, struct lock_entry *request, uint64_t now_ms,
+                                       size_t *work)
 {
     const enum gossip_lock_mode mode = request->claim.mode;
     if (request->party->is_read_only && request->claim.lock.is_exclusive && mode != GOSSIP_LOCK_TEST &&
@@ -231,7 +300,7 @@ static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_
         request->conflict = blocker->claim.lock;
         request->conflict.owner = 0;
         request->conflict.pid = blocker->party == request->party ? request->conflict.pid : 0;
-        return LOCK_BUSY;
+        return may_be_closed(queue, blocker, request, now_ms) ? LOCK_UNDECIDED : LOCK_BUSY;
     }
     if (!request->has_waited && !request->claim.lock.is_flock && closes_cycle(request, blocker, work))
         return LOCK_DEADLOCK;
@@ -239,23 +308,37 @@ static enum lock_verdict judge_request(struct lock_entry *request, uint64_t now_
     return LOCK_UNDECIDED;
 }
 
-static void decide_file(struct lock_file *file, uint64_t now_ms, size_t *work)
+/* The file of `examined` stays, even if it has no claim left. */
+static void set_verdict(struct lock_queue *queue, const struct lock_place *examined,
+                        enum lock_verdict verdict)
 {
-    for (; file->unexamined_n > 0 && (*work < WORK_MAX || REPLICA_MUTANT(LOCK_UNBOUNDED_WORK));
-         file->unexamined_n--) {
+    struct lock_entry *request = examined->entry;
+    for (size_t i = 0; i < request->places_n; i++) {
+        struct lock_place *place = &request->places[i];
+        leave_place(place);
+        if (verdict == LOCK_GRANTED)
+            replica_list_append(&place->file->granted, &place->link);
+        else if (place != examined)
+            free_if_unused(queue, place->file);
+    }
+    if (verdict != LOCK_GRANTED)
+        request->places_n = 0;
+    request->verdict = verdict;
+    request->since = ++queue->clock;
+    request->party->has_news = true;
+}
+
+static void decide_file(struct lock_queue *queue, struct lock_file *file, uint64_t now_ms, size_t *work)
+{
+    while (file->unexamined_n > 0 && (*work < WORK_MAX || REPLICA_MUTANT(LOCK_UNBOUNDED_WORK))) {
         assert(file->unexamined_n <= file->undecided.n);
-        struct lock_entry *request =
-            REPLICA_ITEM(file->next != NULL ? file->next : file->undecided.first, struct lock_entry, in_file);
-        file->next = request->in_file.next;
-        request->verdict = judge_request(request, now_ms, work);
-        if (request->verdict == LOCK_UNDECIDED)
-            continue;
-        replica_list_remove(&file->undecided, &request->in_file);
-        if (request->verdict == LOCK_GRANTED)
-            replica_list_append(&file->granted, &request->in_file);
-        else
-            request->file = NULL;
-        request->party->has_news = true;
+        const struct lock_place *place =
+            REPLICA_ITEM(file->next != NULL ? file->next : file->undecided.first, struct lock_place, link);
+        file->next = place->link.next;
+        file->unexamined_n--;
+        const enum lock_verdict verdict = judge_request(queue, place->entry, now_ms, work);
+        if (verdict != LOCK_UNDECIDED)
+            set_verdict(queue, place, verdict);
     }
 }
 
@@ -271,7 +354,7 @@ void lock_queue_decide(struct lock_queue *queue, uint64_t now_ms)
     size_t work = 0;
     while (queue->changed.n > 0 && work < WORK_MAX) {
         struct lock_file *file = REPLICA_ITEM(replica_list_pop(&queue->changed), struct lock_file, changed);
-        decide_file(file, now_ms, &work);
+        decide_file(queue, file, now_ms, &work);
         if (file->unexamined_n > 0)
             replica_list_append(&queue->changed, &file->changed);
         else
@@ -296,12 +379,12 @@ void lock_queue_check_invariants(const struct lock_queue *queue)
     size_t n = 0;
     REPLICA_TABLE_EACH (struct lock_file, file, &queue->files, slot) {
         assert(file->granted.n + file->undecided.n > 0);
-        REPLICA_LIST_EACH (struct lock_entry, held, &file->granted, in_file)
-            assert(held->verdict == LOCK_GRANTED && held->file == file);
-        REPLICA_LIST_EACH (struct lock_entry, request, &file->undecided, in_file)
-            assert(request->verdict == LOCK_UNDECIDED && request->file == file);
+        REPLICA_LIST_EACH (struct lock_place, held, &file->granted, link)
+            assert(held->entry->verdict == LOCK_GRANTED && held->file == file);
+        REPLICA_LIST_EACH (struct lock_place, request, &file->undecided, link)
+            assert(request->entry->verdict == LOCK_UNDECIDED && request->file == file);
         n += file->granted.n + file->undecided.n;
     }
-    assert(n <= queue->n);
+    assert(n <= 2 * queue->n);
     assert(queue->n <= LOCK_QUEUE_MAX);
 }

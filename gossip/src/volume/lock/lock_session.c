@@ -36,14 +36,17 @@ static size_t list_claims(const struct lock_holder *holder, struct lock_claim *r
     for (size_t i = 0; i < holder->claims_n; i++) {
         const struct holder_claim *claim = &holder->claims[i];
         const enum gossip_lock_mode mode = claim->state == CLAIM_ASKED ? claim->call->mode : LOCK_MODE_HELD;
-        if (claim->state == CLAIM_VOID || (mode > GOSSIP_LOCK_WAIT && follows_release(holder, claim)) ||
+        if (claim->state == CLAIM_VOID || claim->lock.is_lost ||
+            (mode > GOSSIP_LOCK_WAIT && follows_release(holder, claim)) ||
             (claim->state == CLAIM_RETIRING && REPLICA_MUTANT(LOCK_RELEASE_BEFORE_COMMIT)))
             continue;
-        ret_claims[n++] = (struct lock_claim){claim->number, mode, claim->lock};
+        ret_claims[n++] = (struct lock_claim){claim->number, mode, claim->lock,
+                                              claim->state == CLAIM_RETIRING && claim->call->is_closed};
     }
     return n;
 }
 
+/* With the generation 0, the message renews the lease, and the arbiter keeps the claims that it has. */
 static void send_claims(struct lock_holder *holder, bool is_closing)
 {
     struct holder_session *session = &holder->session;
@@ -51,13 +54,14 @@ static void send_claims(struct lock_holder *holder, bool is_closing)
     const struct lock_claims message = {.volume = holder->volume,
                                         .session = session->id,
                                         .view = holder->view,
-                                        .generation = session->generation,
+                                        .generation = holder->owes_commit ? 0 : session->generation,
                                         .seq = holder->seq,
                                         .token = session->token,
                                         .is_closing = is_closing,
                                         .has_waited = session->has_waited,
                                         .n = is_closing ? 0 : list_claims(holder, claims),
-                                        .claims = claims};
+                                        .claims = claims,
+                                        .probed = session->probed > 0 ? session->probed : 1};
     if (!replica_id_is_zero(&session->arbiter))
         GOSSIP_RPC_SEND(holder->locks->running->update, &session->arbiter, GOSSIP_MODULE_LEASE,
                         GOSSIP_LOCK_CLAIMS, lock_wire_claims, &message, false);
@@ -106,7 +110,7 @@ static void renew_session(struct lock_holder *holder, const struct gossip_config
 static bool is_session_idle(const struct lock_holder *holder)
 {
     const struct replica_view *view = replica_view_find(holder->locks->views, &holder->view);
-    return session_now(holder) >= holder->session.used_ms + IDLE_MS &&
+    return session_now(holder) >= holder->session.used_ms + IDLE_MS && !holder->owes_commit &&
            (view == NULL || replica_view_info(view)->commit == REPLICA_COMMIT_NONE);
 }
 
@@ -158,7 +162,10 @@ static void take_status(struct lock_holder *holder, const struct replica_id *fro
     holder->seq += learns_token || status->generation > session->generation;
     if (learns_token)
         session->token = status->token;
+    if (status->generation > session->generation)
+        session->probe = session->probing = session->probed = 0;
     if (status->generation >= session->generation) {
+        session->probe = status->probe > session->probe ? status->probe : session->probe;
         session->generation = status->generation;
         session->arbiter = *from;
     }
@@ -189,7 +196,7 @@ static void follow_status(struct lock_holder *holder, const struct replica_id *f
     } else if (status->standing == LOCK_DENIED) {
         lock_holder_refuse(holder, REPLICA_E_DENIED);
     } else if (status->standing == LOCK_REVOKED && is_current) {
-        lock_holder_lose(holder, REPLICA_E_EXPIRED);
+        lock_recovery_lose(holder, REPLICA_E_EXPIRED);
     } else if (status->standing == LOCK_SERVED && (is_current || REPLICA_MUTANT(LOCK_OBEY_FORMER_ARBITER))) {
         take_status(holder, from, status);
     }
@@ -209,7 +216,8 @@ int lock_session_receive(void *context, const struct gossip_message *received, s
     (void)update;
     REPLICA_LIST_EACH (struct lock_holder, holder, &locks->holders, link)
         if (replica_id_equal(&holder->session.id, &status.session) &&
-            replica_id_equal(&holder->volume, &status.volume) && holder->recovery != NULL) {
+            replica_id_equal(&holder->volume, &status.volume) && holder->recovery != NULL &&
+            !holder->session.is_unconfirmed) {
             follow_status(holder, &received->from->store, &status);
             return lock_holder_tick(holder);
         }

@@ -4,7 +4,7 @@
 
 #include "gossip/lock.h"
 
-/* A lock that is being split or released is listed in both forms. So many claims take 240 KiB at most. */
+/* A lock that is being split or released is listed in both forms. So many claims take 270 KiB at most. */
 #define LOCK_CLAIMS_MAX (4 * GOSSIP_LOCK_HELD_MAX)
 
 /* The mode of a claim on a lock that has been granted. */
@@ -15,6 +15,7 @@ struct lock_claim {
     uint64_t number;
     enum gossip_lock_mode mode;
     struct gossip_lock lock;
+    bool is_closed; /* Its file has been closed, and its release is under way. */
 };
 
 struct lock_claims {
@@ -26,6 +27,7 @@ struct lock_claims {
     bool has_waited; /* The voter that the holder asked before was silent. */
     size_t n;
     struct lock_claim *claims; /* by ascending number; room for LOCK_CLAIMS_MAX when decoding */
+    uint64_t probed; /* the latest probe that the claims answer, or 1; 0: the holder answers no probes */
 };
 
 enum lock_verdict { LOCK_UNDECIDED, LOCK_GRANTED, LOCK_FREE, LOCK_BUSY, LOCK_DEADLOCK, LOCK_FORBIDDEN };
@@ -51,6 +53,7 @@ struct lock_status {
     struct replica_stamp token; /* zero until the session's record is committed */
     size_t n;
     struct lock_decision *decisions; /* room for GOSSIP_LOCK_HELD_MAX when decoding */
+    uint64_t probe;                  /* asks which files have been closed; it rises within a generation */
 };
 
 void lock_wire_claims(struct replica_codec *c, struct lock_claims *message);

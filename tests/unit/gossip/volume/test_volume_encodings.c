@@ -461,6 +461,13 @@ static void lock_claims_is_unchanged(void **state)
                  "c3929901000b0c00cf7fffffffffffffff0dc3c39902010e0f0a1310c2c2");
     assert_true(m.generation == 7 && m.seq == 9 && m.token.hlc == 5 && m.has_waited && m.n == 2);
     assert_true(claims[1].mode == GOSSIP_LOCK_WAIT && claims[1].lock.key == 14 && claims[1].lock.last == 19);
+    assert_true(claims[0].lock.id == 0 && !claims[0].is_closed && m.probed == 0);
+    EXPECT_WHOLE(lock_wire_claims, &m,
+                 "9ac41001010101010101010101010101010101c41002020202020202020202020202020202c410030303"
+                 "030303030303030303030303030709c418000000000000000504040404040404040404040404040404c2"
+                 "c3919c02000e0f0a1310c2c211c2c306");
+    assert_true(claims[0].lock.id == 17 && !claims[0].lock.is_id_final && claims[0].is_closed &&
+                m.probed == 6);
 }
 
 static void lock_status_is_unchanged(void **state)
@@ -475,6 +482,11 @@ static void lock_status_is_unchanged(void **state)
                  "929202019903030b0000cf7fffffffffffffff00c3c3");
     assert_true(m.standing == LOCK_SERVED && m.generation == 7 && m.seq == 9 && m.n == 2);
     assert_true(decisions[0].verdict == LOCK_GRANTED && decisions[1].conflict.is_exclusive);
+    EXPECT_WHOLE(lock_wire_status, &m,
+                 "99c41001010101010101010101010101010101c41002020202020202020202020202020202c410000000"
+                 "00000000000000000000000000000709c418000000000000000504040404040404040404040404040404"
+                 "9006");
+    assert_int_equal(m.probe, 6);
 }
 
 static void swarm_connect_is_unchanged(void **state)

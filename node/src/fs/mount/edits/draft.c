@@ -12,6 +12,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/edits/edit.h"
 #include "fs/mount/life/life.h"
+#include "fs/mount/locks/shared_locks.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/shared/shared_ranges.h"
@@ -249,7 +250,7 @@ void mount_draft_change(const struct mount_change *change)
         return;
     }
     now.file = now.inode->file;
-    if (now.inode->is_set_aside)
+    if (now.inode->is_set_aside || mount_shared_locks_table_refuses_writes(now.mount, now.inode))
         code = REPLICA_E_IO;
     else if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
         code = REPLICA_E_STALE;

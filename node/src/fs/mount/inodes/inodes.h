@@ -344,7 +344,7 @@ struct mount_writable {
 int mount_inodes_hold_writable(struct mount_inodes *inodes, struct mount_writable *ret_files);
 void mount_inodes_leave_writable(struct mount_inodes *inodes, struct mount_writable *files);
 
-/* Takes the lock. In a shared mount, the key comes from the path (shared_locks.h). */
+/* Takes the lock. In a shared mount, the key is the same on all nodes (shared_locks.h). */
 void mount_inodes_lineage_set_key(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t key);
 
 /* The same bytes have another name from now on. */

@@ -37,6 +37,8 @@ void inodes_lineage_replace(struct mount_inodes *inodes, struct mount_inode *old
     assert(node_lock_is_held(&inodes->lock));
     if (old == new || (old->found.object != new->found.object && old->found.links > 1))
         return; /* The old file may live on under its other names. */
+    if (old->found.identity != new->found.identity)
+        return; /* In a shared mount, locks stay with their file. */
     if (new->opens == 0 && new->newest_of == NULL)
         new->lock_key = old->lock_key;
     if (new->lock_key == old->lock_key)

@@ -4,6 +4,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/kernel/session.h"
+#include "fs/mount/locks/lock_owner.h"
 #include "fs/mount/locks/shared_locks.h"
 #include "fs/mount/resume/state.h"
 #include "replica/list.h"
@@ -20,15 +21,6 @@ struct mount_lock_waiter {
     fuse_req_t req;
     struct mount_lock wanted;
 };
-
-static uint64_t key_of(struct node_mount *mount, const struct mount_inode *inode)
-{
-    uint64_t key;
-    pthread_mutex_lock(&mount->inodes.lock);
-    key = inode->lock_key;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return key;
-}
 
 /* Waiters; the mutex is held */
 
@@ -75,7 +67,8 @@ static int add_waiter(struct mount_locks *locks, fuse_req_t req, const struct mo
     struct mount_lock_waiter *waiter;
     if (fuse_req_interrupted(req))
         return EINTR;
-    if (!wanted->is_flock && would_deadlock(locks, wanted))
+    if (!wanted->is_flock && would_deadlock(locks, wanted) &&
+        mount_lock_owner_is_process(locks, fuse_req_ctx(req)->pid, wanted->owner))
         return EDEADLK;
     waiter = malloc(sizeof *waiter);
     if (waiter == NULL)
@@ -161,7 +154,7 @@ static void set_lock(fuse_req_t req, fuse_ino_t number, const struct mount_lock 
 static struct mount_lock range_of(fuse_req_t req, fuse_ino_t number, const struct fuse_file_info *info,
                                   const struct flock *lock)
 {
-    return (struct mount_lock){.key = key_of(fuse_req_userdata(req), mount_file_inode(req, number)),
+    return (struct mount_lock){.key = mount_lock_key(fuse_req_userdata(req), mount_file_inode(req, number)),
                                .owner = info->lock_owner,
                                .handle = info->fh,
                                .first = (uint64_t)lock->l_start,
@@ -217,8 +210,9 @@ void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_fi
 void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
+    mount_lock_owner_note_close(&mount->locks, info->lock_owner);
     if (mount->locks.n > 0) {
-        const struct mount_lock closed = {.key = key_of(mount, mount_file_inode(req, number)),
+        const struct mount_lock closed = {.key = mount_lock_key(mount, mount_file_inode(req, number)),
                                           .owner = info->lock_owner,
                                           .handle = info->fh};
         if (mount->options.shared && has_locks(mount, closed.key)) {
@@ -238,16 +232,16 @@ void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_fi
 
 void mount_lock_calls_release(struct node_mount *mount, const struct mount_inode *inode, uint64_t handle)
 {
-    uint64_t key;
     if (mount->locks.n == 0)
         return;
-    key = key_of(mount, inode);
+    const struct mount_lock closed = {.key = mount_lock_key(mount, inode), .handle = handle};
     pthread_mutex_lock(&mount->locks.mutex);
-    const size_t held_n = mount->locks.n;
-    (void)mount_state_change_locks(mount, RECORD_RELEASE, &(struct mount_lock){.key = key, .handle = handle});
-    grant_waiters(mount, key);
-    if (mount->options.shared && mount->locks.n != held_n)
-        mount_shared_locks_request(mount, NULL, inode->number, MOUNT_LOCK_RELEASED,
-                                   &(struct mount_lock){.key = key});
+    if (mount->options.shared && mount_locks_has_key(&mount->locks, closed.key)) {
+        mount->locks.releases++;
+        mount_state_save_session(mount);
+        mount_shared_locks_request(mount, NULL, inode->number, MOUNT_LOCK_RELEASED, &closed);
+    }
+    (void)mount_state_change_locks(mount, RECORD_RELEASE, &closed);
+    grant_waiters(mount, closed.key);
     pthread_mutex_unlock(&mount->locks.mutex);
 }

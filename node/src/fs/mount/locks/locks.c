@@ -161,6 +161,13 @@ void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handl
     forget_if_unlocked(locks, key);
 }
 
+void mount_locks_lose(struct mount_locks *locks)
+{
+    REPLICA_SET_EACH (struct mount_locked_file, file, &locks->files)
+        REPLICA_LIST_EACH (struct mount_lock, held, &file->locks, link)
+            held->is_lost = true;
+}
+
 bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted)
 {
     REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(locks, wanted->key), link)

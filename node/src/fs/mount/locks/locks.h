@@ -8,6 +8,7 @@
 #ifndef NODE_MOUNT_LOCKS_H
 #define NODE_MOUNT_LOCKS_H
 
+#include "gossip/lock.h"
 #include "replica/list.h"
 #include "replica/set.h"
 
@@ -17,7 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MOUNT_LOCKS_MAX (1u << 20) /* of a mount, some 80 MiB; further ones fail with ENOLCK */
+#define MOUNT_LOCKS_MAX     (1u << 20) /* of a mount, some 80 MiB; further ones fail with ENOLCK */
+#define MOUNT_LOCKS_CLOSERS 256
 
 struct mount_lock {
     uint64_t key;         /* of the file */
@@ -29,6 +31,9 @@ struct mount_lock {
     bool is_flock; /* The two kinds do not conflict with each other. */
     /* A descriptor of the handle has been closed. If it was the last one, the release may be under way. */
     bool may_be_released;
+    /* In a shared mount, these are the same for all locks of a file (struct gossip_lock). `key` is the id if that is final. */
+    bool is_lost;
+    uint64_t path_key, id;
     struct replica_link link; /* private */
 };
 
@@ -39,9 +44,12 @@ struct mount_locked_file {
 
 struct mount_locks {
     pthread_mutex_t mutex;
-    atomic_size_t n;             /* may be read without the mutex */
-    struct replica_set files;    /* of mount_locked_file */
-    struct replica_list waiters; /* oldest first (lock_calls.c) */
+    atomic_size_t n;                               /* may be read without the mutex */
+    struct replica_set files;                      /* of mount_locked_file */
+    struct replica_list waiters;                   /* oldest first (lock_calls.c) */
+    _Atomic uint64_t closers[MOUNT_LOCKS_CLOSERS]; /* lock_owner.h; they need no mutex */
+    struct gossip_lock_session session;            /* of a shared mount, for the journal */
+    int releases; /* its requests that may remove a lock, and have not ended */
 };
 
 void mount_locks_init(struct mount_locks *locks);
@@ -60,6 +68,8 @@ int mount_locks_set(struct mount_locks *locks, const struct mount_lock *wanted);
 void mount_locks_flush(struct mount_locks *locks, uint64_t key, uint64_t owner, uint64_t handle);
 /* The last descriptor of a handle is gone, which ends the locks that were taken through it. */
 void mount_locks_release(struct mount_locks *locks, uint64_t key, uint64_t handle);
+/* Sets is_lost in all locks. */
+void mount_locks_lose(struct mount_locks *locks);
 /* Whether the file has a lock of another handle that may be in the course of being released. */
 bool mount_locks_may_be_released(struct mount_locks *locks, const struct mount_lock *wanted);
 

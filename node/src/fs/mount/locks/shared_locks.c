@@ -7,6 +7,7 @@
 
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/session.h"
+#include "fs/mount/locks/lock_owner.h"
 #include "fs/mount/resume/state.h"
 #include "fs/mount/snapshot/shown.h"
 #include "platform/process/log.h"
@@ -14,8 +15,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#define POLL_MS  100                 /* for signals */
-#define PATH_KEY ((uint64_t)1 << 63) /* marks the keys that mean the same on all nodes */
+#define POLL_MS 100 /* for signals, and for the end of a deadlock that is not reported */
 
 struct lock_request {
     struct gossip_lock_call call;
@@ -25,9 +25,12 @@ struct lock_request {
     fuse_req_t req;            /* NULL: nobody waits */
     enum mount_lock_action action;
     struct mount_lock wanted;
-    bool is_converting, is_resent;
-    bool had_part;   /* mount_shared_locks_parts_exist, before the request changed the table */
-    bool is_serving; /* An order is being carried out. */
+    bool acquires_next; /* after the report */
+    bool is_resent;
+    bool is_release;  /* It counts in locks.releases. */
+    bool is_in_cycle; /* It asks again at the next poll. */
+    bool had_part;    /* mount_shared_locks_parts_exist, before the request changed the table */
+    bool is_serving;  /* An order is being carried out. */
     struct mount_shared_waiter waiter;
     struct mount_interrupt interrupt;
     struct node_timer *timer;
@@ -37,8 +40,10 @@ struct lock_request {
 static void free_request(struct lock_request *request)
 {
     struct node_mount *mount = request->mount;
-    if (replica_list_is_linked(&request->link))
+    if (replica_list_is_linked(&request->link)) {
         replica_list_remove(&mount->shared_locks->requests, &request->link);
+        mount_shared_locks_table_save(mount, -request->is_release);
+    }
     node_loop_timer_destroy(&request->timer);
     mount_inodes_leave(&mount->inodes, request->inode);
     free(request);
@@ -56,17 +61,6 @@ static void end_request(struct lock_request *request, int error)
 
 /* The table */
 
-static struct gossip_lock core_lock_of(const struct mount_lock *lock)
-{
-    return (struct gossip_lock){.key = lock->key,
-                                .owner = lock->owner,
-                                .first = lock->first,
-                                .last = lock->last,
-                                .pid = lock->pid > 0 ? (uint32_t)lock->pid : 0,
-                                .is_exclusive = lock->type == F_WRLCK,
-                                .is_flock = lock->is_flock};
-}
-
 static int change_table(struct node_mount *mount, enum mount_record_kind kind, const struct mount_lock *lock)
 {
     pthread_mutex_lock(&mount->locks.mutex);
@@ -75,15 +69,14 @@ static int change_table(struct node_mount *mount, enum mount_record_kind kind, c
     return error;
 }
 
-int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call *call)
+/* The next node must not resume a lock that the arbiter has freed, so the journal is committed first. */
+static int report_file(struct node_mount *mount, struct gossip_lock_call *call)
 {
     struct replica_buffer held = {0};
     pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct mount_lock, lock, mount_locks_of(&mount->locks, call->lock.key), link) {
-        const struct gossip_lock item = core_lock_of(lock);
-        (void)replica_buffer_append(&held, &item, sizeof item);
-    }
+    mount_shared_locks_table_list(mount, call->lock.key, &held);
     pthread_mutex_unlock(&mount->locks.mutex);
+    mount_state_commit(mount);
     const int rv = held.failed
                        ? REPLICA_E_NOMEM
                        : gossip_lock_hold(mount_shared_locks_core(mount), &mount->origin.view, call,
@@ -105,46 +98,16 @@ static int own_type(struct node_mount *mount, const struct mount_lock *wanted)
     return type;
 }
 
+/* A release that a restart has interrupted may have been that of any lock. */
 bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode)
 {
     if (mount->shared_locks == NULL)
         return false;
-    bool has_part = mount_shared_locks_parts_exist(mount, inode);
+    bool has_part = mount_shared_locks_parts_exist(mount, inode) ||
+                    gossip_lock_session(mount_shared_locks_core(mount), &mount->origin.view).is_releasing;
     REPLICA_LIST_EACH (struct lock_request, request, &mount->shared_locks->requests, link)
         has_part |= request->inode == inode && request->had_part;
     return has_part;
-}
-
-static bool is_key_in_use(const struct lock_request *request, uint64_t key)
-{
-    struct node_mount *mount = request->mount;
-    pthread_mutex_lock(&mount->locks.mutex);
-    bool is_used = mount_locks_has_key(&mount->locks, key);
-    pthread_mutex_unlock(&mount->locks.mutex);
-    REPLICA_LIST_EACH (struct lock_request, other, &mount->shared_locks->requests, link)
-        is_used |= other->inode == request->inode;
-    return is_used;
-}
-
-/* A file keeps its key while it has locks, even if it is renamed or removed. One that has lost its name before its first lock can
- * be locked only in this mount. */
-static uint64_t choose_key(const struct lock_request *request)
-{
-    struct node_mount *mount = request->mount;
-    struct mount_inode *inode = request->inode;
-    char text[REPLICA_PATH_MAX + 1];
-    struct replica_path path;
-    pthread_mutex_lock(&mount->inodes.lock);
-    uint64_t key = inode->lock_key;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    if (request->action == MOUNT_LOCK_FLUSH || (key & PATH_KEY && is_key_in_use(request, key)))
-        return key;
-    if (mount_inodes_path(&mount->inodes, inode, NULL, text, &path) == 0)
-        key = gossip_lock_key(mount->options.sub, path) | PATH_KEY;
-    else if (!(key & PATH_KEY))
-        key = gossip_mix(key ^ replica_u64_decode(mount->origin.view.bytes)) | PATH_KEY;
-    mount_inodes_lineage_set_key(&mount->inodes, inode, key);
-    return key;
 }
 
 /* Results */
@@ -152,7 +115,7 @@ static uint64_t choose_key(const struct lock_request *request)
 static int errno_of(const struct lock_request *request, int code)
 {
     const char *reason =
-        code == REPLICA_E_LIMIT ? "the mount has 1,024 locks and waiting requests already"
+        code == REPLICA_E_LIMIT ? "the mount has 1,024 distinct locks and waiting requests already"
         : code == REPLICA_E_DENIED
             ? "this node's credential does not allow it; an exclusive lock needs write permission"
         : code == REPLICA_E_UNAVAILABLE
@@ -187,7 +150,8 @@ static void answer_test(struct lock_request *request)
 static void acquire_lock(struct lock_request *request)
 {
     struct node_mount *mount = request->mount;
-    request->call.lock = core_lock_of(&request->wanted);
+    request->call.lock = mount_shared_locks_table_convert(&request->wanted);
+    request->call.lock.is_lost = request->is_in_cycle = false;
     request->call.mode = request->action == MOUNT_LOCK_WAIT  ? GOSSIP_LOCK_WAIT
                          : request->action == MOUNT_LOCK_TRY ? GOSSIP_LOCK_TRY
                                                              : GOSSIP_LOCK_TEST;
@@ -201,24 +165,28 @@ static bool may_hide_loss(const struct lock_request *request)
 {
     const struct mount_shared_locks *locks = request->mount->shared_locks;
     return request->action != MOUNT_LOCK_FLUSH && request->wanted.type == F_UNLCK &&
-           (locks->is_lost || (request->is_resent && locks->began_lost));
+           (locks->is_lost || (request->is_resent && locks->was_lost));
 }
 
 static void end_report(struct lock_request *request, int code)
 {
-    const bool goes_on = request->is_converting && code == 0 && request->req != NULL;
-    request->is_converting = false;
-    if (goes_on)
-        acquire_lock(request);
-    else
+    if (!request->acquires_next || code != 0 || request->req == NULL) {
         end_request(request, errno_of(request, code));
+        return;
+    }
+    mount_shared_locks_table_save(request->mount, -request->is_release);
+    request->acquires_next = request->is_release = false;
+    (void)mount_shared_locks_table_name(request->mount, request->inode, true, &request->wanted);
+    acquire_lock(request);
 }
 
 static void report_table(struct lock_request *request)
 {
-    request->call.lock.key = request->wanted.key;
+    request->call.lock = (struct gossip_lock){.key = request->wanted.key};
     request->call.mode = 0;
-    const int rv = mount_shared_locks_report(request->mount, &request->call);
+    request->call.is_unlock = request->wanted.type == F_UNLCK;
+    request->call.is_closed = request->req == NULL;
+    const int rv = report_file(request->mount, &request->call);
     if (rv != REPLICA_E_AGAIN)
         end_report(request, rv == 0 && may_hide_loss(request) ? REPLICA_E_STALE : rv);
 }
@@ -227,12 +195,36 @@ static void report_table(struct lock_request *request)
 static void set_lock(struct lock_request *request, enum mount_record_kind kind, const struct mount_lock *lock)
 {
     request->had_part = mount_shared_locks_parts_exist(request->mount, request->inode);
+    request->is_release = true; /* Even a new lock can weaken or end another one. */
+    mount_shared_locks_table_save(request->mount, 1);
     const int error = change_table(request->mount, kind, lock);
     if (error != 0 && request->req != NULL) {
         fuse_reply_err(request->req, error);
         request->req = NULL;
     }
     report_table(request);
+}
+
+/* If the file has got other keys during the wait, the grant is given back, and the request is made again. */
+static void take_grant(struct lock_request *request)
+{
+    const struct mount_lock *asked = &request->wanted;
+    struct mount_lock lock = *asked;
+    (void)mount_shared_locks_table_name(request->mount, request->inode, true, &lock);
+    request->acquires_next =
+        lock.key != asked->key || lock.path_key != asked->path_key || lock.id != asked->id;
+    if (request->req == NULL || request->acquires_next)
+        report_table(request);
+    else
+        set_lock(request, RECORD_LOCK, &lock);
+}
+
+/* Any thread can release the lock of an open file description, so a cycle of such locks is no deadlock. */
+static bool outwaits_cycle(const struct lock_request *request)
+{
+    return request->req != NULL && request->timer != NULL &&
+           !mount_lock_owner_is_process(&request->mount->locks, fuse_req_ctx(request->req)->pid,
+                                        request->wanted.owner);
 }
 
 static void finish_call(struct lock_request *request)
@@ -242,12 +234,12 @@ static void finish_call(struct lock_request *request)
         end_report(request, code);
     else if (request->call.mode == GOSSIP_LOCK_TEST && (code == 0 || code == REPLICA_E_BUSY))
         answer_test(request);
+    else if (code == REPLICA_E_REFUSED && outwaits_cycle(request))
+        request->is_in_cycle = true;
     else if (code != 0)
         end_request(request, errno_of(request, code));
-    else if (request->req == NULL)
-        report_table(request);
     else
-        set_lock(request, RECORD_LOCK, &request->wanted);
+        take_grant(request);
 }
 
 /* Orders */
@@ -303,8 +295,12 @@ static void poll_signals(void *context)
     const bool is_waiting = request->call.mode == GOSSIP_LOCK_WAIT && !request->is_serving;
     if (request->req == NULL)
         return;
-    if (is_waiting && fuse_req_interrupted(request->req) && gossip_lock_cancel(&request->call)) {
+    if (is_waiting && fuse_req_interrupted(request->req) &&
+        (request->is_in_cycle || gossip_lock_cancel(&request->call))) {
         end_request(request, EINTR);
+    } else if (request->is_in_cycle) {
+        node_loop_timer_set(request->timer, node_now_ms() + POLL_MS);
+        acquire_lock(request);
     } else if (!mount_interrupt_poll(&request->interrupt, request->req)) {
         node_loop_timer_set(request->timer, node_now_ms() + POLL_MS);
     } else {
@@ -315,13 +311,36 @@ static void poll_signals(void *context)
     }
 }
 
+/* A mount that has lost its locks cannot commit, and its requests wait for the recovery. */
+static void on_file_committed(struct mount_shared_waiter *waiter, int code)
+{
+    struct lock_request *request = waiter->context;
+    request->is_serving = false;
+    if (request->req == NULL) {
+        free_request(request);
+    } else if (code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_INDETERMINATE) {
+        end_request(request, ENOLCK);
+    } else {
+        (void)mount_shared_locks_table_name(request->mount, request->inode, code == 0, &request->wanted);
+        acquire_lock(request);
+    }
+}
+
+/* Nodes that create a file at once agree on its id only when they commit it. A grant would commit the file anyway. */
+static void acquire_first_lock(struct lock_request *request)
+{
+    request->is_serving = true;
+    request->waiter = (struct mount_shared_waiter){.done = on_file_committed, .context = request};
+    mount_shared_files_publish(request->mount, request->inode, &request->waiter);
+}
+
 static void begin_change(struct lock_request *request)
 {
     struct mount_lock unlock = request->wanted;
     const int type = request->wanted.type, own = own_type(request->mount, &request->wanted);
     unlock.type = F_UNLCK;
-    request->is_converting = request->wanted.is_flock && own == F_RDLCK && type == F_WRLCK;
-    if (request->is_converting)
+    request->acquires_next = request->wanted.is_flock && own == F_RDLCK && type == F_WRLCK;
+    if (request->acquires_next)
         set_lock(request, RECORD_LOCK, &unlock);
     else if (type == F_UNLCK || (own == F_WRLCK && type == F_RDLCK))
         set_lock(request, RECORD_LOCK, &request->wanted);
@@ -341,8 +360,8 @@ static void start_request(void *context)
         end_request(request, request->action == MOUNT_LOCK_FLUSH ? 0 : ENOLCK);
         return;
     }
-    if (request->action != MOUNT_LOCK_RELEASED)
-        request->wanted.key = choose_key(request);
+    const bool is_locked = request->action != MOUNT_LOCK_RELEASED &&
+                           mount_shared_locks_table_name(mount, request->inode, true, &request->wanted);
     replica_list_append(&mount->shared_locks->requests, &request->link);
     if (request->req != NULL &&
         node_loop_timer_new(node_get_loop(mount->node), poll_signals, request, &request->timer) == 0)
@@ -351,6 +370,8 @@ static void start_request(void *context)
         report_table(request);
     else if (request->action == MOUNT_LOCK_FLUSH)
         set_lock(request, RECORD_FLUSH, &request->wanted);
+    else if (!is_locked && request->wanted.type != F_UNLCK)
+        acquire_first_lock(request);
     else if (request->action == MOUNT_LOCK_TEST)
         acquire_lock(request);
     else
@@ -375,6 +396,7 @@ void mount_shared_locks_request(struct node_mount *mount, fuse_req_t req, fuse_i
                                      .action = action,
                                      .wanted = *lock,
                                      .is_resent = mount_is_resent,
+                                     .is_release = action == MOUNT_LOCK_RELEASED,
                                      .post = {.call = start_request, .context = request}};
     mounts_keep(mount);
     node_loop_post(node_get_loop(mount->node), &request->post);

@@ -1,14 +1,15 @@
 /* shared_locks: the locks of a shared mount, which exclude programs on all nodes (gossip/lock.h).
  *
  * The mount's table (locks.h) has what its programs hold, so that ranges, closes and restarts work as in any mount. A lock enters
- * the table once the volume's arbiter has granted it, and the core hears of each change to the table. The key of a file is
- * derived from its path, because two nodes that create a lock file at once have different files until they commit.
+ * the table once the volume's arbiter has granted it, and the core hears of each change to the table. The journal has the table
+ * and the session, so the next node keeps the locks.
  *
  *   shared_locks.c           the kernel's requests
+ *   shared_locks_table.c     the table as the core and the journal see it
  *   shared_locks_publish.c   the commit that ends an exclusive lock
  *   shared_locks_parts.c     locks on parts of a file
  *   shared_locks_holder.c    which views are holders
- *   shared_locks_recovery.c  the recovery from a lost session
+ *   shared_locks_recovery.c  the orders after a loss, after a restart, and for a probe
  *
  * Loop only, unless a comment says otherwise. */
 #ifndef NODE_MOUNT_SHARED_LOCKS_H
@@ -23,7 +24,7 @@ enum mount_lock_action {
     MOUNT_LOCK_TRY,
     MOUNT_LOCK_TEST,
     MOUNT_LOCK_FLUSH,
-    MOUNT_LOCK_RELEASED, /* The table has lost the locks of a handle. There is no request. */
+    MOUNT_LOCK_RELEASED, /* The table has lost the locks of a handle. The caller counts it in locks.releases. */
 };
 
 /* The holder of a view. An *orphan* recovers a view whose mount has ended with locks, so that the view can commit again. */
@@ -37,8 +38,10 @@ struct mount_shared_locks {
     struct replica_link link; /* among the orphans */
     /* At most one for each waiting thread of a program, and for each released handle */
     struct replica_list requests;
-    bool is_lost; /* from a loss until its recovery has ended */
-    bool began_lost;
+    bool is_lost;  /* from the loss of an exclusive lock until its recovery has ended */
+    bool was_lost; /* at any time since the node started */
+    struct mount_shared_waiter waiter;
+    struct node_job job;
     char aside[64]; /* the directory for the changes of the last loss */
     size_t aside_n; /* its files */
 };
@@ -48,17 +51,38 @@ static inline struct gossip_locks *mount_shared_locks_core(const struct node_mou
     return gossip_peer_locks(node_get_peer(mount->node));
 }
 
+/* Any thread, in any mount. The key of the inode's locks in the table. */
+static inline uint64_t mount_lock_key(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const uint64_t key = inode->lock_key;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return key;
+}
+
 /* shared_locks.c */
 /* Any thread. Answers the request later. The key of `lock` is used only by RELEASED. */
 void mount_shared_locks_request(struct node_mount *mount, fuse_req_t req, fuse_ino_t number,
                                 enum mount_lock_action action, const struct mount_lock *lock);
-/* Tells the core what the table has under call->lock.key. Errors: as gossip_lock_hold. */
-int mount_shared_locks_report(struct node_mount *mount, struct gossip_lock_call *call);
 /* Whether a part of the file is locked exclusively in this mount, or such a lock is being released. Other nodes may then write
  * to the rest. */
 bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode);
 /* Forgets the requests without a reply, so that the next node gets them again. */
 void mount_shared_locks_abandon(struct node_mount *mount);
+
+/* shared_locks_table.c */
+struct gossip_lock mount_shared_locks_table_convert(const struct mount_lock *lock);
+/* Appends the locks of a file as struct gossip_lock. The caller holds locks.mutex. */
+void mount_shared_locks_table_list(struct node_mount *mount, uint64_t key, struct replica_buffer *held);
+/* Sets the key, path_key, id and is_lost of a lock on the inode. is_committed: the file has been committed since its creation.
+ * Returns whether the file has locks in this mount. */
+bool mount_shared_locks_table_name(struct node_mount *mount, struct mount_inode *inode, bool is_committed,
+                                   struct mount_lock *lock);
+/* Adds to locks.releases, and saves the core's session in the journal. */
+void mount_shared_locks_table_save(struct node_mount *mount, int releases);
+void mount_shared_locks_table_mark_lost(struct node_mount *mount);
+/* Any thread, in any mount. Whether the file has a lost shared lock. Writes under a lost exclusive lock are set aside instead. */
+bool mount_shared_locks_table_refuses_writes(struct node_mount *mount, const struct mount_inode *inode);
 
 /* shared_locks_publish.c */
 /* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */

@@ -5,11 +5,31 @@
 #include "replica/view_aside.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 static struct gossip_locks *core_of(const struct node_mounts *mounts)
 {
     return gossip_peer_locks(node_get_peer(mounts->node));
+}
+
+static int open_in_core(struct mount_shared_locks *locks)
+{
+    struct node_mount *mount = locks->mount;
+    struct gossip_lock_session saved = {0};
+    struct replica_buffer held = {0};
+    if (mount != NULL) {
+        pthread_mutex_lock(&mount->locks.mutex);
+        saved = mount->locks.session;
+        saved.is_releasing |= mount->locks.releases > 0;
+        REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
+            mount_shared_locks_table_list(mount, file->key, &held);
+        pthread_mutex_unlock(&mount->locks.mutex);
+    }
+    const int rv =
+        held.failed ? REPLICA_E_NOMEM
+                    : gossip_lock_open(core_of(locks->mounts), &locks->view, &saved, (const void *)held.data,
+                                       held.size / sizeof(struct gossip_lock), &locks->recovery);
+    replica_buffer_close(&held);
+    return rv;
 }
 
 /* mount NULL: an orphan. Returns NULL if the view has a holder already, or if there is no memory. */
@@ -17,7 +37,6 @@ static struct mount_shared_locks *open_holder(struct node_mounts *mounts, const 
                                               struct node_mount *mount)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    const bool is_lost = options->flags & REPLICA_VIEW_LOCKED || (mount != NULL && mount->locks.n > 0);
     struct mount_shared_locks *locks = malloc(sizeof *locks);
     if (locks == NULL)
         return NULL;
@@ -25,9 +44,10 @@ static struct mount_shared_locks *open_holder(struct node_mounts *mounts, const 
                                          .mounts = mounts,
                                          .view = options->id,
                                          .mount = mount,
-                                         .is_lost = is_lost,
-                                         .began_lost = is_lost};
-    if (gossip_lock_open(core_of(mounts), &locks->view, is_lost, &locks->recovery) == 0)
+                                         .is_lost =
+                                             options->flags & REPLICA_VIEW_LOCKED &&
+                                             (mount == NULL || replica_id_is_zero(&mount->locks.session.id))};
+    if (open_in_core(locks) == 0)
         return locks;
     free(locks);
     return NULL;
@@ -42,21 +62,6 @@ static void close_holder(struct mount_shared_locks *locks)
         free(locks);
 }
 
-static void report_restored(struct node_mount *mount)
-{
-    struct replica_buffer keys = {0};
-    pthread_mutex_lock(&mount->locks.mutex);
-    REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
-        (void)replica_buffer_append(&keys, &file->key, sizeof file->key);
-    pthread_mutex_unlock(&mount->locks.mutex);
-    for (size_t at = 0; at < keys.size; at += sizeof(uint64_t)) {
-        struct gossip_lock_call call = {0}; /* It gives nothing up, so it does not run. */
-        memcpy(&call.lock.key, keys.data + at, sizeof call.lock.key);
-        (void)mount_shared_locks_report(mount, &call);
-    }
-    replica_buffer_close(&keys);
-}
-
 void mount_shared_locks_holder_open(struct node_mount *mount)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
@@ -67,7 +72,7 @@ void mount_shared_locks_holder_open(struct node_mount *mount)
             close_holder(orphan);
     mount->shared_locks = open_holder(mount->mounts, view, mount);
     if (mount->shared_locks != NULL)
-        report_restored(mount);
+        mount_shared_locks_table_save(mount, 0);
 }
 
 void mount_shared_locks_holder_close(struct node_mount *mount)

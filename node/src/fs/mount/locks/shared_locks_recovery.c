@@ -1,7 +1,8 @@
-/* A mount loses its locks if the arbiter revokes its session, if the commit of a release fails, if its node restarts, or if it
- * ends. Its uncommitted files then move into a new directory, which is committed, and their open descriptors fail. */
+/* A mount loses its locks if the arbiter revokes its session, if the commit of a release fails, or if it ends. If a lock was
+ * exclusive, the uncommitted files then move into a new directory, which is committed, and their open descriptors fail. */
 #include "fs/mount/locks/shared_locks.h"
 
+#include "fs/mount/kernel/session.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/resume/state.h"
 #include "platform/process/log.h"
@@ -36,6 +37,41 @@ static void on_served(void *context, int code, const uint8_t *result, size_t n, 
         gossip_lock_continue(&locks->recovery, code);
 }
 
+static void on_waited(struct mount_shared_waiter *waiter, int code)
+{
+    on_served(waiter->context, code, NULL, 0, true);
+}
+
+static struct mount_shared_locks *locks_of_job(struct node_job *job)
+{
+    return (struct mount_shared_locks *)((char *)job - offsetof(struct mount_shared_locks, job));
+}
+
+/* The kernel queues a release before its close returns. Its report is posted to the loop before the end of this job is. */
+static void await_releases(struct node_job *job)
+{
+    struct node_mount *mount = locks_of_job(job)->mount;
+    if (!mount_session_enter(mount))
+        return;
+    mount_barrier_drain(mount);
+    mount_session_leave(mount);
+}
+
+static void on_releases(struct node_job *job)
+{
+    on_served(locks_of_job(job), 0, NULL, 0, true);
+}
+
+static void report_closes(struct mount_shared_locks *locks)
+{
+    struct node_workers *movers = node_get_movers(locks->mounts->node);
+    locks->job = (struct node_job){.run = await_releases, .done = on_releases};
+    if (locks->mount == NULL || movers == NULL)
+        on_releases(&locks->job);
+    else
+        node_workers_submit(movers, &locks->job);
+}
+
 /* Where the view is or was mounted, or else its label. */
 static const char *path_of(const struct mount_shared_locks *locks)
 {
@@ -48,6 +84,24 @@ static const char *path_of(const struct mount_shared_locks *locks)
     return path != NULL ? path : label;
 }
 
+static const char *cause_of(int code)
+{
+    return code == REPLICA_E_CANCELLED ? "its node was restarted"
+           : code == REPLICA_E_EXPIRED ? "their lease has ended"
+                                       : "a commit or reload has failed";
+}
+
+static void report_shared_loss(struct mount_shared_locks *locks)
+{
+    const int code = locks->recovery.code;
+    locks->is_lost = false;
+    mount_shared_locks_table_mark_lost(locks->mount);
+    node_log(NODE_LOG_ERROR, "locks_lost",
+             "path=\"%s\" error=%s text=\"the mount has lost its shared file locks, because %s; writes and "
+             "lock calls on these files fail with EIO until all programs have released their locks\"",
+             locks->mount->path, replica_error_symbol(code), cause_of(code));
+}
+
 /* An orphan has no programs to warn. */
 static void report_loss(struct mount_shared_locks *locks)
 {
@@ -58,19 +112,16 @@ static void report_loss(struct mount_shared_locks *locks)
     strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
     snprintf(locks->aside, sizeof locks->aside, ASIDE_PREFIX "%s-%08x", date,
              (uint32_t)gossip_mix(replica_u64_decode(locks->view.bytes) ^ node_now_ms()));
-    locks->is_lost = true;
+    locks->is_lost = locks->was_lost = true;
     locks->aside_n = 0;
     if (locks->mount == NULL)
         return;
+    mount_shared_locks_table_mark_lost(locks->mount);
     node_log(NODE_LOG_ERROR, "locks_lost",
              "path=\"%s\" error=%s text=\"the mount has lost its file locks, because %s; commits fail with "
              "EIO until "
-             "all programs have released these locks, and uncommitted files are then kept in %s\"",
-             locks->mount->path, replica_error_symbol(code),
-             code == REPLICA_E_CANCELLED ? "its node was restarted"
-             : code == REPLICA_E_EXPIRED ? "their lease has ended"
-                                         : "a commit has failed",
-             locks->aside);
+             "all programs have released their exclusive locks, and uncommitted files are then kept in %s\"",
+             locks->mount->path, replica_error_symbol(code), cause_of(code), locks->aside);
 }
 
 /* A further write would put the file back at its path. */
@@ -133,30 +184,45 @@ static void report_recovery(struct mount_shared_locks *locks)
                  path_of(locks), locks->aside_n, path_of(locks), locks->aside);
 }
 
-void mount_shared_locks_recovery_serve(struct gossip_lock_call *call, enum gossip_lock_order order)
+static void begin_order(struct mount_shared_locks *locks, enum gossip_lock_order order)
 {
-    struct mount_shared_locks *locks = (struct mount_shared_locks *)call;
     struct node_mount *mount = locks->mount;
-    const struct replica_view *view = replica_view_find(mounts_views(locks->mounts), &locks->view);
-    if (order == GOSSIP_LOCK_DONE) {
-        report_recovery(locks);
-        return;
-    }
-    if (order == GOSSIP_LOCK_REPORT_LOSS)
-        report_loss(locks);
-    if (order == GOSSIP_LOCK_REPORT_LOSS ||
-        (view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_READ_ONLY)) {
-        gossip_lock_continue(call, 0);
-        return;
-    }
     locks->is_serving = true;
+    locks->waiter = (struct mount_shared_waiter){.done = on_waited, .context = locks};
     if (mount != NULL)
         mounts_keep(mount);
-    if (order == GOSSIP_LOCK_PUBLISH_ALL)
+    if (order == GOSSIP_LOCK_REPORT_CLOSES)
+        report_closes(locks);
+    else if (order == GOSSIP_LOCK_REFRESH)
+        mount_shared_refresh(mount, &locks->waiter);
+    else if (order == GOSSIP_LOCK_PUBLISH_ALL && !locks->is_lost)
+        mount_shared_locks_publish_all(mount, &locks->waiter);
+    else if (order == GOSSIP_LOCK_PUBLISH_ALL)
         node_request(locks->mounts->node,
                      &(struct gossip_peer_request){
                          .kind = GOSSIP_PEER_PUBLISH, .view = locks->view, .path = {locks->aside, 0}},
                      on_served, locks);
     else if (mount == NULL || !node_mounts_flush(mount->mounts, &mount->origin.view, request_move, locks))
         request_move(locks);
+}
+
+void mount_shared_locks_recovery_serve(struct gossip_lock_call *call, enum gossip_lock_order order)
+{
+    struct mount_shared_locks *locks = (struct mount_shared_locks *)call;
+    const struct replica_view *view = replica_view_find(mounts_views(locks->mounts), &locks->view);
+    const bool is_read_only = view != NULL && replica_view_info(view)->options.flags & REPLICA_VIEW_READ_ONLY;
+    if (order == GOSSIP_LOCK_DONE) {
+        if (locks->is_lost)
+            report_recovery(locks);
+    } else if (order == GOSSIP_LOCK_REPORT_LOSS) {
+        report_loss(locks);
+        gossip_lock_continue(call, 0);
+    } else if (order == GOSSIP_LOCK_REPORT_SHARED_LOSS) {
+        report_shared_loss(locks);
+        gossip_lock_continue(call, 0);
+    } else if (locks->is_lost && is_read_only) {
+        gossip_lock_continue(call, 0);
+    } else {
+        begin_order(locks, order);
+    }
 }

@@ -110,7 +110,7 @@ static int open_current(struct mount_journal *journal)
         if (pread(journal->fds[i], &header, HEADER_SIZE, 0) != HEADER_SIZE || header.magic != MAGIC ||
             header.generation <= journal->generation)
             continue;
-        if (header.version != MOUNT_JOURNAL_VERSION && header.version != 1)
+        if (header.version == 0 || header.version > MOUNT_JOURNAL_VERSION)
             return REPLICA_E_MISMATCH;
         start = header.version == 1 ? HEADER_SIZE : sizeof header;
         journal->current = i;
@@ -157,6 +157,8 @@ int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNA
         rv = map_inbox(journal);
     if (rv == 0 && journal->file->version == 1)
         rv = convert_version_1(journal);
+    if (rv == 0)
+        journal->file->version = MOUNT_JOURNAL_VERSION;
     if (rv != 0)
         mount_journal_close(journal);
     return rv;

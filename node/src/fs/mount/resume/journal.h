@@ -19,8 +19,9 @@
 #include <stdint.h>
 
 #define MOUNT_JOURNAL_FILES 2
-/* Of the file header and of records.h. Version 1 lacks the inbox, and is converted. A node refuses a later version. */
-#define MOUNT_JOURNAL_VERSION    2
+/* Of the file header and of records.h. Version 1 lacks the inbox, and is converted. Version 2 only lacks some records and
+ * fields. A node refuses a later version. */
+#define MOUNT_JOURNAL_VERSION    3
 #define MOUNT_JOURNAL_INBOX_SIZE 32768
 
 struct mount_journal {

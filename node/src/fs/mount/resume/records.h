@@ -25,6 +25,8 @@ enum mount_record_kind {
     RECORD_LOCK = 30,      /* record_lock, for mount_locks_set */
     RECORD_FLUSH = 31,     /* record_lock, for mount_locks_flush */
     RECORD_RELEASE = 32,   /* record_lock, for mount_locks_release */
+    RECORD_SESSION = 33,   /* record_session; only in shared mounts */
+    RECORD_LOSS = 34,      /* a zeroed record_lock, for mount_locks_lose */
     RECORD_REQUEST = 40,   /* record_request, and the request itself if the next node must replay it */
     RECORD_REPLY = 41,     /* uint64 request */
     RECORD_STRIKES = 42,   /* record_strikes, after the RECORD_REQUEST */
@@ -102,6 +104,14 @@ struct record_lock {
     int32_t pid;
     uint16_t type;
     uint8_t is_flock, may_be_released;
+    uint64_t path_key, id, is_lost; /* since version 3 */
+};
+
+/* The fields are those of struct gossip_lock_session. */
+struct record_session {
+    struct replica_id id;
+    struct replica_stamp token;
+    uint32_t restarts, is_releasing;
 };
 
 struct record_request {
@@ -133,8 +143,8 @@ struct record_intent {
 };
 
 _Static_assert(sizeof(struct record_mount) == 40 && sizeof(struct record_inode) == 152 &&
-                   sizeof(struct record_source) == 64 && sizeof(struct record_lock) == 48 &&
-                   sizeof(struct record_intent) == 56,
+                   sizeof(struct record_source) == 64 && sizeof(struct record_lock) == 72 &&
+                   sizeof(struct record_session) == 48 && sizeof(struct record_intent) == 56,
                "the format is fixed");
 
 /* A record's description is a macro that lists X(field of `record`, where its value lives). These two X apply it. */

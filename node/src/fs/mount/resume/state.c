@@ -39,7 +39,10 @@
     X(pid, lock->pid)                                                                                        \
     X(type, lock->type)                                                                                      \
     X(is_flock, lock->is_flock)                                                                              \
-    X(may_be_released, lock->may_be_released)
+    X(may_be_released, lock->may_be_released)                                                                \
+    X(path_key, lock->path_key)                                                                              \
+    X(id, lock->id)                                                                                          \
+    X(is_lost, lock->is_lost)
 
 /* Saving; the lock of inodes is held */
 
@@ -72,6 +75,15 @@ static void save_lock(struct node_mount *mount, enum mount_record_kind kind, con
     mount_journal_append(&mount->inodes.journal, kind, &record, sizeof record, NULL, 0);
 }
 
+static void save_session(struct node_mount *mount)
+{
+    const struct gossip_lock_session *session = &mount->locks.session;
+    const struct record_session record = {session->id, session->token, session->restarts,
+                                          session->is_releasing || mount->locks.releases > 0};
+    if (mount->options.shared)
+        mount_journal_append(&mount->inodes.journal, RECORD_SESSION, &record, sizeof record, NULL, 0);
+}
+
 static void save_everything(void *context)
 {
     struct node_mount *mount = context;
@@ -83,6 +95,7 @@ static void save_everything(void *context)
     REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
         REPLICA_LIST_EACH (struct mount_lock, lock, &file->locks, link)
             save_lock(mount, RECORD_LOCK, lock);
+    save_session(mount);
     mount_requests_write_all(mount, false);
 }
 
@@ -114,6 +127,8 @@ static int change_locks(struct mount_locks *locks, uint32_t kind, const struct m
         return mount_locks_set(locks, lock);
     if (kind == RECORD_FLUSH)
         mount_locks_flush(locks, lock->key, lock->owner, lock->handle);
+    else if (kind == RECORD_LOSS)
+        mount_locks_lose(locks);
     else
         mount_locks_release(locks, lock->key, lock->handle);
     return 0;
@@ -130,6 +145,13 @@ int mount_state_change_locks(struct node_mount *mount, enum mount_record_kind ki
     save_lock(mount, kind, lock);
     pthread_mutex_unlock(&mount->inodes.lock);
     return error;
+}
+
+void mount_state_save_session(struct node_mount *mount)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    save_session(mount);
+    pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 /* The journal */
@@ -233,14 +255,24 @@ static int restore_refusal(struct mount_saved *saved, struct mount_record *from)
 
 static int restore_lock(struct mount_locks *locks, struct mount_record *from)
 {
-    struct record_lock record;
+    struct record_lock record = {0};
     struct mount_lock *lock = &(struct mount_lock){0};
-    if (!mount_journal_shift(from, &record, sizeof record) || record.first > record.last ||
-        record.last > INT64_MAX ||
+    const size_t size = from->size < sizeof record ? offsetof(struct record_lock, path_key) : sizeof record;
+    if (!mount_journal_shift(from, &record, size) || record.first > record.last || record.last > INT64_MAX ||
         (record.type != F_RDLCK && record.type != F_WRLCK && record.type != F_UNLCK))
         return REPLICA_E_CORRUPT;
     LOCK_FIELDS(RECORD_RESTORE)
     return change_locks(locks, from->kind, lock) == ENOLCK ? REPLICA_E_NOMEM : 0;
+}
+
+static int restore_session(struct mount_locks *locks, struct mount_record *from)
+{
+    struct record_session record;
+    if (!mount_journal_shift(from, &record, sizeof record))
+        return REPLICA_E_CORRUPT;
+    locks->session =
+        (struct gossip_lock_session){record.id, record.token, record.restarts, record.is_releasing != 0};
+    return 0;
 }
 
 struct restoring {
@@ -274,7 +306,10 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     case RECORD_LOCK:
     case RECORD_FLUSH:
     case RECORD_RELEASE:
+    case RECORD_LOSS:
         return restore_lock(&mount->locks, record);
+    case RECORD_SESSION:
+        return restore_session(&mount->locks, record);
     case RECORD_REQUEST:
     case RECORD_REPLY:
     case RECORD_STRIKES:

@@ -29,8 +29,10 @@ int mount_state_seal(struct node_mount *mount, int ret_fds[MOUNT_JOURNAL_FILES])
 void mount_state_set_init(struct node_mount *mount, const void *request, size_t n);
 /* Only the first refusal is kept, until code 0 clears it. */
 void mount_state_set_refusal(struct node_mount *mount, int code, const char *message);
-/* kind: RECORD_LOCK, RECORD_FLUSH or RECORD_RELEASE. The caller holds locks.mutex. Errors: those of mount_locks_set. */
+/* kind: RECORD_LOCK, RECORD_FLUSH, RECORD_RELEASE or RECORD_LOSS. The caller holds locks.mutex. Errors: those of mount_locks_set. */
 int mount_state_change_locks(struct node_mount *mount, enum mount_record_kind kind,
                              const struct mount_lock *lock);
+/* The caller holds locks.mutex, and has changed locks.session or locks.releases. */
+void mount_state_save_session(struct node_mount *mount);
 
 #endif

@@ -557,7 +557,10 @@ static void a_lost_shared_lock_affects_only_its_file(void **state)
     world_link_rejoin(three.world, FIRST);
     world_run_for(three.world, 10000);
     assert_int_equal(try_file(FIRST, 1, 8, true), 0);
-    assert_int_equal(try_file(FIRST, 0, 7, true), REPLICA_E_STALE);
+    const struct world_lock_program *refused =
+        start(FIRST, (struct world_lock_program){.id = 7, .is_id_final = true});
+    assert_int_equal(finish(refused), REPLICA_E_STALE);
+    assert_int_equal(refused->granted_ms, 0);
     assert_int_equal(try_file(SECOND, 0, 7, true), 0);
     assert_int_equal(finish(reader), REPLICA_E_STALE);
     assert_int_equal(try_file(FIRST, 0, 7, true), 0);

@@ -198,18 +198,18 @@ class Identity(SharedMounts):
         self.assertEqual(errno_of(os.write, held, b"x"), errno.ESTALE)
         self.assertEqual(read(f"{self.b}/f"), b"new")
 
-    def test_the_close_of_a_new_file_fails_if_another_node_has_moved_the_directory(self):
+    def test_new_and_old_files_follow_their_directory_with_their_writes(self):
         os.mkdir(f"{self.a}/d")
         write(f"{self.a}/d/old", b"old")
         held = {name: os.open(f"{self.b}/d/{name}", os.O_CREAT | os.O_WRONLY) for name in ("old", "new")}
         for fd in held.values():
             os.write(fd, b"kept")
         os.rename(f"{self.a}/d", f"{self.a}/e")
-        self.assertEqual(read(f"{self.b}/e/old"), b"old")
-        os.close(held["old"])
-        self.assertEqual(errno_of(os.close, held["new"]), errno.ESTALE)
-        self.assertEqual((read(f"{self.c}/e/old"), read(f"{self.c}/d/new")), (b"kept", b"kept"))
-        self.assertEqual(os.listdir(f"{self.c}/d"), ["new"])
+        self.assertEqual((read(f"{self.b}/e/old"), read(f"{self.b}/e/new")), (b"kept", b"kept"))
+        for fd in held.values():
+            os.close(fd)
+        self.assertEqual((read(f"{self.c}/e/old"), read(f"{self.c}/e/new")), (b"kept", b"kept"))
+        self.assertEqual(os.listdir(self.c), ["e"])
 
     def test_a_reader_at_the_end_of_a_log_gets_new_lines(self):
         write(f"{self.a}/log", b"1\n")

@@ -115,6 +115,14 @@
     X(SHARED_WITHOUT_CONDITIONS, "the commits of a shared view are conditional")                             \
     X(SHARED_WITHOUT_FENCE, "the commits of a shared view carry its fence")                                  \
     X(SHARED_ANY_PARENT, "a file is published into the directory in which it was written")                   \
+    X(IDENTITY_CHANGE_ANY_PARENT, "a change is committed in the directory in which it was made")             \
+    X(IDENTITY_CHANGE_AT_ONCE, "a change waits until its caller has followed the snapshot")                  \
+    X(IDENTITY_LEAVE_WRITES, "a write follows its file, and ends with it")                                   \
+    X(IDENTITY_PASS_FROZEN, "the snapshot waits for a write that cannot move yet")                           \
+    X(IDENTITY_FOLLOW_COPY, "a copy with the same id is another object")                                     \
+    X(IDENTITY_IGNORE_SOURCE, "an entry that comes from another path is no change in place")                 \
+    X(IDENTITY_ANY_DIRECTORY, "a new directory without an id is not the old one")                            \
+    X(IDENTITY_FOLLOW_OWN, "the view's own renames are not followed twice")                                  \
     X(SHARED_REPLACE_NONEMPTY, "a directory that a rename replaces is empty")                                \
     X(SHARED_JOIN_ROUND, "a refresh waits for a round that began after it")                                  \
     X(SHARED_FAIL_ON_OLD_SNAPSHOT, "a change fails only on a fresh snapshot")                                \

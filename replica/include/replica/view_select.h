@@ -15,9 +15,9 @@
 
 enum replica_view_clash_kind {
     REPLICA_VIEW_OVERWRITES, /* The record replaces newer data. It keeps its base, so the map marks that data as lost. */
-    REPLICA_VIEW_RECREATES, /* Another commit has removed the file. */
-    REPLICA_VIEW_STRANDED, /* Another commit has removed or replaced the file's directory since the first write. */
-    REPLICA_VIEW_DIVERGED, /* The pick appends, and the data has changed or the write is displaced. It stays out. */
+    REPLICA_VIEW_RECREATES, /* Another commit has removed the file, and the write has no id (replica/identity.h). */
+    REPLICA_VIEW_STRANDED, /* The same for its directory. */
+    REPLICA_VIEW_DIVERGED, /* The pick appends, and the data has changed. It stays out. */
 };
 
 /* A file whose writes the commit takes. */
@@ -63,22 +63,5 @@ struct replica_view_base {
  * it is unknown. Errors: NOTFOUND (it is not so), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
 int replica_view_select_base(struct replica_view *view, struct replica_path path,
                              struct replica_view_base *ret_base);
-
-/* A shared mount gives each file an *identity*, in the extended attribute "user.remora.inode". A write is *displaced* if its
- * path no longer has the file with that identity, or if it creates a file where another commit has made something else. */
-struct replica_view_displaced {
-    uint64_t identity;
-    bool is_creation;
-    struct replica_view_base base; /* as of replica_view_select_base */
-};
-
-/* Errors: NOTFOUND (the path has no displaced write), BUSY (the commit in flight has the file), CORRUPT, IO, NOMEM. */
-int replica_view_select_displaced(struct replica_view *view, struct replica_path path,
-                                  struct replica_view_displaced *ret_displaced);
-/* Moves n displaced writes, each from paths[i] to paths[i + 1], where the snapshot has its file. The last path equals the first if
- * the files have exchanged their names. If a file's data has changed too, its write's base is unknown there. Errors: MISMATCH (a
- * file is not at its new path), BUSY (the last path has other uncommitted changes), and those above; nothing has moved then. */
-int replica_view_select_follow(struct replica_view *view, const struct replica_path *paths, size_t n,
-                               struct replica_kv_batch *log);
 
 #endif

@@ -3,6 +3,7 @@
 #include "view/view_select.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
@@ -10,8 +11,6 @@
 
 /* Versions of one target that are searched. A base that is older counts as unknown, so both sides count as changed. */
 #define VERSIONS_MAX 1000
-
-#define IDENTITY_XATTR "user.remora.inode"
 
 static int report(const struct view_change *change, enum replica_view_clash_kind kind,
                   struct replica_stamp theirs)
@@ -59,13 +58,16 @@ static bool is_base(const struct view_change *change, const struct replica_versi
     return replica_stamp_compare(&version->stamp, &change->base) == 0;
 }
 
-/* Errors: NOTFOUND. */
+/* A write that has followed its file has its base at its origin. Errors: NOTFOUND. */
 static int find_base(const struct view_change *change, struct replica_version *ret_version)
 {
     const struct replica_map map = view_map(change->view);
+    const struct view_origin *origin = &change->newest.origin;
+    const bool has_moved = change->is_write && origin->path.size > 0 && origin->hlc == change->base.hlc;
+    const struct replica_target_name name = has_moved ? view_name_of(origin->path) : change->name;
     uint64_t seq = change->view->info.options.snapshot;
     for (size_t i = 0; i < VERSIONS_MAX && seq > 0; i++) {
-        const int rv = replica_map_get(&map, &change->name, seq, ret_version);
+        const int rv = replica_map_get(&map, &name, seq, ret_version);
         if (rv != 0 || is_base(change, ret_version))
             return rv;
         seq = ret_version->apply_seq - (ret_version->apply_seq > 0);
@@ -95,8 +97,8 @@ static bool has_equal_xattrs(const struct replica_entry *a, const struct replica
            (a->xattrs_size == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_size) == 0);
 }
 
-void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
-                           const struct replica_entry *theirs)
+static void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
+                                  const struct replica_entry *theirs)
 {
     if (ours->mode == ancestor->mode)
         ours->mode = theirs->mode;
@@ -164,39 +166,6 @@ static int merge_files(struct view_change *change, const struct replica_version 
 
 /* Hard links */
 
-/* Another commit has given the file a second name. Unless the data has changed too, the write moves to the link object.
- * Errors: NOTFOUND (it has not moved). */
-static int follow_link(struct view_change *change, const struct replica_id *id, uint64_t high)
-{
-    struct replica_view *view = change->view;
-    const struct replica_target_name object = {.target = REPLICA_TARGET_OBJECT, .object = *id};
-    const struct replica_map map = view_map(view);
-    struct replica_version ancestor = {0}, theirs = {0};
-    struct view_record record = change->newest, other = {0};
-    int rv = view_record_find(view, &object, &other);
-    rv = rv == REPLICA_E_NOTFOUND ? view_merge_find_ancestor(change, &ancestor)
-         : rv == 0                ? REPLICA_E_NOTFOUND
-                                  : rv;
-    if (rv == 0)
-        rv = replica_map_get(&map, &object, view->info.options.snapshot, &theirs);
-    if (rv == 0 && (theirs.tombstone || !map_apply_keeps_bytes(&ancestor.entry, &theirs.entry)))
-        rv = REPLICA_E_NOTFOUND;
-    if (rv == 0)
-        rv = view_record_forget_dirty(view, &change->name, change->log);
-    if (rv == 0) {
-        view_merge_attributes(&record.entry, &ancestor.entry, &theirs.entry);
-        record.generation = high;
-        record.base = theirs.stamp;
-        record.base_generation = 0;
-        view->info.dirty++;
-        rv = view_record_write(view, &object, &record, change->log);
-    }
-    view_record_close(&other);
-    replica_version_close(&ancestor);
-    replica_version_close(&theirs);
-    return rv;
-}
-
 /* A write through a hard link repeats the name, which only matters if the object has no other name left. */
 static int forget_name_if_linked(struct view_change *change)
 {
@@ -207,59 +176,6 @@ static int forget_name_if_linked(struct view_change *change)
     if (rv != 0 || !is_linked)
         return rv != 0 ? rv : REPLICA_E_NOTFOUND;
     return view_record_forget_dirty(change->view, &change->name, change->log);
-}
-
-/* Identities */
-
-static int read_identity(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
-{
-    if (name_n == strlen(IDENTITY_XATTR) && memcmp(name, IDENTITY_XATTR, name_n) == 0 &&
-        n == sizeof(uint64_t))
-        *(uint64_t *)context = replica_u64_decode(value);
-    return 0;
-}
-
-uint64_t view_merge_identity(const struct replica_entry *entry)
-{
-    uint64_t identity = 0;
-    if (entry->kind == REPLICA_KIND_FILE && entry->xattrs != NULL)
-        (void)replica_entry_each_xattr(entry, read_identity, &identity);
-    return identity;
-}
-
-/* A file that has never been written in a shared mount has no identity yet, so it may still be ours. */
-static int check_other_file(const struct view_change *change, const struct replica_entry *theirs)
-{
-    struct replica_version ancestor = {0};
-    const uint64_t identity = view_merge_identity(theirs);
-    if (identity != 0)
-        return identity != view_merge_identity(&change->newest.entry) ? 0 : REPLICA_E_NOTFOUND;
-    int rv = view_merge_find_ancestor(change, &ancestor);
-    if (rv == 0 && view_merge_identity(&ancestor.entry) == 0)
-        rv = REPLICA_E_NOTFOUND;
-    replica_version_close(&ancestor);
-    return rv;
-}
-
-int view_merge_check_displaced(const struct view_change *change, const struct replica_version *theirs)
-{
-    const enum replica_kind kind = theirs->tombstone ? 0 : theirs->entry.kind;
-    const bool is_file = kind == REPLICA_KIND_FILE || kind == REPLICA_KIND_LINK;
-    if (!change->is_write || change->name.target != REPLICA_TARGET_PATH || change->newest.tombstone ||
-        view_merge_identity(&change->newest.entry) == 0)
-        return REPLICA_E_NOTFOUND;
-    if (replica_stamp_is_zero(&change->base))
-        return kind != 0 && !is_file ? 0 : REPLICA_E_NOTFOUND;
-    if (kind != REPLICA_KIND_LINK)
-        return is_file ? check_other_file(change, &theirs->entry) : 0;
-    const struct replica_map map = view_map(change->view);
-    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = theirs->entry.object};
-    struct replica_version object = {0};
-    int rv = replica_map_get(&map, &name, change->view->info.options.snapshot, &object);
-    if (rv == 0)
-        rv = check_other_file(change, &object.entry);
-    replica_version_close(&object);
-    return rv;
 }
 
 /* Any target */
@@ -273,18 +189,11 @@ static int merge_with_removal(struct view_change *change)
                : report(change, REPLICA_VIEW_RECREATES, none);
 }
 
-static int merge_versions(struct view_change *change, const struct replica_version *theirs, uint64_t high,
-                          bool *ret_stays)
+static int merge_versions(struct view_change *change, const struct replica_version *theirs, bool *ret_stays)
 {
     const enum replica_kind kind = change->newest.tombstone ? 0 : change->newest.entry.kind;
-    int rv = change->appends ? view_merge_check_displaced(change, theirs) : REPLICA_E_NOTFOUND;
-    *ret_stays = rv == 0;
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv != 0 ? rv : report(change, REPLICA_VIEW_DIVERGED, theirs->stamp);
-    if (change->is_write && kind == REPLICA_KIND_LINK)
-        rv = forget_name_if_linked(change);
-    else if (change->is_write && !theirs->tombstone && theirs->entry.kind == REPLICA_KIND_LINK)
-        rv = follow_link(change, &theirs->entry.object, high);
+    const int rv =
+        change->is_write && kind == REPLICA_KIND_LINK ? forget_name_if_linked(change) : REPLICA_E_NOTFOUND;
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
     if (theirs->tombstone)
@@ -303,7 +212,7 @@ static int merge_versions(struct view_change *change, const struct replica_versi
 }
 
 /* The view's own commit is newer than the snapshot until that covers it, so there is nothing to merge yet. */
-static int merge_target(struct view_change *change, uint64_t high, bool *ret_stays)
+static int merge_target(struct view_change *change, bool *ret_stays)
 {
     const struct replica_map map = view_map(change->view);
     struct replica_version theirs = {0};
@@ -316,7 +225,7 @@ static int merge_target(struct view_change *change, uint64_t high, bool *ret_sta
     if (rv == 0 || rv == REPLICA_E_NOTFOUND)
         rv = (theirs.tombstone ? replica_stamp_is_zero(&change->base) : is_base(change, &theirs))
                  ? 0
-                 : merge_versions(change, &theirs, high, ret_stays);
+                 : merge_versions(change, &theirs, ret_stays);
     replica_version_close(&theirs);
     return rv;
 }
@@ -377,7 +286,9 @@ static int check_parents(const struct view_change *change, uint64_t high)
 {
     struct replica_path dir, last;
     replica_path_split(change->name.path, &dir, &last);
-    int rv = dir.size > 0 && change->write_since != 0 ? find_removal(change, dir) : REPLICA_E_NOTFOUND;
+    const bool is_by_path = change->write_since != 0 && change->newest.entry.kind == REPLICA_KIND_FILE &&
+                            replica_identity_of(&change->newest.entry) == 0;
+    int rv = dir.size > 0 && is_by_path ? find_removal(change, dir) : REPLICA_E_NOTFOUND;
     bool is_stranded = rv == 0;
     for (rv = rv == REPLICA_E_NOTFOUND ? 0 : rv; dir.size > 0 && rv == 0;
          replica_path_split(dir, &dir, &last)) {
@@ -395,7 +306,7 @@ int view_merge(struct view_change *change, uint64_t high, bool *ret_stays)
 {
     struct view_record left = {0};
     assert(!*ret_stays);
-    int rv = merge_target(change, high, ret_stays);
+    int rv = merge_target(change, ret_stays);
     if (rv != 0 || *ret_stays || change->name.target != REPLICA_TARGET_PATH)
         return rv;
     rv = view_record_find(change->view, &change->name, &left);

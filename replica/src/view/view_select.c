@@ -35,8 +35,7 @@ static int add_record(struct view_change *change, const struct view_record *reco
                : view_own_stamp(view, record->base_generation, &change->base);
 }
 
-/* *ret_oldest: the generation of the oldest dirty record; 0: there is none. */
-static int read_change(struct view_change *change, uint64_t *ret_oldest)
+int view_select_read_change(struct view_change *change, uint64_t *ret_oldest)
 {
     const struct replica_view *view = change->view;
     struct view_record older;
@@ -109,8 +108,12 @@ static bool is_grafted(const struct view_change *change)
     return false;
 }
 
-/* Replaces the target's records by one in the newest generation. */
-static int leave_out(struct view_change *change)
+bool view_select_may_stay(const struct view_change *change)
+{
+    return change->is_write && change->has_base && !is_grafted(change);
+}
+
+int view_select_leave_out(struct view_change *change)
 {
     struct replica_view *view = change->view;
     struct view_record *record = &change->newest;
@@ -132,11 +135,11 @@ static int leave_out(struct view_change *change)
 
 static int decide(struct view_change *change, uint64_t high)
 {
-    const bool may_stay = change->is_write && change->has_base && !is_grafted(change);
+    const bool may_stay = view_select_may_stay(change);
     bool stays = !is_picked(change) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
     change->appends = change->appends && may_stay;
     const int rv = stays ? 0 : view_merge(change, high, &stays);
-    return rv != 0 || !stays ? rv : leave_out(change);
+    return rv != 0 || !stays ? rv : view_select_leave_out(change);
 }
 
 /* A target is decided when the scan comes to its oldest record. */
@@ -146,7 +149,7 @@ static int visit_record(struct view_change change, const struct replica_scan *sc
     uint64_t oldest = 0;
     int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
     if (rv == 0)
-        rv = read_change(&change, &oldest);
+        rv = view_select_read_change(&change, &oldest);
     if (rv == 0 && oldest == replica_u64_decode(scan->rest))
         rv = decide(&change, high);
     view_record_close(&change.newest);
@@ -231,7 +234,7 @@ static int find_outdated_base(struct view_change *change, struct replica_version
     uint64_t oldest = 0;
     int rv = check_not_frozen(change);
     if (rv == 0)
-        rv = read_change(change, &oldest);
+        rv = view_select_read_change(change, &oldest);
     if (rv == 0 && (oldest == 0 || !change->is_write || !change->has_base))
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0)
@@ -273,121 +276,5 @@ int replica_view_select_base(struct replica_view *view, struct replica_path path
     replica_version_close(&version);
     view_record_close(&change.newest);
     view_record_close(&change.settled);
-    return rv;
-}
-
-/* Displaced writes */
-
-/* `version` gets the ancestor. A missing target may be one that the view itself has committed since the snapshot. */
-static int read_displaced(struct view_change *change, struct replica_path path, char *text,
-                          struct replica_version *version)
-{
-    const struct replica_view *view = change->view;
-    const struct replica_map map = view_map(view);
-    uint64_t oldest = 0;
-    int rv = view_full_path(view, path, text, &change->name.path);
-    if (rv == 0)
-        rv = check_not_frozen(change);
-    if (rv == 0)
-        rv = read_change(change, &oldest);
-    if (rv != 0 || oldest == 0 || !change->has_base)
-        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
-    rv = replica_map_get(&map, &change->name, view->info.options.snapshot, version);
-    if (rv == REPLICA_E_NOTFOUND && view->own_n == 0) {
-        version->tombstone = true;
-        rv = 0;
-    } else if (rv == 0 && replica_stamp_compare(&version->stamp, &change->base) <= 0) {
-        rv = REPLICA_E_NOTFOUND;
-    }
-    if (rv == 0)
-        rv = view_merge_check_displaced(change, version);
-    return rv != 0 ? rv : view_merge_find_ancestor(change, version);
-}
-
-int replica_view_select_displaced(struct replica_view *view, struct replica_path path,
-                                  struct replica_view_displaced *ret_displaced)
-{
-    char text[REPLICA_PATH_MAX + 1];
-    struct view_change change = {.view = view, .name = {.target = REPLICA_TARGET_PATH}};
-    struct replica_version ancestor = {0};
-    const int rv = read_displaced(&change, path, text, &ancestor);
-    if (rv == 0)
-        *ret_displaced =
-            (struct replica_view_displaced){.identity = view_merge_identity(&change.newest.entry),
-                                            .is_creation = replica_stamp_is_zero(&change.base),
-                                            .base = outline(&ancestor.entry)};
-    replica_version_close(&ancestor);
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
-    return rv;
-}
-
-/* The change has its new name. If their data differs, it keeps its old base, which must not denote another file there. */
-static int rebase_moved(struct view_change *change, const struct replica_entry *ancestor,
-                        struct replica_version *theirs)
-{
-    const struct replica_map map = view_map(change->view);
-    struct replica_version other = {0};
-    int rv = replica_map_get(&map, &change->name, change->view->info.options.snapshot, theirs);
-    if (rv == REPLICA_E_NOTFOUND ||
-        (rv == 0 && (theirs->tombstone ||
-                     view_merge_identity(&theirs->entry) != view_merge_identity(&change->newest.entry))))
-        return REPLICA_E_MISMATCH;
-    if (rv == 0 && ancestor->kind != 0 && map_apply_keeps_bytes(ancestor, &theirs->entry)) {
-        view_merge_attributes(&change->newest.entry, ancestor, &theirs->entry);
-        change->base = theirs->stamp;
-    } else if (rv == 0 && (rv = view_merge_find_ancestor(change, &other)) == 0 && other.entry.kind != 0) {
-        rv = REPLICA_E_MISMATCH;
-    }
-    replica_version_close(&other);
-    return rv;
-}
-
-struct moved_write {
-    struct view_change change;
-    struct replica_version theirs; /* The change may point into it. */
-    char text[REPLICA_PATH_MAX + 1];
-};
-
-static int read_moved(struct moved_write *moved, struct replica_path from, struct replica_path to)
-{
-    struct view_change *change = &moved->change;
-    struct replica_version ancestor = {0};
-    int rv = read_displaced(change, from, moved->text, &ancestor);
-    if (rv == 0)
-        rv = view_full_path(change->view, to, moved->text, &change->name.path);
-    if (rv == 0)
-        rv = rebase_moved(change, &ancestor.entry, &moved->theirs);
-    change->write_since = change->view->info.options.snapshot + 1;
-    replica_version_close(&ancestor);
-    return rv;
-}
-
-int replica_view_select_follow(struct replica_view *view, const struct replica_path *paths, size_t n,
-                               struct replica_kv_batch *log)
-{
-    struct moved_write *moved = calloc(n, sizeof *moved);
-    bool is_taken = false;
-    int rv = 0;
-    if (moved == NULL)
-        return REPLICA_E_NOMEM;
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        moved[i].change =
-            (struct view_change){.view = view, .log = log, .name = {.target = REPLICA_TARGET_PATH}};
-        rv = read_moved(&moved[i], paths[i], paths[i + 1]);
-    }
-    if (rv == 0 && replica_bytes_compare(paths[0].text, paths[0].size, paths[n].text, paths[n].size) != 0)
-        rv = replica_view_shared_is_uncommitted(view, paths[n], &is_taken);
-    for (size_t i = 0; rv == 0 && i < n; i++)
-        rv = is_taken ? REPLICA_E_BUSY : replica_view_shared_revert(view, paths[i], log);
-    for (size_t i = 0; i < n; i++) {
-        if (rv == 0)
-            rv = leave_out(&moved[i].change);
-        replica_version_close(&moved[i].theirs);
-        view_record_close(&moved[i].change.newest);
-        view_record_close(&moved[i].change.settled);
-    }
-    view_lookup_forget_all(view);
-    free(moved);
     return rv;
 }

@@ -1,4 +1,4 @@
-/* What view_select.c and view_merge.c share. */
+/* What view_select.c, view_merge.c and identity_writes.c share. */
 #ifndef REPLICA_SRC_VIEW_SELECT_H
 #define REPLICA_SRC_VIEW_SELECT_H
 
@@ -20,17 +20,17 @@ struct view_change {
     bool appends;
 };
 
+/* Reads the records of change->name. *ret_oldest: the generation of the oldest one; 0: there is none. */
+int view_select_read_change(struct view_change *change, uint64_t *ret_oldest);
+/* Whether the change is a write on which no other record depends. */
+bool view_select_may_stay(const struct view_change *change);
+/* Replaces the target's records by one in the newest generation. */
+int view_select_leave_out(struct view_change *change);
+
 /* Merges a change that the commit takes with the snapshot, and writes missing directories into generation `high`.
  * *ret_stays: the change has diverged, and must stay out of the commit. */
 int view_merge(struct view_change *change, uint64_t high, bool *ret_stays);
 /* The version on which the change is based. Its entry has kind 0 if that is unknown. */
 int view_merge_find_ancestor(const struct view_change *change, struct replica_version *ancestor);
-/* 0: the entry has none. */
-uint64_t view_merge_identity(const struct replica_entry *entry);
-/* theirs: the newer version of the change's target. Errors: NOTFOUND (the change is no displaced write). */
-int view_merge_check_displaced(const struct view_change *change, const struct replica_version *theirs);
-/* Gives a write the attributes that only `theirs` has changed since the ancestor. */
-void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
-                           const struct replica_entry *theirs);
 
 #endif

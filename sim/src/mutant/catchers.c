@@ -54,6 +54,17 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SHARED_WITHOUT_CONDITIONS] = "test_world_shared/rivals_have_one_winner",
     [REPLICA_MUTANT_SHARED_WITHOUT_FENCE] = "test_world_shared/a_failed_fence_is_not_retried",
     [REPLICA_MUTANT_SHARED_ANY_PARENT] = "test_world_shared/a_stranded_file_is_kept_and_reported",
+    [REPLICA_MUTANT_IDENTITY_CHANGE_ANY_PARENT] = "test_world_identity/a_change_goes_into_its_own_directory",
+    [REPLICA_MUTANT_IDENTITY_CHANGE_AT_ONCE] = "test_world_identity/a_change_goes_into_its_own_directory",
+    [REPLICA_MUTANT_IDENTITY_LEAVE_WRITES] = "test_world_identity/handles_and_writes_agree_with_a_model",
+    [REPLICA_MUTANT_IDENTITY_PASS_FROZEN] = "test_world_identity/a_write_in_flight_follows_its_file",
+    [REPLICA_MUTANT_IDENTITY_FOLLOW_OWN] = "test_world_identity/an_own_exchange_is_not_followed_again",
+    [REPLICA_MUTANT_IDENTITY_FOLLOW_COPY] =
+        "test_world_identity/one_commit_does_not_turn_an_object_into_another",
+    [REPLICA_MUTANT_IDENTITY_IGNORE_SOURCE] =
+        "test_world_identity/one_commit_does_not_turn_an_object_into_another",
+    [REPLICA_MUTANT_IDENTITY_ANY_DIRECTORY] =
+        "test_world_identity/one_commit_does_not_turn_an_object_into_another",
     [REPLICA_MUTANT_SHARED_REPLACE_NONEMPTY] =
         "test_world_shared/a_directory_with_a_closed_file_is_not_empty",
     [REPLICA_MUTANT_SHARED_JOIN_ROUND] = "test_world_shared/a_refresh_does_not_join_an_earlier_round",

@@ -28,6 +28,7 @@ void shared_end_call(struct replica_list *list, struct shared_call *call)
 {
     replica_list_remove(list, &call->link);
     replica_path_set_close(&call->lost);
+    free(call->path);
     free(call);
 }
 
@@ -162,10 +163,14 @@ static struct shared_call *new_call(const struct shared_view *state,
                                     const struct gossip_peer_request *request,
                                     enum gossip_peer_request_kind kind)
 {
-    struct shared_call *call = malloc(sizeof *call + request->path.size);
+    struct shared_call *call = malloc(sizeof *call);
+    char *path = malloc(request->path.size + 1);
     const bool is_local = request->kind == GOSSIP_PEER_RELOAD && request->mode == GOSSIP_RELOAD_LOCAL;
-    if (call == NULL)
+    if (call == NULL || path == NULL) {
+        free(call);
+        free(path);
         return NULL;
+    }
     *call = (struct shared_call){
         .token = request->token,
         .kind = kind,
@@ -179,6 +184,7 @@ static struct shared_call *new_call(const struct shared_view *state,
         .context = request->context,
         .message = request->message,
         .appends = request->appends,
+        .path = path,
         .path_size = request->path.size};
     if (request->path.size > 0)
         memcpy(call->path, request->path.text, request->path.size);

@@ -38,7 +38,7 @@ struct shared_call {
     bool appends, is_stranded, has_diverged;
     struct replica_path_set lost; /* whole paths at which it has overridden another writer */
     size_t path_size;
-    char path[];
+    char *path; /* It follows the file. */
 };
 
 /* The final answer to a request of this module. */
@@ -62,6 +62,7 @@ struct shared_view {
     struct shared_call *running; /* in the queue: the change that has returned AGAIN */
     uint64_t period, period_round, period_generation;
     bool was_tentative;
+    bool is_prepared;                 /* The snapshot has moved for the next period. */
     uint64_t ended_batch;             /* the step in which the last tentative period ended */
     uint64_t selected_snapshot;       /* against which the commit was merged */
     bool is_blocked;                  /* as in one of its clashes */
@@ -72,6 +73,7 @@ struct shared_view {
     struct shared_answer reload;
     uint64_t rounds_begun, rounds_done;
     bool is_sweeping;
+    bool is_move_held; /* A write has to follow its file, and cannot until the commit ends. */
 };
 
 struct gossip_shared {
@@ -133,7 +135,8 @@ bool shared_conditions_is_fenced(const struct shared_view *state);
 int shared_refresh_continue(struct shared_view *state);
 /* Whether the node is still rebuilding its map up to the view's snapshot, which shows too little meanwhile. */
 bool shared_refresh_is_ahead(const struct shared_view *state);
-/* Moves the snapshot to what this node has applied, unless it is ahead. The view must not be tentative. */
+/* Moves the snapshot to what this node has applied, unless it is ahead or held. Writes and their publications follow
+ * their files, and a publication whose file is gone fails. The view must not be tentative. */
 int shared_refresh_move(struct shared_view *state);
 
 #endif

@@ -365,7 +365,8 @@ static int run_changes(struct shared_view *state)
 }
 
 /* Plain edits that have waited for the last tentative period go first. The shell takes no picture of a tentative view, so a
- * period begins only in a step that has not changed the view yet. */
+ * period begins only in a step that has not changed the view yet. That includes the move of the snapshot, which the callers'
+ * paths have to follow first. */
 static int begin_changes(struct shared_view *state)
 {
     if (view_edits_has(state->shared->edits, &state->id) ||
@@ -374,20 +375,25 @@ static int begin_changes(struct shared_view *state)
         update_of(state)->again = true;
         return 0;
     }
-    const int rv = shared_refresh_move(state);
-    if (rv != 0)
+    const uint64_t snapshot = replica_view_info(state->view)->options.snapshot;
+    const int rv = state->is_prepared ? 0 : shared_refresh_move(state);
+    state->period_round = state->is_prepared ? state->period_round : state->rounds_done;
+    state->is_prepared = snapshot != replica_view_info(state->view)->options.snapshot &&
+                         !REPLICA_MUTANT(IDENTITY_CHANGE_AT_ONCE);
+    if (rv != 0 || state->is_prepared) {
+        update_of(state)->again = true;
         return rv;
+    }
     replica_view_shared_begin(state->view, &update_of(state)->log);
     state->is_running = state->was_tentative = true;
     state->period++;
-    state->period_round = state->rounds_done;
     state->period_generation = replica_view_info(state->view)->generation;
     return run_changes(state);
 }
 
 static int begin_publications(struct shared_view *state)
 {
-    int rv = 0;
+    int rv = shared_refresh_move(state);
     REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link) {
         const size_t n = state->queue.n;
         if (rv != 0 || call->kind != GOSSIP_PEER_PUBLISH || follows_change(state, call))
@@ -400,8 +406,7 @@ static int begin_publications(struct shared_view *state)
         update_of(state)->again = update_of(state)->again || state->queue.n > 0;
         return rv;
     }
-    rv = shared_refresh_move(state);
-    return rv != 0 ? rv : commit_batch(state);
+    return commit_batch(state);
 }
 
 static int begin_batch(struct shared_view *state)

@@ -16,11 +16,12 @@ struct pinning {
     uint64_t snapshot;
     struct replica_buffer *conditions;
     struct replica_path last_parent; /* Ops come sorted by parent. */
+    struct replica_path new_parent;  /* The snapshot lacks it, as it lacks the target of a rename. */
     size_t parents_n;
 };
 
-/* TREE only requires some directory. The exact version also excludes one that was removed and made again, in which the
- * file would be stranded without a report. Errors: TOOBIG (no more are pinned). */
+/* TREE only requires some directory. The exact version also excludes one that was removed and made again.
+ * Errors: TOOBIG (no more are pinned). */
 static int pin_parent(void *context, const struct replica_op *op)
 {
     struct pinning *pinning = context;
@@ -33,6 +34,8 @@ static int pin_parent(void *context, const struct replica_op *op)
     if (parent->size == 0 || (parent->size == pinning->last_parent.size &&
                               memcmp(parent->text, pinning->last_parent.text, parent->size) == 0))
         return 0;
+    if (pinning->new_parent.size > 0 && replica_path_is_below(*parent, pinning->new_parent))
+        return 0;
     if (pinning->parents_n++ == PARENTS_MAX)
         return REPLICA_E_TOOBIG;
     pinning->last_parent = *parent;
@@ -40,6 +43,8 @@ static int pin_parent(void *context, const struct replica_op *op)
     condition.stamp = version.stamp;
     if (rv == 0 && !version.tombstone)
         rv = replica_condition_add(pinning->conditions, &condition);
+    else
+        pinning->new_parent = *parent;
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -83,7 +88,9 @@ int shared_conditions_add(void *context, struct replica_view *view, const struct
         rv = replica_condition_add(
             conditions, &(struct replica_condition){.kind = REPLICA_CONDITION_EMPTY,
                                                     .name.path = replica_path_set_at(replaced, i)});
-    return rv != 0 || !is_publication || REPLICA_MUTANT(SHARED_ANY_PARENT)
+    return rv != 0 || state == NULL ||
+                   (is_publication ? REPLICA_MUTANT(SHARED_ANY_PARENT)
+                                   : REPLICA_MUTANT(IDENTITY_CHANGE_ANY_PARENT))
                ? rv
                : pin_parents(state, view, ops, conditions);
 }

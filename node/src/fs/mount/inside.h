@@ -93,6 +93,8 @@ struct mount_shared {
     uint64_t swept_ms;             /* when changes that belong to no open file were last published */
     uint64_t failed_ms;            /* when a failed refresh was last logged */
     bool is_sweeping;
+    bool is_snapshot_lost;        /* in the last picture */
+    struct replica_id unfollowed; /* the last commit of a change with an unknown outcome */
 };
 
 /* The state of versions.c. */

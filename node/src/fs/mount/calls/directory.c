@@ -299,6 +299,8 @@ static int list(struct node_mount *mount, struct listing *listing, off_t offset,
     int rv = fits ? turn_to(mount, listing, passed) : 0;
     for (; rv == 0 && fits && passed < listing->first + listing->n; passed++)
         rv = put_item(mount, listing, (size_t)(passed - listing->first), answer, &fits);
+    if (rv != 0 && mount_lookup_is_gone(mount, listing->inode))
+        return REPLICA_E_STALE;
     /* A directory that was removed while it was open is empty */
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR || rv == REPLICA_E_STALE ? 0 : rv;
 }

@@ -37,7 +37,7 @@ static int look_up(struct node_mount *mount, const struct mount_inode *inode, co
     return rv;
 }
 
-/* The inode of a file with hard links is found by its object. Uncommitted writes stay at the old name, and so does their inode. */
+/* After many commits at once, closed files follow only here (shared_follow.c). A file with hard links is found by its object. */
 void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_inode *parent, const char *name,
                                 const struct mount_found *found)
 {
@@ -82,6 +82,8 @@ int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const 
         rv = look_in(mount, parent, name, ret_inode);
     if (rv == REPLICA_E_TOOBIG)
         return ENAMETOOLONG;
+    if (rv != 0 && mount_lookup_is_gone(mount, parent))
+        return ESTALE;
     /* The parent has been removed or replaced. */
     return rv == REPLICA_E_NOTDIR || rv == REPLICA_E_STALE ? ENOENT : mount_attributes_errno(rv);
 }

@@ -164,6 +164,8 @@ void mount_names_on_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, m
     if (edit == NULL)
         return;
     describe(edit, S_IFDIR | (mode & 07777));
+    if (edit->mount->options.shared)
+        edit->identity = mount_attributes_new_identity(edit->mount, edit->request);
     begin_making(edit);
 }
 

@@ -5,6 +5,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 
 #include <errno.h>
 #include <string.h>
@@ -197,9 +198,7 @@ bool mount_xattr_has_any(const struct replica_entry *entry)
 
 uint64_t mount_xattr_identity(const struct replica_entry *entry)
 {
-    const struct search found = find(entry, NODE_MOUNT_INODE_XATTR);
-    return entry->kind == REPLICA_KIND_FILE && found.n == sizeof(uint64_t) ? replica_u64_decode(found.value)
-                                                                           : 0;
+    return replica_identity_of(entry);
 }
 
 void mount_xattr_set_identity(struct replica_entry *entry, uint64_t identity, struct replica_buffer *xattrs)

@@ -199,7 +199,7 @@ static int path_in(const struct mount_edit *edit, const struct mount_inode *dire
                    char *ret_text, struct replica_path *ret_path)
 {
     const int rv = mount_inodes_path(&edit->mount->inodes, directory, name, ret_text, ret_path);
-    return rv == REPLICA_E_STALE ? REPLICA_E_NOTFOUND : rv;
+    return rv == REPLICA_E_STALE && !mount_lookup_is_gone(edit->mount, directory) ? REPLICA_E_NOTFOUND : rv;
 }
 
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path)

@@ -30,7 +30,7 @@ struct mount_edit {
     struct replica_entry entry;
     struct replica_buffer bytes, xattrs; /* that the entry points to */
     struct node_file *file;              /* of a new one; released with the edit unless it was taken */
-    uint64_t identity;                   /* … in a shared mount */
+    uint64_t identity;                   /* of a new file or directory in a shared mount */
     struct fuse_file_info info;
     unsigned flags; /* of rename, setattr, setxattr */
     struct stat status;
@@ -65,7 +65,7 @@ struct record_intent mount_edit_intent(const struct mount_edit *edit);
  * mount_lookup_locate. */
 int mount_edit_locate(struct mount_edit *edit, struct replica_version *version,
                       struct replica_path *ret_path);
-/* In run: the current paths of name and new_name. Errors: NOTFOUND (the directory has been removed), TOOBIG. */
+/* In run: the current paths of name and new_name. Errors: NOTFOUND (the directory has been removed), STALE (mount_lookup_is_gone), TOOBIG. */
 int mount_edit_path(struct mount_edit *edit, struct replica_path *ret_path);
 int mount_edit_target_path(struct mount_edit *edit, struct replica_path *ret_path);
 

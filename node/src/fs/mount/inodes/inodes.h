@@ -15,7 +15,7 @@
  *
  * An edit changes the names here at the instant at which its picture is published (picture.c), so a path from this
  * table always belongs to the picture that was read with it. A reload does not update names: an inode whose name
- * shows another file afterwards is stale, and every change to it fails.
+ * shows another file afterwards is stale, and every change to it fails. A shared mount updates them (shared_follow.h).
  *
  * Any thread; one lock, held for microseconds. */
 #ifndef NODE_MOUNT_INODES_H
@@ -42,7 +42,7 @@ struct mount_found {
     uint64_t number;           /* that it would have as an inode */
     uint64_t object; /* a hash of what all names of a linked file have in common; 0: it never had several */
     struct replica_id object_id;
-    uint64_t identity;  /* NODE_MOUNT_INODE_XATTR of a file in a shared mount, or 0 */
+    uint64_t identity;  /* NODE_MOUNT_INODE_XATTR in a shared mount, or 0 */
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
     uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
     uint64_t commit_ms; /* the writer's wall clock at that commit */
@@ -90,6 +90,8 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
+    bool is_followed;          /* It may be between two names (shared_follow.h). */
+    bool has_lost_creation;    /* It became stale before its first commit. */
     bool is_overwritten;       /* In a shared mount: its uncommitted writes are not only appends. */
     bool may_merge;            /* The same: the view has its uncommitted version. */
     _Atomic bool is_set_aside; /* Its writes were made under a lost lock (shared_locks.h). */
@@ -163,7 +165,8 @@ struct mount_inodes {
     struct mount_inode **objects;
     size_t buckets; /* of each; a power of two */
     size_t n, names_n;
-    uint64_t newest;              /* picture */
+    uint64_t newest;   /* picture */
+    uint64_t followed; /* Names from pictures before this one would miss a rename (shared_follow.h). */
     struct replica_list writable; /* open for writing */
     struct mount_reloaded
         reloads[MOUNT_RELOADS_MAX]; /* oldest first; the first is the mount's initial snapshot */
@@ -250,6 +253,8 @@ void mount_inodes_names_remove(struct mount_inodes *inodes, struct mount_inode *
 void mount_inodes_names_unlink(struct mount_inodes *inodes, struct mount_inode *inode);
 /* The inode is not at its names any more, but may be found under another one. */
 void mount_inodes_names_drop(struct mount_inodes *inodes, struct mount_inode *inode);
+/* The same, while a picture is published that has the inode elsewhere. */
+void mount_inodes_names_lift(struct mount_inodes *inodes, struct mount_inode *inode);
 /* The inode is not in the newest picture. unless_written: leaves it alone if it is open for writing. A file keeps its names,
  * which pass its locks on to the next version. */
 void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,

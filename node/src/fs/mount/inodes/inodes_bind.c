@@ -23,11 +23,19 @@ static bool is_same_file(const struct mount_inode *inode, const struct mount_fou
             (found->identity == inode->found.number || found->identity == inode->number));
 }
 
+/* The root and anchors stand for their paths. */
+static bool is_same_directory(const struct mount_inode *inode, const struct mount_found *found)
+{
+    return inode->found.identity == 0 || found->identity == 0 || inode->found.identity == found->identity ||
+           inode->number == MOUNT_ROOT || inode->is_anchor;
+}
+
 bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_found *found)
 {
     return inode->standing == MOUNT_LINKED && inode->found.kind == found->kind &&
            (inode->found.object == 0 || inode->found.object == found->object) &&
-           (found->kind == REPLICA_KIND_DIRECTORY || is_same_file(inode, found));
+           (found->kind == REPLICA_KIND_DIRECTORY ? is_same_directory(inode, found)
+                                                  : is_same_file(inode, found));
 }
 
 /* Another node has written to the file, and the inode stays. */
@@ -65,7 +73,7 @@ int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inod
 {
     int rv = 0;
     pthread_mutex_lock(&inodes->lock);
-    if (found->seen < inode->found.seen)
+    if (found->seen < inode->found.seen || found->seen < inodes->followed)
         rv = REPLICA_E_AGAIN;
     else if (!inodes_bind_is_same(inode, found))
         rv = REPLICA_E_STALE;
@@ -136,7 +144,8 @@ static struct mount_inode *find_same(struct mount_inodes *inodes, const struct m
     if (inode != NULL)
         return inode;
     while (number <= MOUNT_ROOT || (inode = inodes_tables_find_number(inodes, number)) != NULL) {
-        if (number > MOUNT_ROOT && inodes_bind_is_same(inode, found) && inode->names == NULL)
+        if (number > MOUNT_ROOT && inodes_bind_is_same(inode, found) && inode->names == NULL &&
+            !inode->is_followed)
             return inode;
         number++;
     }
@@ -195,7 +204,7 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
     struct mount_inode *old = name == NULL ? NULL : name->inode, *inode;
     uint64_t number = 0;
     int rv;
-    if (found->seen < parent->changed)
+    if (found->seen < parent->changed || found->seen < inodes->followed)
         return REPLICA_E_AGAIN;
     if (name != NULL && (found->seen < name->inode->found.seen ||
                          (old->is_anchor && found->kind != REPLICA_KIND_DIRECTORY))) {

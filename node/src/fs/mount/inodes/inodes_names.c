@@ -87,6 +87,13 @@ void mount_inodes_names_drop(struct mount_inodes *inodes, struct mount_inode *in
     pthread_mutex_unlock(&inodes->lock);
 }
 
+void mount_inodes_names_lift(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&inodes->lock);
+    drop_names(inodes, inode);
+    pthread_mutex_unlock(&inodes->lock);
+}
+
 void mount_inodes_names_make_stale(struct mount_inodes *inodes, struct mount_inode *inode,
                                    bool unless_written)
 {

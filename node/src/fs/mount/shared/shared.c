@@ -1,6 +1,5 @@
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/kernel/cache.h"
-#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "platform/process/log.h"
@@ -115,17 +114,7 @@ void mount_shared_poll(struct node_mount *mount)
 struct news {
     struct mount_reload_visitor visitor;
     struct node_mount *mount;
-    struct replica_buffer paths; /* where open files have been written, each with a NUL */
 };
-
-static bool is_open(struct node_mount *mount, uint64_t number)
-{
-    pthread_mutex_lock(&mount->inodes.lock);
-    const struct mount_inode *inode = number == 0 ? NULL : mount_inodes_peek(&mount->inodes, number);
-    const bool has_opens = inode != NULL && inode->opens > 0;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return has_opens;
-}
 
 /* The volume does not store when the names in a directory last changed, and programs cache listings by that time. */
 static int read_op(void *context, const struct replica_op *op)
@@ -141,25 +130,7 @@ static int read_op(void *context, const struct replica_op *op)
     if (op->tombstone || replica_stamp_is_zero(&op->base))
         mount_inodes_names_reloaded(&news->mount->inodes, &path,
                                     commit_ms < INT64_MAX / 1000000 ? (int64_t)commit_ms * 1000000 : 0);
-    if (!op->tombstone)
-        mount_shared_files_note_path(news->mount, mount_xattr_identity(&op->entry), path);
-    if (!op->tombstone && is_open(news->mount, mount_xattr_identity(&op->entry))) {
-        (void)replica_buffer_append(&news->paths, path.text, path.size);
-        (void)replica_buffer_append(&news->paths, "", 1);
-    }
     return 0;
-}
-
-/* The lookup gives a renamed file its new name, so that its writers can continue. */
-static void find_open_files(struct node_mount *mount, const struct replica_buffer *paths)
-{
-    for (size_t at = 0; at < paths->size && !paths->failed;) {
-        const char *text = (const char *)paths->data + at;
-        struct mount_inode *inode = mount_lookup_path(mount, (struct replica_path){text, strlen(text)});
-        if (inode != NULL)
-            mount_inodes_leave(&mount->inodes, inode);
-        at += strlen(text) + 1;
-    }
 }
 
 void mount_shared_stepped(struct node_mount *mount)
@@ -173,7 +144,5 @@ void mount_shared_stepped(struct node_mount *mount)
         return;
     if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &news.visitor))
         mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
-    if (mount_picture_publish(mount) == 0)
-        find_open_files(mount, &news.paths);
-    replica_buffer_close(&news.paths);
+    (void)mount_picture_publish(mount);
 }

@@ -12,7 +12,7 @@
  *   shared_ranges.c  the list of such ranges
  *   shared_diff.c    the bytes that other nodes have changed
  *   shared_pages.c   mapped pages that are older than their file
- *   shared_follow.c  writes to files that another node has renamed, replaced or removed
+ *   shared_follow.c  inodes whose objects another node has renamed, replaced or removed
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
  *
@@ -149,8 +149,6 @@ bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inod
 /* Ends when all that was written to the file before this call is committed. The caller keeps the mount and the inode. */
 void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
                                 struct mount_shared_waiter *waiter);
-/* Whether the file has no known name, and waits for a commit of the whole view. */
-bool mount_shared_files_commits_all(struct node_mount *mount, const struct mount_inode *inode);
 /* The files that have uncommitted changes, for mount_inodes_leave_writable. Errors: NOMEM. */
 int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files);
 /* Switches an open file to the version in the picture. Errors: STALE (it has been removed or replaced), those of

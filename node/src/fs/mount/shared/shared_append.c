@@ -12,7 +12,6 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/edits/tracker.h"
 #include "fs/mount/shared/shared.h"
-#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/shared/shared_ranges.h"
 #include "fs/mount/snapshot/shown.h"
@@ -78,8 +77,6 @@ static int find_versions(struct merge *merge, struct replica_view *view, struct 
         rv = replica_view_select_base(view, merge->path, base);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE || rv == REPLICA_E_BUSY)
         return REPLICA_E_AGAIN;
-    if (rv == 0 && base->entry.kind == 0)
-        *base = mount_shared_files_moved_base(merge->waiter->mount, merge->waiter->inode);
     if (rv == 0)
         rv = replica_view_shared_lookup_committed(view, merge->path, theirs);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ||
@@ -376,16 +373,6 @@ static int begin_draft(struct merge *merge)
     return 0;
 }
 
-/* Whether their version is another file. An empty base may be a file that both sides have created. */
-static bool is_replaced(const struct merge *merge)
-{
-    pthread_mutex_lock(&merge->waiter->mount->inodes.lock);
-    const uint64_t identity = merge->waiter->inode->found.identity;
-    pthread_mutex_unlock(&merge->waiter->mount->inodes.lock);
-    return merge->base.entry.size > 0 && identity != 0 &&
-           identity != mount_xattr_identity(&merge->theirs.entry);
-}
-
 static int begin_merge(struct merge *merge, struct node_mount *mount, struct mount_inode *inode)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
@@ -402,8 +389,6 @@ static int begin_merge(struct merge *merge, struct node_mount *mount, struct mou
         return REPLICA_E_MISMATCH;
     if ((rv = mount_shared_files_copy_ranges(mount, inode, &merge->ranges)) == REPLICA_E_NOMEM)
         return rv;
-    if (merge->ranges.n > 0 && is_replaced(merge))
-        return REPLICA_E_MISMATCH;
     if (merge->ranges.n > 0 || size_of(merge->ours) > merge->base.entry.size)
         return begin_draft(merge);
     request_edit(merge, 0);

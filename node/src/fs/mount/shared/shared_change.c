@@ -28,6 +28,7 @@ struct change {
     struct mount_edit *edit;
     struct record_commit earlier; /* of the last node */
     struct replica_id commit;     /* that was last saved */
+    struct replica_id proposed;   /* the same, also if it needs no saving */
     int edit_code;                /* of the last run */
     unsigned restarts;
     bool is_committed;
@@ -90,6 +91,7 @@ static int run_change(void *context, struct replica_view *view, struct replica_k
 static void save_commit(struct change *change, const struct replica_id *commit)
 {
     const struct mount_edit *edit = change->edit;
+    change->proposed = *commit;
     if (change->wait.req == NULL || edit->intent == MOUNT_INTENT_NONE ||
         replica_id_equal(&change->commit, commit) || has_happened(change))
         return;
@@ -147,6 +149,8 @@ static void on_changed(void *context, int code, const uint8_t *result, size_t n,
     if (!final)
         return;
     replica_list_remove(&edit->mount->shared.tentative, &change->link);
+    if (code == REPLICA_E_INDETERMINATE)
+        edit->mount->shared.unfollowed = change->proposed;
     if (code == REPLICA_E_CONFLICT && change->restarts++ < RESTARTS_MAX) {
         start_change(&change->wait);
         return;

@@ -14,7 +14,6 @@
 static void free_file(struct mount_unpublished *file)
 {
     free(file->ranges.items);
-    free(file->follow.last_path);
     free(file);
 }
 
@@ -58,10 +57,8 @@ void mount_shared_files_end_commit(struct mount_unpublished *file, int code)
     file->failed_ms = code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_INDETERMINATE ? node_now_ms() : 0;
     free(file->text);
     file->text = NULL;
-    if (code == 0) {
-        file->follow.base.entry.kind = 0;
+    if (code == 0)
         (void)mount_lookup_at(mount, file->inode, NULL);
-    }
     if (code == 0 && forget_if_clean(file))
         mount_shared_files_wake_all(&next_waiters, 0);
     else if (next_waiters.n > 0)
@@ -92,8 +89,6 @@ static void refuse_commit(struct mount_unpublished *file)
 static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
-    if (code == 0)
-        file->follow.base.entry.kind = 0;
     if (code == REPLICA_E_MISMATCH && file->must_merge)
         refuse_commit(file);
     else if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
@@ -105,10 +100,8 @@ static void on_merged(struct mount_shared_waiter *waiter, int code)
 /* The path has changed since the writes began. */
 static void resolve_conflict(struct mount_unpublished *file)
 {
-    if (mount_shared_follow_resolve(file))
-        return;
     file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
-    if (file->is_located && mount_shared_files_can_merge(file->mount, file->inode)) {
+    if (mount_shared_files_can_merge(file->mount, file->inode)) {
         mount_shared_append_merge(file->mount, file->inode, &file->merge);
     } else if (file->must_merge) {
         refuse_commit(file);
@@ -146,8 +139,7 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
     struct mount_unpublished *file = context;
     if (!final)
         return;
-    mount_shared_follow_finish_move(file->mount, &file->follow);
-    if (file->follow.has_moved && (code == 0 || code == REPLICA_E_CONFLICT)) {
+    if (mount_shared_follow_must_repeat(file, code, result, n)) {
         mount_shared_files_request_commit(file, true);
     } else if (code == 0) {
         report_overlap(file);
@@ -166,7 +158,7 @@ void mount_shared_files_request_commit(struct mount_unpublished *file, bool may_
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_PUBLISH, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
     const int rv = mount_shared_follow_locate(file, &request.path);
-    request.appends = may_merge && request.path.size > 0;
+    request.appends = may_merge;
     file->must_merge = mount_shared_files_must_merge(mount, file->inode);
     file->path = request.path;
     if (rv == 0)
@@ -194,7 +186,7 @@ void mount_shared_files_begin_commit(struct mount_unpublished *file)
     file->text = malloc(REPLICA_PATH_MAX + 1);
     if (file->text == NULL)
         mount_shared_files_end_commit(file, REPLICA_E_NOMEM);
-    else if (file->follow.is_lost) /* Each writer learns of it. */
+    else if (file->is_lost) /* Each writer learns of it. */
         mount_shared_files_end_commit(file, has_writers ? REPLICA_E_STALE : 0);
     else
         mount_shared_files_request_commit(file, true);
@@ -217,22 +209,13 @@ void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *in
         mount_shared_files_begin_commit(file);
 }
 
-bool mount_shared_files_commits_all(struct node_mount *mount, const struct mount_inode *inode)
-{
-    const struct mount_unpublished *file;
-    pthread_mutex_lock(&mount->inodes.lock);
-    file = inode->unpublished;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return file != NULL && file->is_committing && file->path.size == 0;
-}
-
 int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret_files)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     struct mount_writable files = {.inodes =
                                        calloc(mount->shared.unpublished.n + 1, sizeof(struct mount_inode *))};
     REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
-        if (files.inodes != NULL && !file->follow.is_lost) {
+        if (files.inodes != NULL && !file->is_lost) {
             files.inodes[files.n++] = file->inode;
             file->inode->users++;
         }

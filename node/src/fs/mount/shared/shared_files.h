@@ -32,9 +32,8 @@ struct mount_unpublished {
     char *text;      /* of the path, during a commit */
     unsigned merges; /* for that commit */
     struct replica_path path;
-    bool is_located; /* The picture shows the file at that path. */
     struct mount_shared_waiter merge;
-    struct mount_shared_follow follow;
+    bool is_lost; /* Its writes have been discarded. */
 };
 
 /* shared_files.c; loop only. Each of the first three may free the file. */
@@ -45,10 +44,10 @@ void mount_shared_files_end_commit(struct mount_unpublished *file, int code);
 void mount_shared_files_wake_all(struct replica_list *waiters, int code);
 
 /* shared_follow_commit.c; loop only */
-/* Sets file->is_located, and finds the path of the file's writes in file->text. An empty path stands for all files. Errors:
- * NOTFOUND (there is nothing to commit), CANCELLED. */
+/* Finds the file's path in file->text. Errors: NOTFOUND (there is nothing to commit), STALE (it sets is_lost), CANCELLED. */
 int mount_shared_follow_locate(struct mount_unpublished *file, struct replica_path *ret_path);
-/* After a conflict. Returns true if the writes are displaced; it then continues the commit. */
-bool mount_shared_follow_resolve(struct mount_unpublished *file);
+/* Whether the answer to a publication is void, because the file is no longer at file->path. */
+bool mount_shared_follow_must_repeat(const struct mount_unpublished *file, int code, const uint8_t *result,
+                                     size_t n);
 
 #endif

@@ -94,8 +94,7 @@ static int begin_part(struct rest *rest, struct mount_inode *inode, struct repli
 static bool locate(struct node_mount *mount, struct mount_inode *inode, char *ret_text,
                    struct replica_path *ret_path)
 {
-    return !mount_shared_files_commits_all(mount, inode) &&
-           mount_lookup_locate(mount, inode, NULL, ret_text, ret_path) == 0;
+    return mount_lookup_locate(mount, inode, NULL, ret_text, ret_path) == 0;
 }
 
 static bool has_inode(const struct rest *rest, struct replica_view *view, struct replica_path path)
@@ -126,9 +125,7 @@ static int visit_dirty(void *context, const struct replica_target_name *name)
     if (name->target == REPLICA_TARGET_OBJECT &&
         replica_view_links_find(view, &name->object, text, &path) != 0)
         return 0;
-    int rv = replica_view_select_base(view, path, NULL);
-    if (rv == REPLICA_E_NOTFOUND)
-        rv = replica_view_select_displaced(view, path, &(struct replica_view_displaced){0});
+    const int rv = replica_view_select_base(view, path, NULL);
     return (rv == 0 || rv == REPLICA_E_BUSY) && !has_inode(rest, view, path) ? begin_part(rest, NULL, path)
                                                                              : 0;
 }

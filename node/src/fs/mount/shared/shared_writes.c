@@ -4,6 +4,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
+#include "replica/view_select.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -14,8 +15,7 @@ static struct mount_unpublished *add_file(struct node_mount *mount, struct mount
     struct mount_unpublished *file = malloc(sizeof *file);
     if (file == NULL)
         return NULL;
-    *file = (struct mount_unpublished){
-        .mount = mount, .inode = inode, .since_ms = node_now_ms(), .follow.inode = inode};
+    *file = (struct mount_unpublished){.mount = mount, .inode = inode, .since_ms = node_now_ms()};
     replica_list_append(&mount->shared.unpublished, &file->link);
     inode->unpublished = file;
     inode->users++;

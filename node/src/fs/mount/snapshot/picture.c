@@ -1,7 +1,7 @@
 /* The picture of a view that a mount's threads read: taken anew by the loop after each change. A thread that reads the old
  * one meanwhile keeps it. Readers take some time to make, so each picture has those that were used and may be used again. */
 #include "fs/mount/kernel/cache.h"
-#include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
@@ -50,6 +50,8 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
             mount_grow_show(mount, snapshot);
         mount_intent_resolve(mount, true);
         mount_shared_change_show(mount);
+        if (mount->options.shared)
+            mount_shared_follow(mount);
     }
     pthread_mutex_unlock(&mount->lock);
     mount->snapshot = snapshot;

@@ -62,6 +62,11 @@ void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_ino
                                 const struct mount_found *found);
 /* The inode at a path, with one user more, whether or not the kernel knows it. NULL: there is none, or no memory. */
 struct mount_inode *mount_lookup_path(struct node_mount *mount, struct replica_path path);
+/* Whether another node has removed the directory of a shared mount, so that calls in it fail with ESTALE. */
+static inline bool mount_lookup_is_gone(const struct node_mount *mount, const struct mount_inode *directory)
+{
+    return mount->options.shared && directory->standing == MOUNT_STALE;
+}
 /* mount_lookup_at for a request: if it fails, that is answered. */
 int mount_lookup_for(fuse_req_t req, fuse_ino_t number, struct replica_version *version);
 /* What a directory has under that name, for the kernel to be told: it counts one lookup more. Errors: an errno. */
@@ -70,7 +75,7 @@ int mount_lookup_in(struct node_mount *mount, struct mount_inode *parent, const 
 
 /* xattr.c */
 bool mount_xattr_has_any(const struct replica_entry *entry); /* that programs can see */
-/* NODE_MOUNT_INODE_XATTR of a file, or 0. */
+/* NODE_MOUNT_INODE_XATTR of a file or directory, or 0. */
 uint64_t mount_xattr_identity(const struct replica_entry *entry);
 /* The entry's attributes point into `xattrs` afterwards. An entry without room for one more stays as it is. */
 void mount_xattr_set_identity(struct replica_entry *entry, uint64_t identity, struct replica_buffer *xattrs);

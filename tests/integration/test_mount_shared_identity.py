@@ -1,0 +1,148 @@
+"""Working directories, directory descriptors and open files stay with their objects while other nodes change the tree."""
+import contextlib
+import errno
+import os
+import shutil
+import signal
+import sys
+import unittest
+
+from remora import Cluster
+from restarts import Service
+from shared_mounts import RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
+from test_mount import FUSE, mounted
+
+APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND
+
+
+def files(top):
+    return {os.path.relpath(f"{parent}/{name}", top): read(f"{parent}/{name}") for parent, _, names in os.walk(top) for name in names}
+
+
+class Identity(SharedMounts):
+    VOTERS = 1
+
+    def enter(self, path):
+        self.addCleanup(os.chdir, os.path.dirname(self.a))
+        os.chdir(path)
+
+    def cli(self, command, *words, **options):
+        self.cluster[1].cli(command, self.volume, *words, **options)
+
+    def assert_working_directory_is_stale(self):
+        calls = (write, "f", b"late"), (read, "f"), (os.mkdir, "d"), (os.unlink, "f"), (os.listdir, ".")
+        self.assertEqual([errno_of(*call) for call in calls], [errno.ESTALE] * len(calls))
+
+    def test_a_working_directory_follows_renames_and_exchanges(self):
+        os.makedirs(f"{self.a}/jobs/run")
+        self.enter(f"{self.b}/jobs/run")
+        os.rename(f"{self.a}/jobs/run", f"{self.a}/jobs/old")
+        os.mkdir(f"{self.a}/jobs/run")
+        write("1", b"")
+        os.rename(f"{self.a}/jobs", f"{self.a}/done")
+        write("2", b"", "xb")
+        rename2(f"{self.a}/done/old", f"{self.a}/done/run", RENAME_EXCHANGE)
+        os.rename("2", "3")
+        self.assertEqual(sorted(files(self.c)), ["done/run/1", "done/run/3"])
+        self.assertEqual({os.stat(f"{top}/done/run").st_ino for top in self.tops}, {os.stat(".").st_ino})
+        self.assertEqual(os.listxattr("."), [])
+
+    def test_a_directory_that_is_made_again_is_another_one(self):
+        makers = {"mkdir": lambda: os.mkdir(f"{self.a}/run"), "put": lambda: self.cli("put", "-", "/run/f", input=b"")}
+        for first in makers:
+            for second in makers:
+                with self.subTest(first=first, second=second):
+                    makers[first]()
+                    self.enter(f"{self.b}/run")
+                    shutil.rmtree(f"{self.a}/run")
+                    makers[second]()
+                    write(f"{self.a}/run/f", b"new")
+                    self.assert_working_directory_is_stale()
+                    self.assertEqual(files(self.b), {"run/f": b"new"})
+                    shutil.rmtree(f"{self.a}/run")
+
+    def test_a_directory_without_an_id_outlasts_new_attributes_and_the_rename_of_its_parent(self):
+        os.mkdir(f"{self.a}/top")
+        self.cli("put", "-", "/top/data/f", input=b"put")
+        self.enter(f"{self.b}/top/data")
+        os.chmod(f"{self.a}/top/data", 0o700)
+        os.utime(f"{self.a}/top/data", (5, 5))
+        os.rename(f"{self.a}/top", f"{self.a}/moved")
+        os.rename(f"{self.b}/moved/data", f"{self.b}/own")
+        self.assertEqual(read("f"), b"put")
+
+    def test_a_restored_directory_is_not_the_original(self):
+        os.mkdir(f"{self.a}/run")
+        write(f"{self.a}/run/f", b"1")
+        self.cli("tag", "before")
+        self.enter(f"{self.b}/run")
+        os.rename(f"{self.a}/run", f"{self.a}/old")
+        self.cluster[1].cli("restore", f"{self.volume}@before", "/run")
+        write("f", b"2", "ab")
+        self.assertEqual(files(self.b), {"run/f": b"1", "old/f": b"12"})
+        shutil.rmtree(f"{self.a}/old")
+        self.assert_working_directory_is_stale()
+
+    def test_a_new_file_does_not_reach_the_successor_of_its_directory(self):
+        os.mkdir(f"{self.a}/run")
+        held = self.open(f"{self.b}/run/log", APPEND)
+        shutil.rmtree(f"{self.a}/run")
+        os.mkdir(f"{self.a}/run")
+        self.assertIn(errno.ESTALE, (errno_of(os.write, held, b"old"), errno_of(os.fsync, held)))
+        self.assertEqual((files(self.b), files(self.c)), ({}, {}))
+
+    def test_a_file_with_hard_links_lives_as_long_as_its_last_name(self):
+        write(f"{self.a}/f", b"0")
+        held = self.open(f"{self.b}/f", APPEND)
+        os.write(held, b"1")
+        os.link(f"{self.a}/f", f"{self.a}/g")
+        os.unlink(f"{self.a}/f")
+        write(f"{self.a}/g", b"1", "ab")
+        os.fsync(held)
+        os.write(held, b"2")
+        os.rename(f"{self.a}/g", f"{self.a}/h")
+        os.fsync(held)
+        self.assertEqual(files(self.c), {"h": b"0112"})
+        os.unlink(f"{self.a}/h")
+        self.assertIn(errno.ESTALE, (errno_of(os.write, held, b"3"), errno_of(os.fsync, held)))
+        self.assertEqual((files(self.b), files(self.c)), ({}, {}))
+
+    def test_an_object_that_leaves_a_mounted_subdirectory_is_stale(self):
+        os.makedirs(f"{self.a}/sub/run")
+        self.enter(self.mount(self.cluster[2], f"{self.volume}-sub", sub=":sub") + "/run")
+        os.rename(f"{self.a}/sub/run", f"{self.a}/sub/old")
+        write("f", b"1")
+        os.rename(f"{self.a}/sub/old", f"{self.a}/out")
+        self.assert_working_directory_is_stale()
+        self.assertEqual(files(self.c), {"out/f": b"1"})
+
+
+class Restarts(unittest.TestCase):
+    def test_descriptors_follow_renames_on_both_sides_of_a_restart(self):
+        cluster = self.enterContext(contextlib.closing(Cluster(1)))
+        cluster[1].start().wait_cluster()
+        service = Service(cluster.add("n2"))
+        cluster[1].cli("volume", "create", "v")
+        theirs, ours = (self.enterContext(mounted(node, "v", "--shared", name=f"m-{node.name}")) for node in cluster.nodes)
+        for stop in signal.SIGKILL, signal.SIGTERM:
+            os.makedirs(f"{theirs}/run", exist_ok=True)
+            with contextlib.ExitStack() as stack:
+                directory = os.open(f"{ours}/run", os.O_PATH)
+                stack.callback(os.close, directory)
+                log = stack.enter_context(open(f"{ours}/run/log", "ab", buffering=0))
+                log.write(b"1")
+                os.rename(f"{theirs}/run", f"{theirs}/seen")
+                os.listdir(ours)
+                os.rename(f"{theirs}/seen", f"{theirs}/{stop.name}")
+                os.mkdir(f"{theirs}/run")
+                service.restart(stop)
+                log.write(b"2")
+                os.close(os.open("done", APPEND, dir_fd=directory))
+            self.assertEqual((files(f"{theirs}/{stop.name}"), files(f"{theirs}/run")), ({"log": b"12", "done": b""}, {}))
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

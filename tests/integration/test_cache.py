@@ -6,6 +6,7 @@ import mmap
 import os
 import random
 import re
+import signal
 import unittest
 
 import remora
@@ -47,7 +48,15 @@ class MemoryGroup:
 
     def close(self):
         if self.path is not None:
-            os.rmdir(self.path)
+            remora.wait_for(f"{self.path} still has processes", self._remove)
+
+    def _remove(self):
+        """The keeper of a node's mounts outlives that node."""
+        with open(f"{self.path}/cgroup.procs") as members:
+            for pid in members:
+                os.kill(int(pid), signal.SIGKILL)
+        os.rmdir(self.path)
+        return True
 
 
 class Cache(unittest.TestCase):

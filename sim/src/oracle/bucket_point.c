@@ -211,6 +211,7 @@ struct data_check {
     const char *address, *when;
     const struct imported *imported;
     struct place place;
+    const struct delta_seen *delta; /* whose ops check_history gets */
 };
 
 /* A point may lack data that it records as lost, but only if the disks of all voters have damaged something. */
@@ -241,6 +242,28 @@ static int check_content(void *context, const struct replica_content_id *content
     return 0;
 }
 
+static int has_target(void *context, const struct replica_op *op)
+{
+    return replica_op_compare(context, op) == 0;
+}
+
+/* A power failure can bring back a map's references to data that a full voter has freed. The point must then say that its
+ * history begins after the commit that replaced the version. */
+static bool is_declared_freed(const struct data_check *check, struct replica_op op)
+{
+    const struct volume_watched *watched = place_watched(check->place);
+    const struct bucket_point *point = &check->imported->point;
+    for (size_t i = 0; point->frees_history && i < watched->deltas_n; i++) {
+        const struct delta_seen *later = watched->deltas[i];
+        if (later->is_applied && later->ops != NULL &&
+            replica_stamp_compare(&later->stamp, &check->delta->stamp) > 0 &&
+            replica_stamp_compare(&later->stamp, &point->archive.oldest) <= 0 &&
+            replica_ops_each(later->ops, later->ops_size, has_target, &op) == 1)
+            return true;
+    }
+    return false;
+}
+
 static int check_history(void *context, const struct replica_op *op)
 {
     const struct data_check *check = context;
@@ -259,11 +282,14 @@ static int check_history(void *context, const struct replica_op *op)
         return 0;
     /* A recovered volume cannot have the history that the former volume's point was allowed to lack. */
     if (files == NULL || watched->data.is_taken_over || !oracle_bucket_is_retained(check->place, content) ||
-        oracle_excuse(check->place.world, WORLD_EXCUSE_BUCKET_HISTORY_GAP, *files > 0))
+        oracle_excuse(check->place.world, WORLD_EXCUSE_BUCKET_HISTORY_GAP, *files > 0) ||
+        oracle_excuse(check->place.world, WORLD_EXCUSE_BUCKET_HISTORY_FREED, is_declared_freed(check, *op)))
         (void)hash_table_put(gaps, content);
     else if (watched->data.bucket.epoch == 1 || hash_table_get(gaps, content) == NULL)
         oracle_bucket_request_fail(
-            check->bucket, "the newest recovery point lacks data of the retained history %s", check->when);
+            check->bucket,
+            "the newest recovery point lacks data of the retained history %s: %.*s, %llu bytes", check->when,
+            (int)op->path.size, op->path.text, (unsigned long long)content->length);
     return 0;
 }
 
@@ -282,7 +308,7 @@ static bool has_all_parts(const struct data_check *check)
 
 void oracle_bucket_point_check_data(struct world_bucket *bucket, const char *address, const char *when)
 {
-    struct data_check check = {bucket, address, when, import_newest(bucket, address, when), {NULL, 0}};
+    struct data_check check = {bucket, address, when, import_newest(bucket, address, when), {NULL, 0}, NULL};
     struct replica_buffer position;
     size_t reads = 0;
     if (check.imported == NULL)
@@ -297,9 +323,11 @@ void oracle_bucket_point_check_data(struct world_bucket *bucket, const char *add
     replica_buffer_close(&position);
     if (check.place.world == NULL)
         return;
-    for (size_t i = 0; i < place_watched(check.place)->deltas_n; i++)
-        if (!place_watched(check.place)->deltas[i]->is_catalog)
-            ledger_each_op(place_watched(check.place)->deltas[i], check_history, &check);
+    for (size_t i = 0; i < place_watched(check.place)->deltas_n; i++) {
+        check.delta = place_watched(check.place)->deltas[i];
+        if (!check.delta->is_catalog)
+            ledger_each_op(check.delta, check_history, &check);
+    }
 }
 
 /* Events */

@@ -203,7 +203,8 @@ if(FUSE_FOUND)
   target_link_options(remora-crashing PRIVATE LINKER:--wrap=mount_intent_declare LINKER:--wrap=mount_intent_resolve
                       LINKER:--wrap=mount_intent_apply LINKER:--wrap=mount_requests_begin LINKER:--wrap=mount_requests_set_commit
                       LINKER:--wrap=mount_handles_open LINKER:--wrap=mount_handles_close LINKER:--wrap=mount_requests_can_resend
-                      LINKER:--wrap=mountd_kernel_resend LINKER:--wrap=mount_session_begin LINKER:--wrap=mount_shared_pages_begin_drop)
+                      LINKER:--wrap=mountd_kernel_resend LINKER:--wrap=mount_session_begin LINKER:--wrap=mount_shared_pages_begin_drop
+                      LINKER:--wrap=mount_draft_change)
   target_link_libraries(remora-crashing PRIVATE remora_node remora_client)
 endif()
 

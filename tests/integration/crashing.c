@@ -1,7 +1,8 @@
 /* A node for test_mount_resume.py. If the file $REMORA_CRASH-POINT exists when a mount reaches that point, the node deletes the
  * file and kills itself. With $REMORA_OLD_KERNEL, it behaves as on a kernel that cannot send requests again.
  * With $REMORA_SLOW_RELEASE, it handles each release late, as on a busy machine. With $REMORA_SLOW_MOUNT, it mounts only after
- * the node has begun to end. Creating the name "abort" always crashes it, and so does opening a file of FAULTING_SIZE bytes. */
+ * the node has begun to end. Creating the name "abort" always crashes it, and so does opening a file of FAULTING_SIZE bytes.
+ * The point "holding" delays one write until the file of the point "releasing" exists. */
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/resume/requests.h"
@@ -23,6 +24,7 @@
 #define FAULTING_SIZE     66666
 #define INTERRUPT_WAIT_US 50000
 
+__typeof__(mount_draft_change) __real_mount_draft_change;
 __typeof__(mount_intent_declare) __real_mount_intent_declare;
 __typeof__(mount_intent_resolve) __real_mount_intent_resolve;
 __typeof__(mount_intent_apply) __real_mount_intent_apply;
@@ -125,6 +127,14 @@ void __wrap_mount_handles_close(struct node_mount *mount, uint64_t id)
     crash_at("closing");
     __real_mount_handles_close(mount, id);
     crash_at("closed");
+}
+
+void __wrap_mount_draft_change(const struct mount_change *change)
+{
+    if (is_armed("holding"))
+        while (!is_armed("releasing"))
+            usleep(1000);
+    __real_mount_draft_change(change);
 }
 
 uint64_t __wrap_mount_shared_pages_begin_drop(struct node_mount *mount)

@@ -1,4 +1,5 @@
 """Bytes that several shared mounts write into one file are merged, or their loss is reported."""
+import ctypes
 import errno
 import fcntl
 import glob
@@ -10,9 +11,9 @@ import threading
 import unittest
 from collections.abc import Callable
 
-from remora import Cluster, Threads, full, scale, wait_for
+from remora import SLOW, Cluster, Threads, full, scale, wait_for
 from restarts import CRASHING, Service, needs_resend
-from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, read, rename2, write
+from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, libc, read, rename2, write
 from test_mount import FUSE, mounted
 from test_mount_shared_locks import lock_range
 
@@ -137,9 +138,8 @@ class Bytes(SharedMounts):
         self.assertEqual([found[:half].count(b"x"), found[half:].count(b"x")], counts)
 
 
-@needs_resend
-class Crashes(unittest.TestCase):
-    """A node dies while a dirty page of a mapping lacks the bytes of another node."""
+class StalePages(unittest.TestCase):
+    """A dirty page of a mapping lacks the bytes of another node."""
 
     def setUp(self) -> None:
         cluster = self.enterContext(Cluster(1))
@@ -157,12 +157,34 @@ class Crashes(unittest.TestCase):
         os.listdir(os.path.dirname(self.ours))
         self.mapping[3:] = b"B"
 
+    @needs_resend
     def test_the_stores_are_merged_if_the_file_has_not_switched(self) -> None:
         self.store_beside()
         self.service.restart()
         self.mapping.flush()
         self.assertEqual(read(self.theirs), b"A..B")
 
+    def test_a_writeback_that_arrives_after_the_drop_is_merged(self) -> None:
+        """Only kernels before 6.16 end the drop first, so tests/kernel.sh is the real test."""
+        write(f"{self.node.data}-holding", b"")
+        self.store_beside()
+        libc.sync_file_range(self.file.fileno(), ctypes.c_long(0), ctypes.c_long(0), 2)  # SYNC_FILE_RANGE_WRITE
+        wait_for("the writeback", lambda: not os.path.exists(f"{self.node.data}-holding"))
+        releasing = threading.Timer(0.3 * SLOW, write, (f"{self.node.data}-releasing", b""))
+        releasing.start()
+        os.stat(self.ours)
+        releasing.join()
+        self.mapping.flush()
+        self.assertEqual(read(self.theirs), b"A..B")
+
+    def test_a_store_into_a_new_page_can_restore_the_old_byte(self) -> None:
+        write(self.theirs, b"A", "r+b")
+        fcntl.flock(self.file, fcntl.LOCK_EX)
+        self.mapping[:1] = b"."
+        self.mapping.flush()
+        self.assertEqual(read(self.theirs), b"....")
+
+    @needs_resend
     def test_the_stores_fail_if_the_file_has_switched(self) -> None:
         self.store_beside()
         write(f"{self.node.data}-dropping", b"")

@@ -359,6 +359,7 @@ static void on_tick(void *context)
         mount_state_compact(mount);
         if (mount->options.shared)
             mount_shared_files_tick(mount);
+        mount_shared_pages_tick(mount);
         renew(mount, now_ms);
     }
     if (!mounts->leaving) {

@@ -12,6 +12,7 @@
 #include "fs/mount/kernel/repair.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -350,13 +351,14 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
 void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t offset,
                         struct fuse_file_info *info)
 {
-    const struct node_mount *mount = fuse_req_userdata(req);
+    struct node_mount *mount = fuse_req_userdata(req);
     struct node_file *file = mount_file_inode(req, number)->file;
     size_t n = 0;
     int rv;
     (void)info;
     if (size > MOUNT_DATA_MAX)
         size = MOUNT_DATA_MAX;
+    mount_shared_pages_renew(mount, number, (uint64_t)offset, size);
     if (file == NULL)
         rv = REPLICA_E_STALE;
     else if (mount->options.verifies)

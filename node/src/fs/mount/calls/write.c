@@ -6,6 +6,7 @@
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -89,6 +90,8 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                         .offset = (uint64_t)offset,
                                         .takes_privileges = mount_takes_privileges &&
                                                             mount_change_has_privileges(mount, inode)};
+    if (!info->writepage)
+        mount_shared_pages_renew(mount, number, (uint64_t)offset, n);
     mount_defer_on_write(change.inode, info);
     mount_draft_change(&change);
 }

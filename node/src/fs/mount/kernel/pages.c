@@ -31,6 +31,7 @@ void mount_pages_fill(struct node_mount *mount, struct mount_inode *inode)
         node_file_read(inode->file, mount_buffer, size + 1, 0, &data.buf[0].size) != 0 ||
         data.buf[0].size != size)
         return;
+    mount_shared_pages_renew(mount, inode->number, 0, FILL_MAX);
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode->opens == 1 && inode->pages == PAGES_CURRENT && atomic_load(&inode->ctime_ns) == ctime_ns)
         (void)fuse_lowlevel_notify_store(mount->session, inode->number, 0, &data, FUSE_BUF_NO_SPLICE);

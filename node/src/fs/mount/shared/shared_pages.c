@@ -3,12 +3,15 @@
 #include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define SWITCHES_MAX 64 /* of one file; further ones are joined with the last */
+#define SWITCHES_MAX 64   /* of one file; further ones are joined with the last */
+#define DROPPED_MAX  64   /* switches of a mount that are kept after their drop; the oldest is forgotten */
+#define PAGE         4096 /* Larger pages are multiples of it. */
 
 /* Times are values of mount->shared.pages_clock. */
 struct mount_switch {
@@ -16,12 +19,17 @@ struct mount_switch {
     uint64_t inode;
     uint64_t made, dropped;        /* UINT64_MAX: the old pages may still exist. */
     struct mount_shared_diff diff; /* It has no files if the last node made the switch. */
+    uint8_t *renewed;              /* a bit for each page that the kernel has read or overwritten since */
+    uint64_t pages_n;              /* in that bitmap; 0: no writeback can be late */
+    uint64_t expires_ms;           /* Set by the drop. */
+    bool is_spent;                 /* Only late writebacks can still need it. */
 };
 
 static void forget_switch(struct node_mount *mount, struct mount_switch *gone)
 {
     replica_list_remove(&mount->shared.switches, &gone->link);
     mount_shared_diff_close(&gone->diff);
+    free(gone->renewed);
     free(gone);
 }
 
@@ -33,15 +41,31 @@ static void save_switched(struct node_mount *mount, struct mount_inode *inode, b
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-/* Lock held. Older kernels write back copies of pages, for which a drop does not wait. */
+/* Lock held. */
+static void forget_expired(struct node_mount *mount)
+{
+    const uint64_t now_ms = node_now_ms();
+    size_t spent_n = 0;
+    REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
+        if (old->is_spent && (old->pages_n == 0 || old->expires_ms < now_ms))
+            forget_switch(mount, old);
+        else
+            spent_n += old->is_spent;
+    REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
+        if (old->is_spent && spent_n-- > DROPPED_MAX)
+            forget_switch(mount, old);
+}
+
+/* Lock held. The switches that no writeback in progress needs are left to forget_expired. */
 static void forget_dropped(struct node_mount *mount, struct mount_inode *inode)
 {
     bool remains = false;
     REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
         if (old->inode == inode->number && old->dropped != UINT64_MAX && inode->writebacks == 0)
-            forget_switch(mount, old);
+            old->is_spent = true;
         else
-            remains |= old->inode == inode->number;
+            remains |= old->inode == inode->number && !old->is_spent;
+    forget_expired(mount);
     if (inode->has_switched && !remains)
         save_switched(mount, inode, false);
 }
@@ -65,7 +89,7 @@ static void add_switch(struct node_mount *mount, struct mount_switch *next)
     struct mount_switch *last = NULL;
     size_t n = 0;
     REPLICA_LIST_EACH (struct mount_switch, other, &mount->shared.switches, link)
-        if (other->inode == next->inode && ++n == SWITCHES_MAX)
+        if (other->inode == next->inode && !other->is_spent && ++n == SWITCHES_MAX)
             last = other;
     if (last != NULL)
         next->diff.before = last->diff.before;
@@ -76,6 +100,19 @@ static void add_switch(struct node_mount *mount, struct mount_switch *next)
     replica_list_append(&mount->shared.switches, &next->link);
 }
 
+/* Only a file with writers can have dirty pages. */
+static void track_pages(struct node_mount *mount, const struct mount_inode *inode, struct mount_switch *next)
+{
+    struct node_file_times after;
+    node_files_look(next->diff.after, &after);
+    const uint64_t pages_n = after.size / PAGE + 1;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool has_writers = inode->writers > 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (has_writers && (next->renewed = calloc((size_t)(pages_n / 8 + 1), 1)) != NULL)
+        next->pages_n = pages_n;
+}
+
 void mount_shared_pages_end_switch(struct node_mount *mount, struct mount_inode *inode,
                                    struct mount_switch *next, const struct mount_shared_diff *diff)
 {
@@ -84,6 +121,7 @@ void mount_shared_pages_end_switch(struct node_mount *mount, struct mount_inode 
                                       .made = ++mount->shared.pages_clock,
                                       .dropped = UINT64_MAX,
                                       .diff = *diff};
+        track_pages(mount, inode, next);
         add_switch(mount, next);
     } else {
         free(next);
@@ -136,32 +174,77 @@ void mount_shared_pages_end_drop(struct node_mount *mount, struct mount_inode *i
         return;
     pthread_mutex_lock(&mount->shared.pages_lock);
     REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link)
-        if (old->inode == inode->number && old->made < began && old->dropped == UINT64_MAX)
+        if (old->inode == inode->number && old->made < began && old->dropped == UINT64_MAX) {
             old->dropped = ++mount->shared.pages_clock;
+            /* A writeback can be queued behind reads that wait for their timeout. */
+            old->expires_ms = node_now_ms() + 2 * (uint64_t)mounts_read_timeout_ms(mount);
+        }
     forget_dropped(mount, inode);
+    pthread_mutex_unlock(&mount->shared.pages_lock);
+}
+
+void mount_shared_pages_renew(struct node_mount *mount, uint64_t inode, uint64_t offset, size_t n)
+{
+    if (!mount->options.shared)
+        return;
+    pthread_mutex_lock(&mount->shared.pages_lock);
+    REPLICA_LIST_EACH (struct mount_switch, old, &mount->shared.switches, link) {
+        const uint64_t end = old->inode == inode ? replica_min((offset + n) / PAGE, old->pages_n) : 0;
+        for (uint64_t page = (offset + PAGE - 1) / PAGE; page < end; page++)
+            old->renewed[page / 8] |= (uint8_t)(1u << page % 8);
+    }
+    pthread_mutex_unlock(&mount->shared.pages_lock);
+}
+
+void mount_shared_pages_tick(struct node_mount *mount)
+{
+    pthread_mutex_lock(&mount->shared.pages_lock);
+    forget_expired(mount);
     pthread_mutex_unlock(&mount->shared.pages_lock);
 }
 
 /* Writebacks */
 
+/* Whether the written page at that offset may be older than the switch. */
+static bool may_be_stale(const struct mount_switch *old, const struct mount_change *change, uint64_t offset)
+{
+    const uint64_t page = offset / PAGE;
+    return change->began < old->dropped || (page < old->pages_n && !(old->renewed[page / 8] >> page % 8 & 1));
+}
+
+/* Lock held. Applies the switch to the n bytes at `at`. bytes->data gets a copy of all pages first. */
+static int apply_switch(const struct mount_switch *old, struct mount_change *change,
+                        struct mount_shared_bytes *bytes, size_t at, size_t n)
+{
+    if (old->diff.before == NULL)
+        return REPLICA_E_IO;
+    if (bytes->data == NULL) {
+        if ((bytes->data = malloc(bytes->n)) == NULL)
+            return REPLICA_E_NOMEM;
+        memcpy(bytes->data, change->data, bytes->n);
+    }
+    struct mount_shared_bytes part = {
+        .data = bytes->data + at, .n = n, .offset = bytes->offset + at, .is_mapped = true};
+    const int rv = mount_shared_diff_apply(&old->diff, &part, &change->missing);
+    bytes->overlaps |= part.overlaps;
+    if (rv == REPLICA_E_AGAIN)
+        node_files_keep(change->missing.file);
+    return rv;
+}
+
 /* Lock held. bytes->data gets a copy of the pages, unless no switch concerns them. */
 static int apply_switches(struct mount_change *change, struct mount_shared_bytes *bytes)
 {
-    REPLICA_LIST_EACH (struct mount_switch, old, &change->mount->shared.switches, link) {
-        if (old->inode != change->inode->number || old->dropped < change->began)
-            continue;
-        if (old->diff.before == NULL)
-            return REPLICA_E_IO;
-        if (bytes->data == NULL && (bytes->data = malloc(bytes->n + 1)) != NULL)
-            memcpy(bytes->data, change->data, bytes->n);
-        const int rv = bytes->data == NULL ? REPLICA_E_NOMEM
-                                           : mount_shared_diff_apply(&old->diff, bytes, &change->missing);
-        if (rv == REPLICA_E_AGAIN)
-            node_files_keep(change->missing.file);
-        if (rv != 0)
-            return rv;
-    }
-    return 0;
+    int rv = 0;
+    REPLICA_LIST_EACH (struct mount_switch, old, &change->mount->shared.switches, link)
+        for (size_t at = 0, end; rv == 0 && old->inode == change->inode->number && at < bytes->n;
+             at = end + PAGE) {
+            for (end = at; end < bytes->n && may_be_stale(old, change, bytes->offset + end);)
+                end += PAGE;
+            if (end > at)
+                rv = apply_switch(old, change, bytes, at, (size_t)replica_min(end, bytes->n) - at);
+        }
+    return rv;
 }
 
 static int write_pages(struct mount_change *change)

@@ -4,6 +4,9 @@
  * until the kernel has dropped them, and it writes dirty ones back first. The mount therefore remembers the difference of each
  * switch, and applies it to every writeback that begins before that drop has ended.
  *
+ * Before Linux 6.16, the kernel writes back copies of pages, for which a drop does not wait. Such a *late* writeback is stale too.
+ * The kernel does wait for it before it reads or overwrites the page, so a switch applies to each page until that has happened.
+ *
  * The journal records only that a file has such a switch. The next node cannot tell stores from old bytes then, so it fails
  * the file's writebacks until it has dropped the pages.
  *
@@ -31,6 +34,11 @@ int mount_shared_pages_inherit(struct node_mount *mount, struct mount_inode *ino
 /* These bracket a drop of the inode's pages. */
 uint64_t mount_shared_pages_begin_drop(struct node_mount *mount);
 void mount_shared_pages_end_drop(struct node_mount *mount, struct mount_inode *inode, uint64_t began);
+
+/* The kernel's pages that lie wholly in this range get current bytes. This does nothing unless the mount is shared. */
+void mount_shared_pages_renew(struct node_mount *mount, uint64_t inode, uint64_t offset, size_t n);
+/* Every second: forgets the switches that no writeback can need any more. */
+void mount_shared_pages_tick(struct node_mount *mount);
 
 /* These bracket a writeback, whose `act` the first one replaces. If that returns AGAIN, it may set change->missing, whose file
  * the caller releases. */

@@ -79,7 +79,7 @@ class Running(unittest.TestCase):
                 node.start().cli("put", "--force", "v", "-", "/f", input=b"%d" % offset_s)
             self.assertRegex(findings(node)["stamps"][1], r"1 volume has commits that are stamped in the future; those of v are 259\d{4} s")
             now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() + 30))
-            self.assertIn(b"stamped too late", node.cli("cat", f"v@{now}", "/f", check=2).stderr)
+            self.assertIn(b"could show the wrong version", node.cli("cat", f"v@{now}", "/f", check=2).stderr)
 
     def test_a_store_that_began_a_cluster_of_its_own_first(self):
         """Who tries a node alone, and then gives the same directory a key and --join, is told that it is in no other's cluster."""

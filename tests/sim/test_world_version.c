@@ -469,7 +469,7 @@ static void expect_at(struct test_three *three, size_t node, const struct replic
 static void expect_misdated(struct test_three *three, size_t node, const struct replica_view_version *at)
 {
     expect_refusal(three, open_start(three, node, at, GOSSIP_RELOAD_QUORUM), REPLICA_E_REFUSED,
-                   "stamped too late");
+                   "could show the wrong version");
 }
 
 /* The refusal outlasts the period in which the stamps are in the future. The newcomer learns the cause from a voter. */
@@ -530,9 +530,27 @@ static void one_slow_clock_misdates_no_commit(void **state)
             world_clock_set(three.world, slow, 0);
             expect_at(&three, 0, &at, "before");
         }
-    world_clock_set(three.world, 0, -CLOCK_ERROR_MS);
+    test_three_end(&three);
+}
+
+static void a_time_that_two_clocks_dispute_is_refused(void **state)
+{
+    struct test_three three;
+    (void)state;
+    test_three_default(&three, 1 /* seed */, VOTERS);
     world_node_crash(three.world, 2, true);
-    test_publish(&three, 0, "f", "without a third clock");
+    for (size_t slow = 0; slow < 2; slow++) {
+        test_publish(&three, 0, "f", "before");
+        const struct replica_view_version disputed = quiet_time(&three);
+        world_run_for(three.world, 10000 /* more than ordinary skew */);
+        world_clock_set(three.world, slow, -CLOCK_ERROR_MS);
+        test_publish(&three, 0, "f", "after");
+        world_clock_set(three.world, slow, 0);
+        world_run_for(three.world, 30000 /* more than the stamp's error */);
+        const struct replica_view_version later = quiet_time(&three);
+        expect_misdated(&three, 0, &disputed);
+        expect_at(&three, 0, &later, "after");
+    }
     world_node_boot(three.world, 2);
     test_three_end(&three);
 }
@@ -548,6 +566,7 @@ int main(void)
         cmocka_unit_test(versions_that_do_not_exist_are_refused),
         cmocka_unit_test(times_that_a_wrong_clock_has_disturbed_are_refused),
         cmocka_unit_test(one_slow_clock_misdates_no_commit),
+        cmocka_unit_test(a_time_that_two_clocks_dispute_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -59,8 +59,8 @@ int replica_cut_init_commit(struct replica_cut *cut, enum replica_cut_goal goal,
 /* The cut that ends with a millisecond since 1970. */
 void replica_cut_init_time(struct replica_cut *cut, enum replica_cut_goal goal, uint64_t time_ms);
 
-/* Whether a cut at a time, once it is placed, may lack commits that were made by that time, because a wrong clock gave them
- * later stamps. wall_ms is the current time. */
+/* Whether a cut at a time, once it is placed, may lack commits that were made by that time, or have later ones, because
+ * a wrong clock stamped them. wall_ms is the current time. */
 bool replica_cut_is_misdated(const struct replica_cut *cut, uint64_t wall_ms);
 
 /* Takes one step; cut is untrusted. A step of LISTING appends a part to `part`. pending is the log batch of the caller's

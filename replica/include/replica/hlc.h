@@ -25,4 +25,10 @@ uint64_t replica_hlc_stamp(uint64_t highest, uint64_t own_ms, uint64_t *clocks_m
  * into the future. The counter of such a stamp is in its upper half, which ordinary commits never reach. */
 bool replica_hlc_is_displaced(uint64_t hlc);
 
+/* Another clock, which is as likely to be right, says that the commit is made at other_ms. If that is much later, this returns
+ * a slightly higher stamp that is marked as *disputed*, and otherwise hlc. */
+uint64_t replica_hlc_dispute(uint64_t hlc, uint64_t other_ms);
+/* The latest time at which the stamp's commit may have been made. A dispute is rounded up to a power of two. */
+uint64_t replica_hlc_latest_ms(uint64_t hlc);
+
 #endif

@@ -252,6 +252,7 @@
     X(STAMP_BY_SLOW_CLOCK, "a clock far behind the median does not lower a stamp")                           \
     X(STAMP_BY_TWO_CLOCKS, "a writer awaits a third clock if two disagree")                                  \
     X(STAMP_NEVER_DISPLACED, "a stamp that is ahead of all clocks is marked")                                \
+    X(STAMP_NEVER_DISPUTED, "a stamp on which the only two clocks disagree is marked")                       \
     X(FREE_LOST_VERSIONS, "a full voter keeps lost versions")                                                \
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(BELIEVE_UNSYNCED_DRAFTS, "after a power loss, only drafts that were synced are kept")                  \

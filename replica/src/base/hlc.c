@@ -5,6 +5,10 @@
 #include <assert.h>
 
 #define DISPLACED ((uint64_t)1 << (REPLICA_HLC_COUNTER_BITS - 1))
+/* The counter of a disputed stamp has the bits 01, then 6 for the logarithm of the possible error in ms, and 8 that count. */
+#define DISPUTED      (DISPLACED >> 1)
+#define ERROR_SHIFT   8
+#define ERROR_LOG_MAX 63
 
 uint64_t replica_hlc_from_ms(uint64_t ms)
 {
@@ -43,4 +47,21 @@ uint64_t replica_hlc_stamp(uint64_t highest, uint64_t own_ms, uint64_t *clocks_m
         !REPLICA_MUTANT(STAMP_NEVER_DISPLACED))
         highest = replica_hlc_from_ms(replica_hlc_to_ms(highest)) | DISPLACED;
     return highest > clock ? highest : clock;
+}
+
+uint64_t replica_hlc_dispute(uint64_t hlc, uint64_t other_ms)
+{
+    const uint64_t ms = replica_hlc_to_ms(hlc) + 1;
+    uint64_t error_log = 0;
+    if (other_ms <= ms + REPLICA_HLC_SKEW_MS || ms > replica_hlc_to_ms(UINT64_MAX))
+        return hlc;
+    while (error_log < ERROR_LOG_MAX && (other_ms - ms) >> error_log != 0)
+        error_log++;
+    return replica_hlc_from_ms(ms) | DISPUTED | error_log << ERROR_SHIFT;
+}
+
+uint64_t replica_hlc_latest_ms(uint64_t hlc)
+{
+    const bool is_disputed = (hlc & (DISPLACED | DISPUTED)) == DISPUTED;
+    return replica_hlc_to_ms(hlc) + (is_disputed ? (uint64_t)1 << (hlc >> ERROR_SHIFT & ERROR_LOG_MAX) : 0);
 }

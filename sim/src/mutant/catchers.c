@@ -274,6 +274,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
     [REPLICA_MUTANT_STAMP_BY_SLOW_CLOCK] = "test_world_version/one_slow_clock_misdates_no_commit",
     [REPLICA_MUTANT_STAMP_BY_TWO_CLOCKS] = "test_world_version/one_slow_clock_misdates_no_commit",
+    [REPLICA_MUTANT_STAMP_NEVER_DISPUTED] = "test_world_version/a_time_that_two_clocks_dispute_is_refused",
     [REPLICA_MUTANT_STAMP_NEVER_DISPLACED] =
         "test_world_version/times_that_a_wrong_clock_has_disturbed_are_refused",
     [REPLICA_MUTANT_FREE_LOST_VERSIONS] = "test_world_reclaim/a_lost_version_stays",

@@ -33,7 +33,8 @@ bool replica_cut_is_misdated(const struct replica_cut *cut, uint64_t wall_ms)
 {
     const uint64_t made_by_ms =
         cut->displaced_ms != 0 && cut->displaced_ms < wall_ms ? cut->displaced_ms : wall_ms;
-    return replica_hlc_to_ms(cut->next_hlc) > made_by_ms + REPLICA_HLC_SKEW_MS;
+    return replica_hlc_to_ms(cut->next_hlc) > made_by_ms + REPLICA_HLC_SKEW_MS ||
+           replica_hlc_latest_ms(cut->newest.stamp.hlc) > replica_hlc_to_ms(cut->stamp.hlc);
 }
 
 static bool has_prefix(const struct replica_cut *cut, const struct replica_id *id)

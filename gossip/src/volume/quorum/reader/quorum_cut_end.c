@@ -59,8 +59,8 @@ static int describe(const struct reload *reload, int code, const char *volume, c
     }
     if (code == REPLICA_E_REFUSED) {
         snprintf(ret_text, size,
-                 "could show old data: the commits around that time are stamped too late, because the "
-                 "voters' clocks were ahead, or this node's clock is behind. Name a commit instead; "
+                 "could show the wrong version: the voters' clocks were ahead or disagreed around that "
+                 "time, or this node's clock is behind. Name a commit instead; "
                  "`remora log %s` lists them",
                  volume);
         return code;

@@ -143,6 +143,18 @@ static uint64_t correct_if_slow(uint64_t clock_ms, uint64_t agreed_ms)
                                                                                               : clock_ms;
 }
 
+/* Nothing tells which of two voters' clocks is right. The stamp follows the lower one, and records the doubt. */
+static uint64_t mark_if_disputed(const struct gossip_quorum *quorum, const struct commit *commit,
+                                 const struct gossip_configuration *configuration, uint64_t own_ms,
+                                 uint64_t hlc)
+{
+    uint64_t clocks[GOSSIP_SEATS_MAX + 1];
+    const size_t n = list_clocks(quorum, commit, configuration, own_ms, clocks);
+    return n == 2 && configuration->voters_n > 1 && !REPLICA_MUTANT(STAMP_NEVER_DISPUTED)
+               ? replica_hlc_dispute(hlc, clocks[1])
+               : hlc;
+}
+
 static uint64_t choose_hlc(const struct gossip_quorum *quorum, const struct commit *commit,
                            const struct gossip_configuration *configuration, struct gossip_time time)
 {
@@ -158,7 +170,8 @@ static uint64_t choose_hlc(const struct gossip_quorum *quorum, const struct comm
         if (commit->answers[i].hlc > highest && !REPLICA_MUTANT(STAMP_BY_CLOCK_ALONE))
             highest = commit->answers[i].hlc;
     }
-    return replica_hlc_stamp(highest, correct_if_slow(time.wall_ms, agreed_ms), clocks, n);
+    const uint64_t hlc = replica_hlc_stamp(highest, correct_if_slow(time.wall_ms, agreed_ms), clocks, n);
+    return mark_if_disputed(quorum, commit, configuration, time.wall_ms, hlc);
 }
 
 int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,

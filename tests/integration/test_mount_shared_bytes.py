@@ -11,10 +11,10 @@ import threading
 import unittest
 from collections.abc import Callable
 
-from remora import SLOW, Cluster, Threads, full, scale, wait_for
+from remora import Cluster, Threads, full, scale, wait_for
 from restarts import CRASHING, Service, needs_resend
 from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, libc, read, rename2, write
-from test_mount import FUSE, mounted
+from test_mount import FUSE, KERNEL, mounted
 from test_mount_shared_locks import lock_range
 
 
@@ -164,16 +164,23 @@ class StalePages(unittest.TestCase):
         self.mapping.flush()
         self.assertEqual(read(self.theirs), b"A..B")
 
+    def is_page_cached(self) -> bool:
+        cached = ctypes.c_ubyte()
+        libc.mincore(ctypes.byref(ctypes.c_char.from_buffer(self.mapping)), ctypes.c_size_t(1), ctypes.byref(cached))
+        return cached.value & 1 == 1
+
+    @unittest.skipIf(KERNEL >= (6, 16), "this kernel's drops wait for writebacks: sh tests/kernel.sh")
     def test_a_writeback_that_arrives_after_the_drop_is_merged(self) -> None:
-        """Only kernels before 6.16 end the drop first, so tests/kernel.sh is the real test."""
         write(f"{self.node.data}-holding", b"")
         self.store_beside()
         libc.sync_file_range(self.file.fileno(), ctypes.c_long(0), ctypes.c_long(0), 2)  # SYNC_FILE_RANGE_WRITE
         wait_for("the writeback", lambda: not os.path.exists(f"{self.node.data}-holding"))
-        releasing = threading.Timer(0.3 * SLOW, write, (f"{self.node.data}-releasing", b""))
-        releasing.start()
-        os.stat(self.ours)
-        releasing.join()
+        try:
+            os.stat(self.ours)
+            wait_for("the drop", lambda: not self.is_page_cached())
+            os.mkdir(f"{self.ours}.d")  # The node learns of the drop's end during this commit.
+        finally:
+            write(f"{self.node.data}-releasing", b"")
         self.mapping.flush()
         self.assertEqual(read(self.theirs), b"A..B")
 

@@ -26,6 +26,12 @@ def write(path, data, mode="wb"):
         file.write(data)
 
 
+def scatter(fd, data, offset):
+    """Writes three or more bytes in more pieces than a commit lists, so that another node's truncation cannot merge with them."""
+    for i in itertools.islice(itertools.cycle(reversed(range(len(data)))), 1025):
+        os.pwrite(fd, data[i:i + 1], offset + i)
+
+
 def rename2(source, target, flags):
     if libc.renameat2(AT_FDCWD, os.fsencode(source), AT_FDCWD, os.fsencode(target), flags) != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 from remora import Cluster, Threads, full, scale, wait_for
 from restarts import CRASHING, Service, needs_resend
-from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, libc, read, rename2, write
+from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, libc, read, rename2, scatter, write
 from test_mount import FUSE, KERNEL, mounted
 from test_mount_shared_locks import lock_range
 
@@ -89,8 +89,8 @@ class Bytes(SharedMounts):
         theirs, ours, _ = self.open_all(name, b"........")
         lock_range(ours, fcntl.F_WRLCK, 0, 4)
         lock_range(theirs, fcntl.F_WRLCK, 4, 4)
+        scatter(theirs, b"AAAA", 4)
         change(ours)
-        os.pwrite(theirs, b"AAAA", 4)
         lock_range(theirs, fcntl.F_UNLCK, 4, 4)
         return ours
 

@@ -20,7 +20,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import lock_programs
 from remora import READY_S, Cluster, Threads, free_ports, full, scale, wait_for
 from restarts import Service, ServiceTest, needs_resend
-from shared_mounts import SharedMounts, at_once, errno_of, read, write
+from shared_mounts import SharedMounts, at_once, errno_of, read, scatter, write
 from test_mount import FUSE, mounted
 
 PROGRAMS = os.path.join(os.path.dirname(__file__), "lock_programs.py")
@@ -163,8 +163,8 @@ class Semantics(LockingMounts):
                 self.addCleanup(errno_of, os.close, ours)
             lock_range(ours, fcntl.F_WRLCK, 0, 4)
             lock_range(theirs, fcntl.F_WRLCK, 4, 4)
+            scatter(theirs, b"BBBB", 4)
             change(ours)
-            os.pwrite(theirs, b"BBBB", 4)
             lock_range(theirs, fcntl.F_UNLCK, 4, 4)
             self.assertEqual(errno_of(release, ours), errno.EIO)
             wait_for("the file is kept", lambda name=name: glob.glob(f"{self.c}/lost+found-*/{name}"))

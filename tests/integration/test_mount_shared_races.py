@@ -275,16 +275,16 @@ class Races(SharedMounts):
         os.rename(f"{self.b}/new", f"{self.b}/f")
         self.assertEqual((errno_of(os.close, fd), read(f"{self.c}/f")), (errno.ESTALE, b"NEW"))
 
-    def test_the_last_close_wins_and_the_loss_is_reported(self):
+    def test_two_open_rewrites_overlay_as_in_a_local_file_and_that_is_reported(self):
         first, last = (self.open(f"{top}/config", os.O_CREAT | os.O_WRONLY | os.O_TRUNC) for top in (self.a, self.b))
         for fd, data in (first, b"first"), (last, b"last"):
             os.write(fd, data)
             os.fsync(fd)
-        self.assertEqual(read(f"{self.a}/config"), b"last")
-        self.assertRegex(self.cluster[2].tail(), rf'version_lost volume={self.volume} .*path="config"')
+        self.assertEqual(read(f"{self.a}/config"), b"lastt")
+        self.assertRegex(self.cluster[2].tail(), rf'write_overlap volume={self.volume} .*path="config"')
         os.pwrite(first, b"L", 0)
         os.close(first)
-        self.assertEqual(read(f"{self.c}/config"), b"Last")
+        self.assertEqual(read(f"{self.c}/config"), b"Lastt")
 
     def test_a_close_commits_no_file_that_is_still_being_written(self):
         large = self.open(f"{self.a}/large", os.O_CREAT | os.O_WRONLY)

@@ -7,6 +7,7 @@
  * Up to the stamp nobody can have minted it. From then on only those who were asked to can say what became of
  * it. The part of a group commit is JOINED in place of STAMPED, and learns its stamp when it is done. */
 #include "view/view.h"
+#include "view/writes/writes.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -213,7 +214,7 @@ static int flush_op(struct op_builder *builder)
     op.tombstone = builder->record.tombstone;
     if (!op.tombstone || builder->record.entry.kind == REPLICA_KIND_DIRECTORY)
         op.entry = builder->record.entry;
-    replica_op_pack(builder->ops, &op);
+    writes_view_pack_op(builder->view, op, builder->ops);
     (*builder->op_count)++;
     if (!op.tombstone && op.entry.kind == REPLICA_KIND_FILE)
         *builder->byte_count += op.entry.size;

@@ -134,6 +134,13 @@ static bool may_add_nothing(const struct view_change *change, const struct repli
            (!change->appends && map_apply_keeps_bytes(settled, theirs));
 }
 
+/* A write that leaves the bytes as they were still counts against another node's write or truncation. Only the mtime shows it. */
+static bool is_written(const struct view_change *change, const struct replica_entry *entry,
+                       const struct replica_entry *ancestor)
+{
+    return change->appends && entry->mtime_ns != ancestor->mtime_ns && !REPLICA_MUTANT(WRITES_COMPARE_BYTES);
+}
+
 static int merge_with(struct view_change *change, const struct replica_entry *ancestor,
                       const struct replica_version *theirs, bool *ret_stays)
 {
@@ -141,9 +148,11 @@ static int merge_with(struct view_change *change, const struct replica_entry *an
     const bool is_draft = merged.blob.kind == REPLICA_BLOB_DRAFT;
     if (ancestor->kind != 0 && !(is_tentative(change) && replica_stamp_is_zero(&change->base)))
         view_merge_attributes(&merged, ancestor, &theirs->entry);
-    if (!is_draft && may_add_nothing(change, ancestor, &theirs->entry))
+    if (!is_draft && !is_written(change, &merged, ancestor) &&
+        may_add_nothing(change, ancestor, &theirs->entry))
         return keep_their_data(change, merged, theirs);
-    if (map_apply_keeps_bytes(ancestor, &theirs->entry))
+    if (map_apply_keeps_bytes(ancestor, &theirs->entry) &&
+        (ancestor->size == 0 || !is_written(change, &theirs->entry, ancestor)))
         return rewrite(change, &merged, change->newest.kept, theirs->stamp);
     *ret_stays = change->appends;
     if (change->appends)

@@ -5,6 +5,7 @@
  * commit is compared with what was shown before: all that is there is written, and what was there and is not
  * any more is removed. */
 #include "view/view.h"
+#include "view/writes/writes.h"
 
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -157,7 +158,7 @@ static int add_op(struct adding *adding, struct replica_path path, bool tombston
         op.entry = *entry;
     if (view_snapshot_is_blind(adding->view, adding->state->graft) && !REPLICA_MUTANT(BLIND_GRAFT_HAS_BASES))
         op.base = (struct replica_stamp){0}; /* What it replaces is reported as a lost version. */
-    replica_op_pack(adding->ops, &op);
+    writes_view_pack_op(adding->view, op, adding->ops);
     ++*adding->op_count;
     if (!tombstone && entry->kind == REPLICA_KIND_FILE)
         *adding->byte_count += entry->size;

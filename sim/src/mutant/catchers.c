@@ -75,6 +75,13 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SHARED_COMMIT_ALL] = "test_world_shared/a_close_publishes_only_its_file",
     [REPLICA_MUTANT_SHARED_CLEAN_WHILE_FROZEN] =
         "test_world_shared/a_close_does_not_join_a_commit_that_lacks_its_data",
+    [REPLICA_MUTANT_WRITES_TRUNCATE_UNSEEN] = "test_world_shared_writes/random_calls_give_a_local_result",
+    [REPLICA_MUTANT_WRITES_REPEAT_COMMITTED] = "test_world_shared_writes/random_calls_give_a_local_result",
+    [REPLICA_MUTANT_WRITES_COMPARE_BYTES] =
+        "test_world_shared_writes/a_truncation_spares_a_slice_that_equals_the_old_bytes",
+    [REPLICA_MUTANT_WRITES_GUESS] =
+        "test_world_shared_writes/a_truncation_fails_if_it_cannot_tell_which_bytes_are_old",
+    [REPLICA_MUTANT_WRITES_EMPTY_CHECKPOINT] = "test_world_shared_writes/open_files_are_due_by_their_writes",
     [REPLICA_MUTANT_SHARED_WITHOUT_MERGE] = "test_world_shared/a_creation_does_not_erase_closed_data",
     [REPLICA_MUTANT_SHARED_STRAND_IN_SILENCE] = "test_world_shared/a_stranded_file_is_kept_and_reported",
     [REPLICA_MUTANT_REFRESH_BEFORE_SYNC] =

@@ -26,6 +26,7 @@
 #include "replica/list.h"
 #include "replica/table.h"
 #include "replica/view_reader.h"
+#include "replica/view_writes.h"
 
 #include <fuse3/fuse_lowlevel.h>
 #include <stdatomic.h>
@@ -157,6 +158,7 @@ struct node_mounts {
     uint64_t follow_at_ms; /* when follow_timer expires */
     size_t inodes_most;    /* of all mounts, since memory was last given back */
     struct node_job trim;
+    struct replica_view_writes_hook writes_hook;
     struct replica_list refusals; /* refused.c */
     struct replica_list orphans;  /* shared_locks_holder.c */
     uint64_t ticket, stamped;     /* the newest ticket (intent.h), and the newest in a batch */

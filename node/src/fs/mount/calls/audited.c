@@ -65,5 +65,5 @@ int mount_audited_edit(const struct mount_edit *edit)
 const char *mount_audited_access(const struct fuse_file_info *info)
 {
     const int mode = info->flags & O_ACCMODE;
-    return mode == O_RDONLY ? "read" : mode == O_WRONLY ? "write" : "read-write";
+    return mode == O_RDONLY && !(info->flags & O_TRUNC) ? "read" : mode == O_WRONLY ? "write" : "read-write";
 }

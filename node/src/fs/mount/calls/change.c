@@ -7,6 +7,7 @@
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -260,6 +261,7 @@ static void begin_dating(struct node_mount *mount, fuse_req_t req, struct mount_
                                         .req = req,
                                         .inode = inode,
                                         .act = set_time,
+                                        .kind = REPLICA_WRITE_TIME,
                                         .done = dated,
                                         .keep = UINT64_MAX,
                                         .what = (int)what,
@@ -292,30 +294,24 @@ static void truncated(struct mount_change *change, int code)
     mount_file_close(change->mount, change->inode, false);
 }
 
-static void begin_truncating(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode, int what,
-                             const struct stat *status)
+void mount_change_truncate(struct mount_change *change, uint64_t size)
 {
-    struct mount_change change = {.mount = mount,
-                                  .req = req,
-                                  .inode = inode,
-                                  .act = truncate_file,
-                                  .done = truncated,
-                                  .keep = (uint64_t)status->st_size,
-                                  .offset = (uint64_t)status->st_size,
-                                  .what = what & ~(FUSE_SET_ATTR_SIZE | TAKE_PRIVILEGES),
-                                  .status = *status,
-                                  .takes_privileges = what & TAKE_PRIVILEGES};
-    struct node_file_times times;
-    const int rv = mount_file_open(mount, inode, false);
-    if (rv != 0) {
-        fuse_reply_err(req, mount_attributes_errno(rv));
-        return;
-    }
-    if (mount->options.shared && change.offset > 0 && inode->file != NULL) {
-        node_files_look(inode->file, &times);
-        change.only_extends = change.offset >= times.size;
-    }
-    mount_draft_change(&change);
+    change->act = truncate_file;
+    change->kind = REPLICA_WRITE_TRUNCATE;
+    change->keep = change->offset = size;
+    mount_draft_change(change);
+}
+
+static void begin_truncating(struct mount_change change)
+{
+    const int rv = mount_file_open(change.mount, change.inode, false);
+    change.done = truncated;
+    change.takes_privileges = change.what & TAKE_PRIVILEGES;
+    change.what &= ~(FUSE_SET_ATTR_SIZE | TAKE_PRIVILEGES);
+    if (rv != 0)
+        fuse_reply_err(change.req, mount_attributes_errno(rv));
+    else
+        mount_change_truncate(&change, (uint64_t)change.status.st_size);
 }
 
 /* Archivers set the times, owner and mode of each file that they write. That rarely needs an edit: the draft keeps the time,
@@ -335,6 +331,30 @@ static bool leaves_entry_of_draft(struct node_mount *mount, struct mount_inode *
     return leaves;
 }
 
+static void begin_setattr(const struct mount_change *call)
+{
+    const unsigned what = (unsigned)call->what;
+    if (what & FUSE_SET_ATTR_SIZE)
+        begin_truncating(*call);
+    else if (!leaves_entry_of_draft(call->mount, call->inode, call->what, &call->status))
+        set_rest(call->mount, call->req, call->inode, what, &call->status);
+    else if (what & FUSE_SET_ATTR_MTIME)
+        begin_dating(call->mount, call->req, call->inode, what, &call->status);
+    else
+        set_rest(call->mount, call->req, call->inode, what & ~(unsigned)IN_ENTRY, &call->status);
+}
+
+/* A truncation removes only what it sees. A mode or owner that joins uncommitted writes counts only if it differs from their base. */
+static bool needs_update(const struct mount_change *call)
+{
+    if (!call->mount->options.shared || call->inode->standing != MOUNT_LINKED)
+        return false;
+    return call->what & FUSE_SET_ATTR_SIZE ||
+           (call->what & (FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID) &&
+            mount_shared_files_is_due(call->mount, call->inode, true) &&
+            !mount_shared_writes_are_fresh(call->mount, call->inode));
+}
+
 void mount_change_on_setattr(fuse_req_t req, fuse_ino_t number, struct stat *status, int what,
                              struct fuse_file_info *info)
 {
@@ -351,15 +371,19 @@ void mount_change_on_setattr(fuse_req_t req, fuse_ino_t number, struct stat *sta
         rv = mount_audited_inode(req, inode, "set", NULL);
     if (mount_takes_privileges && mount_change_has_privileges(mount, inode))
         what |= TAKE_PRIVILEGES;
+    if (info == NULL && what & FUSE_SET_ATTR_SIZE)
+        what |= BY_PATH;
+    const struct mount_change call = {.mount = mount,
+                                      .req = req,
+                                      .inode = inode,
+                                      .what = what,
+                                      .status = *status,
+                                      .old_size = mount_is_resent ? UINT64_MAX : 0};
     if (rv != 0)
         fuse_reply_err(req, mount_attributes_errno(rv));
-    else if (what & FUSE_SET_ATTR_SIZE)
-        begin_truncating(mount, req, inode, info == NULL ? what | BY_PATH : what, status);
-    else if (!leaves_entry_of_draft(mount, inode, what, status))
-        set_rest(mount, req, inode, (unsigned)what, status);
-    else if (what & FUSE_SET_ATTR_MTIME)
-        begin_dating(mount, req, inode, (unsigned)what, status);
+    else if (needs_update(&call))
+        mount_shared_update_before(&call, begin_setattr);
     else
-        set_rest(mount, req, inode, (unsigned)(what & ~IN_ENTRY), status);
+        begin_setattr(&call);
     mount_inodes_leave(&mount->inodes, inode);
 }

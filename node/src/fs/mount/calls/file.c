@@ -6,6 +6,8 @@
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
+#include "fs/mount/edits/draft.h"
+#include "fs/mount/edits/edit.h"
 #include "fs/mount/edits/open_drafts.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/passthrough.h"
@@ -225,7 +227,7 @@ static bool has_current_pages(struct node_mount *mount, struct mount_inode *inod
 
 bool mount_file_may_write(const struct fuse_file_info *info)
 {
-    return (info->flags & O_ACCMODE) != O_RDONLY;
+    return (info->flags & O_ACCMODE) != O_RDONLY || info->flags & O_TRUNC;
 }
 
 static int open_removed_lock_file(struct node_mount *mount, struct mount_inode *inode)
@@ -247,6 +249,39 @@ static int open_for_writing(fuse_req_t req, struct mount_inode *inode)
     return rv == REPLICA_E_STALE && mount_shared_recent_tolerates_race(req, inode)
                ? open_removed_lock_file(mount, inode)
                : rv;
+}
+
+/* No release follows an open that has failed or was interrupted. */
+static void reply_open(fuse_req_t req, struct mount_inode *inode, struct fuse_file_info *info, int code)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    if (code == 0 && passthrough_reply(req, info, inode->copy) == 0)
+        return;
+    if (!info->keep_cache)
+        mount_file_outdate(mount, inode);
+    mount_handles_close(mount, info->fh);
+    if (code != 0)
+        fuse_reply_err(req, mount_attributes_errno(code));
+}
+
+static void on_truncated(struct mount_change *change, int code)
+{
+    if (code == REPLICA_E_STALE && mount_shared_recent_tolerates_race(change->req, change->inode))
+        code = 0;
+    reply_open(change->req, change->inode, &change->info, code);
+}
+
+/* Only a shared mount gets O_TRUNC here. It could not tell a SETATTR of open(2) from one of truncate(2), which it must commit. */
+static void truncate_opened(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info)
+{
+    struct mount_change change = {.mount = fuse_req_userdata(req),
+                                  .req = req,
+                                  .inode = inode,
+                                  .done = on_truncated,
+                                  .info = *info,
+                                  .old_size = mount_is_resent ? UINT64_MAX : 0};
+    change.takes_privileges = fuse_req_ctx(req)->uid != 0 && mount_change_has_privileges(change.mount, inode);
+    mount_change_truncate(&change, 0);
 }
 
 void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
@@ -277,11 +312,10 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
         info->noflush = mount->options.read_only && !mount->options.shared;
         info->direct_io = mount_shared_bypasses_cache(mount, info);
-        if (passthrough_reply(req, info, inode->copy) != 0) { /* interrupted: there will be no release */
-            if (!info->keep_cache)
-                mount_file_outdate(mount, inode);
-            mount_handles_close(mount, info->fh);
-        }
+        if (info->flags & O_TRUNC)
+            truncate_opened(req, inode, info);
+        else
+            reply_open(req, inode, info, 0);
     } else {
         fuse_reply_err(req, mount_attributes_errno(
                                 rv)); /* of ESTALE the kernel looks the name up again, and comes back */

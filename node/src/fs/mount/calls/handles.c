@@ -309,8 +309,6 @@ static void reopen_file(struct node_mount *mount, struct mount_inode *inode)
         mount_inodes_ctime_touch(&mount->inodes, inode);
         atomic_store(&inode->written_ms, node_now_ms());
     }
-    if (mount->options.shared && inode->writers > 0)
-        mount_shared_files_adopt(mount, inode, MOUNT_WRITE_APPEND /* is_overwritten was saved. */);
     rv = inode->has_switched ? mount_shared_pages_inherit(mount, inode) : 0;
     if (rv == 0)
         rv = open_source(mount, inode->source);

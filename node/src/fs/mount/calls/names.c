@@ -7,6 +7,7 @@
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -236,8 +237,7 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
     edit->info.keep_cache = 1;
     edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
     if (rv == 0 && edit->mount->options.shared && edit->is_data)
-        mount_shared_files_adopt(edit->mount, inode,
-                                 edit->info.flags & O_TRUNC ? MOUNT_WRITE_DATA : MOUNT_WRITE_CREATE);
+        mount_shared_writes_create(edit->mount, inode);
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
 }
 

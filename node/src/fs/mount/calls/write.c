@@ -7,6 +7,7 @@
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_pages.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -17,17 +18,28 @@
 #include <stdlib.h>
 #include <string.h>
 
+static void begin_change(const struct mount_change *change, const struct fuse_file_info *info)
+{
+    mount_defer_on_write(change->inode, info);
+    if (change->mount->options.shared && mount_shared_writes_hit_append(change))
+        mount_shared_update_commit_before(change, mount_draft_change);
+    else
+        mount_draft_change(change);
+}
+
 static int write_data(struct mount_change *change)
 {
     return node_file_write(change->file, change->data, (size_t)change->n, change->offset);
 }
 
 /* Whether the last node has made this write. The data alone does not tell, because other nodes may append the same bytes. It
- * decides only if that node died between its two notes in the journal. */
-static bool is_appended(const struct mount_change *change)
+ * decides only if that node died between its two notes in the journal. The second note follows the record of the write. */
+static bool is_appended(struct mount_change *change)
 {
     bool is_applied;
     const uint64_t end = mount_requests_append_end(change->mount, change->request, &is_applied);
+    if (is_applied)
+        change->kind = 0;
     if (is_applied || end == 0 || end < change->n)
         return is_applied;
     char *found = malloc((size_t)change->n);
@@ -36,6 +48,8 @@ static bool is_appended(const struct mount_change *change)
                  node_file_read(change->file, found, (size_t)change->n, end - change->n, &n) == 0 &&
                  n == change->n && memcmp(found, change->data, n) == 0;
     free(found);
+    if (is_applied)
+        change->offset = end - change->n;
     return is_applied;
 }
 
@@ -51,7 +65,6 @@ static int append_data(struct mount_change *change)
     node_files_look(change->file, &times);
     mount_requests_set_append(change->mount, change->request, times.size + change->n, false);
     const int rv = node_file_append(change->file, change->data, (size_t)change->n, &change->offset);
-    mount_requests_set_append(change->mount, change->request, 0, rv == 0);
     change->is_moved |= change->offset != expected;
     return rv;
 }
@@ -77,14 +90,15 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
     const struct mount_change change = {.mount = mount,
                                         .req = req,
                                         .inode = inode,
-                                        .appends = appends,
+                                        .kind = appends           ? REPLICA_WRITE_APPEND
+                                                : info->writepage ? REPLICA_WRITE_MAPPED
+                                                                  : REPLICA_WRITE_DATA,
                                         .is_direct = mount_shared_bypasses_cache(mount, info),
                                         .request = mount_request,
                                         .act = appends ? append_data : write_data,
                                         .done = written,
                                         .keep = UINT64_MAX,
                                         .data = data,
-                                        .is_write = true,
                                         .is_writeback = info->writepage,
                                         .n = n,
                                         .offset = (uint64_t)offset,
@@ -92,8 +106,7 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                                             mount_change_has_privileges(mount, inode)};
     if (!info->writepage)
         mount_shared_pages_renew(mount, number, (uint64_t)offset, n);
-    mount_defer_on_write(change.inode, info);
-    mount_draft_change(&change);
+    begin_change(&change, info);
 }
 
 /* fallocate(2) */
@@ -107,6 +120,9 @@ static int allocate(struct mount_change *change)
         rv = node_file_punch(file, change->offset, change->n);
     if (rv == 0 && !(change->mode & FALLOC_FL_PUNCH_HOLE))
         rv = node_file_allocate(file, change->offset, change->n, keep_size);
+    /* The call may change nothing in this version but a newer one. Only the mtime then makes the commit merge. */
+    if (rv == 0 && change->mount->options.shared)
+        rv = node_file_set_mtime(file, mount_inodes_now_ns());
     return rv;
 }
 
@@ -126,7 +142,9 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
                                         .done = answer,
                                         .keep = UINT64_MAX,
                                         .mode = mode,
-                                        .only_extends = mode == 0,
+                                        .kind = mode == 0                     ? REPLICA_WRITE_EXTEND
+                                                : mode == FALLOC_FL_KEEP_SIZE ? 0
+                                                                              : REPLICA_WRITE_ZERO,
                                         .n = (uint64_t)n,
                                         .offset = (uint64_t)offset,
                                         /* the kernel does not say who may keep them */
@@ -135,10 +153,8 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
                                             mount_change_has_privileges(fuse_req_userdata(req), inode)};
     if (mode & ~(FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE))
         fuse_reply_err(req, EOPNOTSUPP);
-    else {
-        mount_defer_on_write(change.inode, info);
-        mount_draft_change(&change);
-    }
+    else
+        begin_change(&change, info);
 }
 
 /* fsync(2) */

@@ -15,7 +15,7 @@
 #include "fs/mount/locks/shared_locks.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_pages.h"
-#include "fs/mount/shared/shared_ranges.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -28,24 +28,14 @@
 
 #define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
 
-static bool is_range(const struct mount_change *change)
+static int act(struct mount_change *change)
 {
-    return change->only_extends || (change->is_write && !change->appends);
-}
-
-static struct mount_shared_range range_of(const struct mount_change *change)
-{
-    const uint64_t end = change->offset + change->n;
-    return (struct mount_shared_range){
-        .offset = change->only_extends ? end : change->offset, .end = end, .is_mapped = change->is_writeback};
+    return change->mount->options.shared ? mount_shared_writes_act(change) : change->act(change);
 }
 
 static int begin_shared_write(struct mount_change *change)
 {
-    if (!is_range(change))
-        return mount_shared_files_begin_write(change->mount, change->inode,
-                                              change->appends ? MOUNT_WRITE_APPEND : MOUNT_WRITE_DATA);
-    const int rv = mount_shared_files_begin_range(change->mount, change->inode, range_of(change));
+    const int rv = mount_shared_files_begin_write(change->mount, change->inode, MOUNT_WRITE_DATA);
     if (rv == 0 && change->is_writeback)
         mount_shared_pages_begin_writeback(change);
     return rv;
@@ -56,9 +46,7 @@ static void reply_to(struct mount_change *change, int code)
 {
     if (change->mount->options.shared && change->is_writeback)
         mount_shared_pages_end_writeback(change);
-    if (change->mount->options.shared && is_range(change))
-        mount_shared_files_end_range(change->mount, change->inode, range_of(change));
-    else if (change->mount->options.shared)
+    if (change->mount->options.shared)
         mount_shared_files_end_write(change->mount, change->inode);
     if (code == 0) {
         mount_inodes_ctime_touch(&change->mount->inodes, change->inode);
@@ -102,7 +90,7 @@ static void resume(struct mount_change *change, int code);
 static void run_act(struct node_job *job)
 {
     struct mount_change *change = change_of_job(job);
-    change->code = change->act(change);
+    change->code = act(change);
 }
 
 static void on_space(struct replica_space_waiter *waiter, int code)
@@ -255,7 +243,7 @@ void mount_draft_change(const struct mount_change *change)
     else if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)
         code = REPLICA_E_STALE;
     else if (!now.takes_privileges)
-        code = now.act(&now);
+        code = act(&now);
     node_files_release(&now.missing.file); /* Only the loop can fetch. */
     if (code != REPLICA_E_AGAIN && code != REPLICA_E_NOSPACE) {
         reply_to(&now, code);

@@ -25,13 +25,13 @@ struct mount_change {
     /* First the file loses its privileges (edit.h). If they cannot be taken, nothing is done: whoever hears of an
      * error may rely on what the file was. */
     bool takes_privileges;
-    bool is_write;     /* FUSE_WRITE */
-    bool only_extends; /* The file becomes at least offset + n bytes long, and keeps its data. */
-    bool is_writeback; /* of a mapping: no program waits for the result */
-    bool appends;      /* in a shared mount: `act` moves `offset` to the end of the file */
-    bool is_moved;     /* … and the kernel had expected another offset */
-    bool is_direct;    /* mount_shared_bypasses_cache */
-    uint64_t request;  /* mount_request, of an append */
+    enum replica_write_kind kind; /* what a shared mount records; 0: nothing */
+    uint64_t seen, old_size;      /* of a truncation there: its snapshot, and a size that the file has had */
+    struct fuse_file_info info;   /* of an open with O_TRUNC */
+    bool is_writeback;            /* of a mapping: no program waits for the result */
+    bool is_moved;                /* An append has landed at another offset than the kernel had expected. */
+    bool is_direct;               /* mount_shared_bypasses_cache */
+    uint64_t request;             /* mount_request, of an append */
     /* The inode's, for act; set here. */
     struct node_file *file;
 
@@ -49,5 +49,7 @@ struct mount_change {
 
 /* change is copied. The inode stays held and open until done has returned. */
 void mount_draft_change(const struct mount_change *change);
+/* change.c: completes `change` as a truncation, and does the same. */
+void mount_change_truncate(struct mount_change *change, uint64_t size);
 
 #endif

@@ -92,13 +92,12 @@ struct mount_inode {
     bool is_retained;
     bool is_followed;          /* It may be between two names (shared_follow.h). */
     bool has_lost_creation;    /* It became stale before its first commit. */
-    bool is_overwritten;       /* In a shared mount: its uncommitted writes are not only appends. */
-    bool may_merge;            /* The same: the view has its uncommitted version. */
+    bool may_merge;            /* In a shared mount: the view has its uncommitted version. */
     _Atomic bool is_set_aside; /* Its writes were made under a lost lock (shared_locks.h). */
     _Atomic bool is_behind; /* Another node has changed the file, and `file` is the old version (shared.h). */
     bool has_switched;      /* The kernel may have pages of an earlier version (shared_pages.h). */
     bool saved_parity;      /* equal to mount_inodes.saved_parity once a rewrite has saved it */
-    uint16_t restored_flags;  /* of its record, until mount_inodes_saved_release */
+    uint16_t restored_flags;  /* of its record in the journal of the last node */
     bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */
     bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */
     uint8_t uncached_replies; /* that are still due after a change in place (cache.h) */

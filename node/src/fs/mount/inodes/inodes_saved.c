@@ -38,7 +38,6 @@ static uint16_t saved_flags(const struct mount_inode *inode)
                       (inode->found.draft ? RECORD_IS_DRAFT : 0) |
                       (inode->is_mtime_moving ? RECORD_IS_MTIME_MOVING : 0) |
                       (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
-                      (inode->is_overwritten ? RECORD_IS_OVERWRITTEN : 0) |
                       (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) |
                       (inode->has_switched ? RECORD_HAS_SWITCHED : 0) |
                       (inode->is_retained ? RECORD_IS_RETAINED : 0) |
@@ -144,7 +143,6 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
     atomic_init(&inode->ctime_ns, record.ctime_ns);
     inode->restored_flags = record.flags;
     inode->is_mtime_moving = record.flags & RECORD_IS_MTIME_MOVING;
-    inode->is_overwritten = record.flags & RECORD_IS_OVERWRITTEN;
     inode->is_set_aside = record.flags & RECORD_IS_SET_ASIDE;
     inode->has_switched = record.flags & RECORD_HAS_SWITCHED;
     inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;

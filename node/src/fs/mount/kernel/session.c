@@ -216,7 +216,7 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     want(connection, FUSE_CAP_ASYNC_READ, true);
     /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old bytes. */
     want(connection, FUSE_CAP_ASYNC_DIO, false);
-    want(connection, FUSE_CAP_ATOMIC_O_TRUNC, false); /* opening with O_TRUNC truncates first */
+    want(connection, FUSE_CAP_ATOMIC_O_TRUNC, mount->options.shared); /* Otherwise a SETATTR follows. */
     want(connection, FUSE_CAP_POSIX_LOCKS,
          !mount->options.read_only || mount->options.shared); /* lock_calls.c */
     want(connection, FUSE_CAP_FLOCK_LOCKS, true);

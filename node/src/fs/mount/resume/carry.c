@@ -21,6 +21,7 @@
 #include "fs/mount/snapshot/follow.h"
 #include "fs/mount/snapshot/shown.h"
 
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mountd/client.h"
 #include "fs/mountd/stuck.h"
 #include "platform/config/config.h"
@@ -223,6 +224,7 @@ static void take_over(struct node_mounts *mounts, const struct mountd_held *held
     mount->is_again = mount->is_restored = true;
     mount->has_holder = has_holder;
     mount_refused_restore(mount);
+    mount_shared_writes_watch(mounts);
 }
 
 void mount_carry_restore(struct node_mounts *mounts)
@@ -254,6 +256,8 @@ static int resume_mount(struct node_mount *mount)
     mount_anchor_update(mount, &former_anchors);
     mount_cache_begin_change(mount);
     mount_handles_reopen(mount);
+    if (mount->options.shared)
+        rv = mount_shared_writes_resume(mount);
     if (!mount->options.shared)
         mount_stale_find(mount, false);
     node_log(NODE_LOG_INFO, "mount_resumed", "path=\"%s\" volume=%s inodes=%zu handles=%zu", mount->path,
@@ -264,7 +268,8 @@ static int resume_mount(struct node_mount *mount)
                  "until `remora reload`; its changes are kept\"",
                  mount->path);
     mount_shared_locks_holder_open(mount);
-    rv = mount_session_resume(mount);
+    if (rv == 0)
+        rv = mount_session_resume(mount);
     mount_cache_end_change(mount, mount->options.shared ? &(struct replica_buffer){0} : NULL);
     mount_follow_wake(mount);
     return rv;

@@ -34,6 +34,9 @@ enum mount_record_kind {
     RECORD_APPEND = 44,    /* record_append, likewise */
     RECORD_INTENT = 50,    /* record_intent, name, 0, new name, 0 */
     RECORD_RESOLVED = 51,  /* empty: the last intent was applied or abandoned */
+
+    RECORD_WRITES = 60,    /* record_writes, and each struct replica_write from `first` on */
+    RECORD_PUBLISHED = 61, /* uint64 inode, which has no uncommitted writes any more */
 };
 
 struct record_mount {
@@ -53,8 +56,8 @@ enum record_inode_flag {
     RECORD_IS_MTIME_MOVING = 8,
     RECORD_HAS_OLD_PAGES = 16,
     RECORD_IS_RETAINED = 32,
-    RECORD_IS_NEWEST = 64, /* of a lineage */
-    RECORD_IS_OVERWRITTEN = 128,
+    RECORD_IS_NEWEST = 64,       /* of a lineage */
+    RECORD_IS_OVERWRITTEN = 128, /* Only release 0.3 sets it. */
     RECORD_IS_SET_ASIDE = 1024,
     RECORD_HAS_SWITCHED = 2048, /* Release 0.3 ignores it. */
 };
@@ -132,6 +135,12 @@ struct record_commit {
 /* An O_APPEND write that is about to be made, and the size that the file will have then (write.c). */
 struct record_append {
     uint64_t id, end;
+};
+
+/* The uncommitted writes of a file in a shared mount (shared_writes_saved.c). */
+struct record_writes {
+    uint64_t inode, ticket, first, taken;
+    struct replica_id commit, committed;
 };
 
 /* intent.h. Inodes that a kind does not use are 0. */

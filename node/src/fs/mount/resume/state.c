@@ -1,6 +1,7 @@
 #include "fs/mount/resume/state.h"
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/resume/requests.h"
+#include "fs/mount/shared/shared_writes.h"
 
 #include "platform/process/log.h"
 #include "replica/error.h"
@@ -92,6 +93,7 @@ static void save_everything(void *context)
     save_refusal(mount);
     mount_inodes_saved_write_all(&mount->inodes);
     mount_handles_write_all(mount);
+    mount_shared_writes_save_all(mount);
     REPLICA_SET_EACH (struct mount_locked_file, file, &mount->locks.files)
         REPLICA_LIST_EACH (struct mount_lock, lock, &file->locks, link)
             save_lock(mount, RECORD_LOCK, lock);
@@ -280,6 +282,7 @@ struct restoring {
     struct replica_buffer held; /* mount_inodes_saved_restore */
     struct mount_record batch[BATCH_RECORDS];
     size_t batch_n;
+    uint64_t ticket;
 };
 
 static int restore_record(struct restoring *restoring, struct mount_record *record)
@@ -316,6 +319,9 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     case RECORD_COMMIT:
     case RECORD_APPEND:
         return mount_requests_restore(mount, record);
+    case RECORD_WRITES:
+    case RECORD_PUBLISHED:
+        return mount_shared_writes_restore(mount, record, restoring->ticket);
     case RECORD_INTENT:
     case RECORD_RESOLVED:
         return mount_intent_restore(mount, record);
@@ -377,7 +383,7 @@ static void finish_restoring(struct restoring *restoring, uint64_t ticket)
 
 int mount_state_restore(struct node_mount *mount, const int fds[MOUNT_JOURNAL_FILES], uint64_t ticket)
 {
-    struct restoring restoring = {.mount = mount};
+    struct restoring restoring = {.mount = mount, .ticket = ticket};
     struct mount_journal journal;
     int rv = mount_journal_open(&journal, fds);
     if (rv == 0)

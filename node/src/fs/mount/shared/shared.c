@@ -1,5 +1,6 @@
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "platform/process/log.h"
@@ -139,6 +140,7 @@ void mount_shared_stepped(struct node_mount *mount)
     struct news news = {.visitor = {.visit = read_op, .context = &news}, .mount = mount};
     if (view == NULL)
         return;
+    mount_shared_writes_watch(mount->mounts);
     mount_shared_change_stepped(mount, view);
     if (replica_view_shared_is_tentative(view))
         return;

@@ -8,8 +8,7 @@
  *   shared_files.c   the commit of such a file
  *   shared_idle.c    commits without a close
  *   shared_update.c  open files that other nodes change
- *   shared_append.c  merging appends, and written ranges
- *   shared_ranges.c  the list of such ranges
+ *   shared_merge.c   carries out the merge of such writes with another node's version
  *   shared_diff.c    the bytes that other nodes have changed
  *   shared_pages.c   mapped pages that are older than their file
  *   shared_follow.c  inodes whose objects another node has renamed, replaced or removed
@@ -35,8 +34,6 @@
 #include <fcntl.h>
 
 struct mount_edit;
-struct mount_shared_range;
-struct mount_shared_ranges;
 
 /* Borrowed until `done`, which may be called before the function that took the waiter returns. code: 0, or of the replica
  * library. A failure has been logged. */
@@ -106,19 +103,9 @@ void mount_shared_change_stepped(struct node_mount *mount, const struct replica_
 /* With mount->lock held, while a picture is published: the inodes follow the changes that have been committed. */
 void mount_shared_change_show(struct node_mount *mount);
 
-/* shared_append.c */
-/* Moves what was appended to the inode's file, or written at offsets, onto the version that another node has committed. Errors: AGAIN (the file has
- * changed meanwhile), MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. The
- * caller keeps the mount and the inode. */
-void mount_shared_append_merge(struct node_mount *mount, struct mount_inode *inode,
-                               struct mount_shared_waiter *waiter);
-
 /* shared_writes.c, shared_files.c, shared_idle.c and shared_update.c */
 enum mount_write {
     MOUNT_WRITE_DATA,
-    MOUNT_WRITE_APPEND,
-    MOUNT_WRITE_CREATE,     /* of an empty file, without O_TRUNC */
-    MOUNT_WRITE_RANGE,      /* only by mount_shared_files_begin_range */
     MOUNT_WRITE_ATTRIBUTES, /* They join the uncommitted data of a file that is open for writing. */
 };
 /* Any thread. These bracket each change of a file that its close will commit. Errors: NOMEM; NOTFOUND (ATTRIBUTES have no data
@@ -126,23 +113,11 @@ enum mount_write {
 int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode,
                                    enum mount_write kind);
 void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *inode);
-/* Any thread. The same for a change that touches only that range. */
-int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode,
-                                   struct mount_shared_range range);
-void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode,
-                                  struct mount_shared_range range);
 /* Any thread, during a write or a merge. It has replaced bytes of another node unseen, which the file's commit reports. */
 void mount_shared_files_note_overlap(struct node_mount *mount, struct mount_inode *inode);
-/* Replaces `copy` by the file's ranges. Errors: NOTFOUND (it has other uncommitted writes, or none), NOMEM. */
-int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
-                                   struct mount_shared_ranges *copy);
-/* The view may have an uncommitted version of the file, because it was just created, or was open when the last node ended. */
-void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind);
-/* Whether the file has uncommitted changes, which are all appends or all in ranges. */
-bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_inode *inode);
-/* Whether they were made under a lock on a part of the file, so that they may not replace another version. */
+/* Whether the file's writes were made under a lock on a part of it. */
 bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_inode *inode);
-/* Whether the file's uncommitted appends hide a version that another node has committed. */
+/* Whether the file's uncommitted writes hide a version that another node has committed. */
 bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode);
 /* Any thread. Whether the file has uncommitted changes. Unless is_urgent, those that a close will commit do not count. */
 bool mount_shared_files_is_due(struct node_mount *mount, const struct mount_inode *inode, bool is_urgent);
@@ -158,7 +133,7 @@ int mount_shared_files_catch_up(struct node_mount *mount, struct mount_inode *in
  * the file's own changes first, because they hide those of others. The caller keeps the mount and the inode. */
 void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,
                                struct mount_shared_waiter *waiter);
-/* Every second: commits logs, and changes that no close will commit. */
+/* Every second: commits open files that are due, and changes that no close will commit. */
 void mount_shared_files_tick(struct node_mount *mount);
 /* Any thread. The mount is being freed. */
 void mount_shared_files_close(struct node_mount *mount);

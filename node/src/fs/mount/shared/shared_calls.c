@@ -5,6 +5,7 @@
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
@@ -107,6 +108,12 @@ static void start_getattr(struct mount_wait *wait)
         resume_getattr(call);
 }
 
+static void continue_getattr(struct call *call)
+{
+    call->resume = resume_getattr;
+    start_getattr(&call->wait);
+}
+
 /* The stat or open of a path has had its refresh in the directory, which fstat(2) has not. The kernel also asks when a read
  * reaches the end of the file, and such a read must not depend on a quorum. */
 static bool needs_refresh(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info)
@@ -119,7 +126,7 @@ static bool needs_refresh(fuse_req_t req, struct mount_inode *inode, const struc
     pthread_mutex_unlock(&mount->inodes.lock);
     if (is_directory)
         return true;
-    if (is_looked_up || inode->standing == MOUNT_UNLINKED || mount_shared_files_is_due(mount, inode, true))
+    if (is_looked_up || inode->standing == MOUNT_UNLINKED || mount_shared_writes_are_fresh(mount, inode))
         return false;
     if (info != NULL)
         mount_shared_poll(mount);
@@ -137,7 +144,7 @@ static void on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info 
         return;
     }
     if (needs_refresh(req, inode, info))
-        begin_call(req, number, &call, start_refresh);
+        begin_call(req, number, &(struct call){.resume = continue_getattr}, start_refresh);
     else if ((rv = mount_lookup_at(mount, inode, NULL)) == 0 &&
              (inode->is_behind || (info == NULL && mount_shared_files_is_due(mount, inode, true))))
         begin_call(req, number, &call, start_getattr);

@@ -19,7 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Times that a change starts again to merge the files that it moves. After that their last writer wins, unless a part is locked. */
+/* Times that a change starts again to merge the files that it moves. After that it fails. */
 #define RESTARTS_MAX 16
 
 struct change {
@@ -50,7 +50,7 @@ static bool has_happened(const struct change *change)
 static struct mount_shared_moved find_moved(const struct change *change)
 {
     struct mount_edit *edit = change->edit;
-    struct mount_shared_moved moved = {.only_locked = change->restarts == RESTARTS_MAX};
+    struct mount_shared_moved moved = {0};
     if (change->earlier.id != 0 || edit->mount->mounts->is_stopped)
         return moved;
     if ((edit->intent == MOUNT_INTENT_LINK && mount_edit_locate(edit, NULL, &moved.paths[0]) == 0) ||

@@ -21,6 +21,17 @@ static int read_version(struct node_file *file, char *data, size_t n, uint64_t o
     return rv;
 }
 
+static int read_before(const struct mount_shared_diff *diff, char *data, size_t n, uint64_t offset,
+                       struct node_file_fetching *ret_missing)
+{
+    struct node_file_times times;
+    node_files_look(diff->before, &times);
+    const uint64_t end = times.size - diff->removed;
+    const size_t kept = offset >= end ? 0 : end - offset < n ? (size_t)(end - offset) : n;
+    memset(data + kept, 0, n - kept);
+    return kept == 0 ? 0 : read_version(diff->before, data, kept, offset, ret_missing);
+}
+
 static void merge_bytes(struct mount_shared_bytes *bytes, char *ours, const char *before, const char *after,
                         size_t n)
 {
@@ -48,7 +59,7 @@ static int apply_in_chunk(const struct mount_shared_diff *diff, struct mount_sha
     char *after = before + n;
     int rv = read_version(diff->after, after, n, offset, &missing);
     if (rv == 0)
-        rv = read_version(diff->before, before, n, offset, &missing);
+        rv = read_before(diff, before, n, offset, &missing);
     if (rv == 0 && memcmp(before, after, n) != 0)
         merge_bytes(bytes, bytes->data + at, before, after, n);
     free(before);

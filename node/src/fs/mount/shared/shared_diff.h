@@ -6,7 +6,8 @@
 #include "fs/files/files.h"
 
 struct mount_shared_diff {
-    struct node_file *before, *after; /* owned; neither takes writes */
+    struct node_file *before, *after; /* owned */
+    uint64_t removed;                 /* bytes at the end of `before` that this node has truncated */
 };
 
 /* Bytes of this node, and what their comparison has found. */

@@ -11,31 +11,20 @@
 
 #define REPEATS_MAX 8 /* commits in a row for attributes, so that a loop of chmod cannot block a close */
 
-static void free_file(struct mount_unpublished *file)
-{
-    free(file->ranges.items);
-    free(file);
-}
-
 /* Returns true if the file has been freed. */
 static bool forget_if_clean(struct mount_unpublished *file)
 {
     struct mount_inodes *inodes = &file->mount->inodes;
-    bool is_clean;
+    struct mount_inode *inode = file->inode;
     pthread_mutex_lock(&inodes->lock);
-    mount_shared_ranges_committed(&file->ranges);
-    is_clean = file->writes_begun == file->writes_taken;
-    if (is_clean) {
-        replica_list_remove(&file->mount->shared.unpublished, &file->link);
-        file->inode->unpublished = NULL;
-        file->inode->is_overwritten = file->inode->may_merge = false;
-        mount_inodes_saved_update(inodes, file->inode);
-    }
+    const bool is_clean = file->writes_begun == file->writes_taken;
+    if (is_clean)
+        mount_shared_writes_forget(file);
+    else
+        mount_shared_writes_settle(file);
     pthread_mutex_unlock(&inodes->lock);
-    if (is_clean) {
-        mount_inodes_leave(inodes, file->inode);
-        free_file(file);
-    }
+    if (is_clean)
+        mount_inodes_leave(inodes, inode);
     return is_clean;
 }
 
@@ -76,38 +65,26 @@ static void fail_commit(struct mount_unpublished *file, int code, const uint8_t 
 /* The release of the lock fails too, and its recovery keeps the file. */
 static void refuse_commit(struct mount_unpublished *file)
 {
-    node_log(
-        NODE_LOG_WARNING, "shared_commit_failed",
-        "path=\"%s\" file=\"%.*s\" error=CONFLICT text=\"another node has changed the file while a part "
-        "of it was "
-        "locked here, and the changes cannot be merged; lock the whole file to truncate it or append to it\"",
-        file->mount->path, (int)file->path.size, file->path.text);
+    node_log(NODE_LOG_WARNING, "shared_commit_failed",
+             "path=\"%s\" file=\"%.*s\" error=CONFLICT text=\"another node has changed the file while a part "
+             "of it was "
+             "locked here, and the changes cannot be merged; lock the whole file, or call fsync more often\"",
+             file->mount->path, (int)file->path.size, file->path.text);
     mount_shared_files_end_commit(file, REPLICA_E_IO);
 }
 
-/* Writes that cannot be merged win, unless they must merge, and the commit reports the other version as lost. */
+/* If the writes cannot be merged, they yield, because only their program can still get an error. */
 static void on_merged(struct mount_shared_waiter *waiter, int code)
 {
     struct mount_unpublished *file = waiter->context;
     if (code == REPLICA_E_MISMATCH && file->must_merge)
         refuse_commit(file);
-    else if (code == 0 || code == REPLICA_E_AGAIN || code == REPLICA_E_MISMATCH)
-        mount_shared_files_request_commit(file, code != REPLICA_E_MISMATCH);
+    else if (code == REPLICA_E_MISMATCH)
+        mount_shared_merge_discard(file);
+    else if (code == 0 || code == REPLICA_E_AGAIN)
+        mount_shared_files_request_commit(file);
     else
         fail_commit(file, code, NULL, 0);
-}
-
-/* The path has changed since the writes began. */
-static void resolve_conflict(struct mount_unpublished *file)
-{
-    file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
-    if (mount_shared_files_can_merge(file->mount, file->inode)) {
-        mount_shared_append_merge(file->mount, file->inode, &file->merge);
-    } else if (file->must_merge) {
-        refuse_commit(file);
-    } else {
-        mount_shared_files_request_commit(file, false);
-    }
 }
 
 static void report_overlap(struct mount_unpublished *file)
@@ -140,25 +117,27 @@ static void on_committed(void *context, int code, const uint8_t *result, size_t 
     if (!final)
         return;
     if (mount_shared_follow_must_repeat(file, code, result, n)) {
-        mount_shared_files_request_commit(file, true);
+        mount_shared_files_request_commit(file);
     } else if (code == 0) {
         report_overlap(file);
         await_attributes(file);
         mount_shared_files_end_commit(file, 0);
     } else if (code == REPLICA_E_CONFLICT && file->merges++ < MERGES_MAX) {
-        resolve_conflict(file);
+        file->merge = (struct mount_shared_waiter){.done = on_merged, .context = file};
+        mount_shared_merge_begin(file);
     } else {
         fail_commit(file, code, result, n);
     }
 }
 
-void mount_shared_files_request_commit(struct mount_unpublished *file, bool may_merge)
+void mount_shared_files_request_commit(struct mount_unpublished *file)
 {
     struct node_mount *mount = file->mount;
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_PUBLISH, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH,
+                                          .appends = true,
+                                          .view = mount->origin.view,
+                                          .timeout_ms = mounts_read_timeout_ms(mount)};
     const int rv = mount_shared_follow_locate(file, &request.path);
-    request.appends = may_merge;
     file->must_merge = mount_shared_files_must_merge(mount, file->inode);
     file->path = request.path;
     if (rv == 0)
@@ -172,13 +151,12 @@ void mount_shared_files_begin_commit(struct mount_unpublished *file)
 {
     struct node_mount *mount = file->mount;
     assert(!file->is_committing);
-    file->is_committing = true;
+    file->is_committing = file->was_tried = true;
     file->merges = 0;
     file->waiters = file->next_waiters;
     file->next_waiters = (struct replica_list){0};
     pthread_mutex_lock(&mount->inodes.lock);
     file->writes_taken = file->writes_ended;
-    mount_shared_ranges_begin_commit(&file->ranges);
     file->since_ms = node_now_ms();
     const bool has_writers = file->inode->writers > 0;
     pthread_mutex_unlock(&mount->inodes.lock);
@@ -189,7 +167,7 @@ void mount_shared_files_begin_commit(struct mount_unpublished *file)
     else if (file->is_lost) /* Each writer learns of it. */
         mount_shared_files_end_commit(file, has_writers ? REPLICA_E_STALE : 0);
     else
-        mount_shared_files_request_commit(file, true);
+        mount_shared_files_request_commit(file);
 }
 
 void mount_shared_files_publish(struct node_mount *mount, struct mount_inode *inode,
@@ -222,10 +200,4 @@ int mount_shared_files_hold(struct node_mount *mount, struct mount_writable *ret
     pthread_mutex_unlock(&mount->inodes.lock);
     *ret_files = files;
     return files.inodes == NULL ? REPLICA_E_NOMEM : 0;
-}
-
-void mount_shared_files_close(struct node_mount *mount)
-{
-    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
-        free_file(file);
 }

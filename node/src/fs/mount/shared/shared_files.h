@@ -6,7 +6,7 @@
 #define NODE_MOUNT_SHARED_FILES_H
 
 #include "fs/mount/shared/shared_follow.h"
-#include "fs/mount/shared/shared_ranges.h"
+#include "fs/mount/shared/shared_writes.h"
 
 #define MERGES_MAX 1000 /* for one commit. Each lost race is another node's progress. */
 
@@ -14,15 +14,19 @@ struct mount_unpublished {
     struct replica_link link;
     struct node_mount *mount;  /* kept while a commit is under way */
     struct mount_inode *inode; /* held */
+    /* Held from a change of the draft until `writes` has it. It is taken before all other locks of the mount. */
+    pthread_mutex_t writing;
     /* Under the lock of inodes */
     uint64_t writes_begun, writes_ended;
     uint64_t attributes_begun;     /* writes_begun at the last MOUNT_WRITE_ATTRIBUTES */
-    uint64_t since_ms, written_ms; /* of the last commit or else the first write, and of the last write */
-    struct mount_shared_ranges ranges;
-    bool has_other_writes; /* than those in `ranges` */
-    bool has_overlap;      /* mount_shared_files_note_overlap */
+    uint64_t since_ms, written_ms; /* as in struct replica_writes_age */
+    struct replica_writes writes;
+    uint64_t size;    /* after the last write */
+    bool has_appends; /* Otherwise `writes` need not be searched for them. */
+    bool is_void;     /* While the journal is read: its records follow a merge that the store has lost. */
+    bool has_overlap; /* mount_shared_files_note_overlap */
     /* Loop only */
-    bool is_committing;
+    bool is_committing, was_tried;
     unsigned repeats;
     bool
         must_merge; /* A part of it was locked, so it may not replace another version, until a commit succeeds. */
@@ -36,10 +40,27 @@ struct mount_unpublished {
     bool is_lost; /* Its writes have been discarded. */
 };
 
+/* shared_writes.c and shared_writes_saved.c; the lock of inodes is held. */
+/* Finds or adds the inode's file. NULL: no memory. */
+struct mount_unpublished *mount_shared_writes_use(struct node_mount *mount, struct mount_inode *inode);
+/* Frees the file. The caller takes over its hold of the inode. */
+void mount_shared_writes_forget(struct mount_unpublished *file);
+/* Loop only. Removes the writes that have been committed from the record. */
+void mount_shared_writes_settle(struct mount_unpublished *file);
+/* Journals the writes from `first` on. With a ticket, they count only if the store has that intent. */
+void mount_shared_writes_save(const struct mount_unpublished *file, size_t first, uint64_t ticket);
+
+/* shared_merge.c; loop only. Both end with file->merge.done. */
+/* Repeats the file's writes on the version that another node has committed. Errors: AGAIN (the file has changed meanwhile),
+ * MISMATCH (the two cannot be merged), and those of reading and writing; the file is then as it was. */
+void mount_shared_merge_begin(struct mount_unpublished *file);
+/* Discards the writes, so that the file's descriptors fail with EIO. Errors: AGAIN, and those of an edit. */
+void mount_shared_merge_discard(struct mount_unpublished *file);
+
 /* shared_files.c; loop only. Each of the first three may free the file. */
 void mount_shared_files_begin_commit(struct mount_unpublished *file);
-/* With may_merge, the commit replaces nothing that it has not seen, and ends with CONFLICT instead. */
-void mount_shared_files_request_commit(struct mount_unpublished *file, bool may_merge);
+/* The commit replaces nothing that it has not seen, and ends with CONFLICT instead. */
+void mount_shared_files_request_commit(struct mount_unpublished *file);
 void mount_shared_files_end_commit(struct mount_unpublished *file, int code);
 void mount_shared_files_wake_all(struct replica_list *waiters, int code);
 

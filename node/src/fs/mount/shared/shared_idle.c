@@ -3,18 +3,23 @@
 
 #include "replica/error.h"
 
-#define IDLE_MS 5000 /* after which an open log, or an open file whose writer has paused, is committed */
+#define IDLE_MS REPLICA_WRITES_PERIOD_MS
 
 #define RETRY_MS (2 * IDLE_MS) /* within which a commit counts as the retry of one that found no quorum */
 #define CLOSE_MS 1000          /* for which a close waits for such a retry */
 
 /* Lock held. A file without writers has had a store into a mapping after its close, or a failed commit. */
-static bool is_idle(const struct mount_unpublished *file, uint64_t now_ms)
+static bool is_idle(struct mount_unpublished *file, uint64_t now_ms)
 {
-    if (file->is_committing ||
-        file->since_ms + (file->inode->writers > 0 || file->writes_taken > 0 ? IDLE_MS : 0) >= now_ms)
+    if (file->is_committing || file->since_ms >= now_ms)
         return false;
-    return file->inode->writers == 0 || !file->inode->is_overwritten || file->written_ms + IDLE_MS < now_ms;
+    const bool is_writing = file->writes_ended < file->writes_begun || file->written_ms > now_ms;
+    const struct replica_writes_age age = {.waited_ms = now_ms - file->since_ms,
+                                           .paused_ms = is_writing ? 0 : now_ms - file->written_ms};
+    mount_shared_writes_settle(file);
+    if (file->inode->writers == 0)
+        return !file->was_tried || age.waited_ms > IDLE_MS;
+    return replica_writes_is_due(&file->writes, age, file->size);
 }
 
 static struct mount_unpublished *find_idle(struct node_mount *mount, uint64_t now_ms)

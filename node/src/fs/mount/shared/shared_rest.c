@@ -175,9 +175,7 @@ void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_i
 static bool is_moved(struct node_mount *mount, struct mount_inode *inode,
                      const struct mount_shared_moved *moved, char *ret_text, struct replica_path *ret_path)
 {
-    if (!(mount_shared_files_must_merge(mount, inode) ||
-          (!moved->only_locked && mount_shared_files_can_merge(mount, inode))) ||
-        !locate(mount, inode, ret_text, ret_path))
+    if (!locate(mount, inode, ret_text, ret_path))
         return false;
     for (const struct replica_path *path = moved->paths; path < moved->paths + moved->n; path++)
         if (replica_path_is_below(*ret_path, *path) ||

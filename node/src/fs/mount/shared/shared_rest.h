@@ -1,4 +1,4 @@
-/* shared_rest: completes a commit of a whole shared view. Only the mount knows which files were merely appended to, and only it
+/* shared_rest: completes a commit of a whole shared view. Only the mount knows what was written to each file, and only it
  * can merge them. So such a commit leaves out every file whose data another node has changed too, and the mount then commits
  * each of them as its close would. Loop only. */
 #ifndef NODE_MOUNT_SHARED_REST_H
@@ -16,7 +16,6 @@ void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_i
 struct mount_shared_moved {
     struct replica_path paths[2];
     size_t n;
-    bool only_locked; /* Only the files that must be merged count, and not all that can be. */
 };
 /* Commits these files beforehand. `moved` is borrowed for the call, and `done` is as above. */
 void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount_shared_moved *moved,

@@ -3,11 +3,14 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_pages.h"
+#include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* The file is returned to the caller. NULL: it is not open. */
 static struct node_file *keep_open_file(struct node_mount *mount, const struct mount_inode *inode)
@@ -98,4 +101,82 @@ void mount_shared_files_update(struct node_mount *mount, struct mount_inode *ino
     waiter->inode = inode;
     *first = (struct mount_shared_waiter){.done = on_own_changes, .context = waiter};
     mount_shared_files_publish(mount, inode, first);
+}
+
+/* Changes whose result depends on what other nodes have written */
+
+struct delayed {
+    struct mount_wait wait;
+    struct mount_shared_waiter waiter;
+    struct mount_change change; /* Its inode is held. */
+    void (*resume)(const struct mount_change *change);
+    char data[];
+};
+
+/* The kernel keeps pages locked during the request, so it cannot wait for their drop. */
+static void resume_delayed(struct mount_shared_waiter *waiter, int code)
+{
+    struct delayed *delayed = waiter->context;
+    struct mount_change *change = &delayed->change;
+    if (code == 0 && change->mount->mounts->is_stopped)
+        code = REPLICA_E_CANCELLED;
+    if (code == 0 && (code = mount_shared_files_catch_up(change->mount, change->inode)) == REPLICA_E_STALE)
+        code = 0;
+    change->seen = change->mount->snapshot;
+    if (code == 0 && mount_wait_take(&delayed->wait) != NULL)
+        delayed->resume(change);
+    else if (change->data != NULL) /* The kernel has put the bytes into its pages. */
+        mount_pages_drop(change->mount, change->inode);
+    mount_inodes_leave(&change->mount->inodes, change->inode);
+    mount_wait_end(&delayed->wait, mount_attributes_errno(code));
+    free(delayed);
+}
+
+static void start_commit(struct mount_wait *wait)
+{
+    struct delayed *delayed = (struct delayed *)wait;
+    delayed->waiter.done = resume_delayed;
+    mount_shared_files_publish(wait->mount, delayed->change.inode, &delayed->waiter);
+}
+
+static void on_refreshed(struct mount_shared_waiter *waiter, int code)
+{
+    struct delayed *delayed = waiter->context;
+    if (code == 0 && mount_shared_files_is_hiding(delayed->wait.mount, delayed->change.inode))
+        start_commit(&delayed->wait);
+    else
+        resume_delayed(waiter, code);
+}
+
+static void start_refresh(struct mount_wait *wait)
+{
+    mount_shared_refresh(wait->mount, &((struct delayed *)wait)->waiter);
+}
+
+static void delay(const struct mount_change *change, void (*resume)(const struct mount_change *change),
+                  void (*start)(struct mount_wait *wait))
+{
+    struct delayed *delayed = malloc(sizeof *delayed + (change->data != NULL ? change->n : 0));
+    if (delayed == NULL) {
+        fuse_reply_err(change->req, ENOMEM);
+        return;
+    }
+    *delayed = (struct delayed){
+        .waiter = {.done = on_refreshed, .context = delayed}, .change = *change, .resume = resume};
+    delayed->change.inode = mount_inodes_use(&change->mount->inodes, change->inode->number);
+    if (change->data != NULL)
+        delayed->change.data = memcpy(delayed->data, change->data, change->n);
+    mount_wait_begin(&delayed->wait, change->req, start);
+}
+
+void mount_shared_update_before(const struct mount_change *change,
+                                void (*resume)(const struct mount_change *change))
+{
+    delay(change, resume, start_refresh);
+}
+
+void mount_shared_update_commit_before(const struct mount_change *change,
+                                       void (*resume)(const struct mount_change *change))
+{
+    delay(change, resume, start_commit);
 }

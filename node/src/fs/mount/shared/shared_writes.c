@@ -1,5 +1,8 @@
 /* Records the changes of a file that its next commit will publish. */
+#include "fs/files/file_source.h"
 #include "fs/mount/locks/shared_locks.h"
+#include "fs/mount/resume/requests.h"
+#include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared_files.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -7,41 +10,98 @@
 #include "replica/view_select.h"
 
 #include <assert.h>
+#include <linux/falloc.h>
 #include <stdlib.h>
 
-/* Lock held. NULL: no memory. */
-static struct mount_unpublished *add_file(struct node_mount *mount, struct mount_inode *inode)
+#define WRITES_PER_CHANGE 2 /* FALLOC_FL_ZERO_RANGE also extends the file. */
+
+struct mount_unpublished *mount_shared_writes_use(struct node_mount *mount, struct mount_inode *inode)
 {
+    if (inode->unpublished != NULL)
+        return inode->unpublished;
     struct mount_unpublished *file = malloc(sizeof *file);
     if (file == NULL)
         return NULL;
-    *file = (struct mount_unpublished){.mount = mount, .inode = inode, .since_ms = node_now_ms()};
+    *file = (struct mount_unpublished){.mount = mount, .inode = inode};
+    file->since_ms = file->written_ms = node_now_ms();
+    pthread_mutex_init(&file->writing, NULL);
     replica_list_append(&mount->shared.unpublished, &file->link);
     inode->unpublished = file;
     inode->users++;
+    mount_shared_writes_save(file, 0, 0);
     return file;
+}
+
+static void free_file(struct mount_unpublished *file)
+{
+    pthread_mutex_destroy(&file->writing);
+    free(file->writes.items);
+    free(file);
+}
+
+void mount_shared_writes_forget(struct mount_unpublished *file)
+{
+    struct mount_inode *inode = file->inode;
+    replica_list_remove(&file->mount->shared.unpublished, &file->link);
+    inode->unpublished = NULL;
+    inode->may_merge = false;
+    mount_journal_append(&file->mount->inodes.journal, RECORD_PUBLISHED, &inode->number, sizeof inode->number,
+                         NULL, 0);
+    free_file(file);
+}
+
+void mount_shared_files_close(struct node_mount *mount)
+{
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        free_file(file);
+}
+
+/* Writes */
+
+/* The lock is held, and the record has room. */
+static void add_write(struct mount_unpublished *file, struct replica_write write, uint64_t old_size)
+{
+    if (write.kind == REPLICA_WRITE_TRUNCATE && write.offset < old_size &&
+        !replica_writes_has(&file->writes, REPLICA_WRITE_TRUNCATE))
+        file->since_ms = node_now_ms();
+    file->has_appends |= write.kind == REPLICA_WRITE_APPEND;
+    replica_writes_add(&file->writes, write, old_size);
+    mount_shared_writes_save(file, file->writes.n - 1, 0);
+}
+
+/* Lock held. The view has an uncommitted version of the file. Errors: NOMEM. */
+static int adopt_file(struct node_mount *mount, struct mount_inode *inode, enum replica_write_kind kind)
+{
+    struct mount_unpublished *file = mount_shared_writes_use(mount, inode);
+    if (file == NULL || replica_writes_reserve(&file->writes, 1 + WRITES_PER_CHANGE) != 0)
+        return REPLICA_E_NOMEM;
+    inode->may_merge = inode->found.draft || inode->found.apply_seq == 0;
+    add_write(file, (struct replica_write){.kind = kind}, 0);
+    return 0;
+}
+
+/* Without memory, a sweep commits the file. */
+void mount_shared_writes_create(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    (void)adopt_file(mount, inode, REPLICA_WRITE_CREATE);
+    pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 int mount_shared_files_begin_write(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind)
 {
-    struct mount_unpublished *file;
     int rv = 0;
     pthread_mutex_lock(&mount->inodes.lock);
-    file = inode->unpublished;
-    if (kind == MOUNT_WRITE_ATTRIBUTES && (file == NULL || inode->writers == 0))
+    if (kind == MOUNT_WRITE_ATTRIBUTES && (inode->unpublished == NULL || inode->writers == 0))
         rv = REPLICA_E_NOTFOUND;
-    else if (file == NULL && (file = add_file(mount, inode)) == NULL)
+    else if (inode->unpublished == NULL && inode->found.draft) /* of the API, or of an earlier mount */
+        rv = adopt_file(mount, inode, REPLICA_WRITE_UNKNOWN);
+    else if (mount_shared_writes_use(mount, inode) == NULL)
         rv = REPLICA_E_NOMEM;
     if (rv == 0)
-        file->writes_begun++;
+        inode->unpublished->writes_begun++;
     if (rv == 0 && kind == MOUNT_WRITE_ATTRIBUTES)
-        file->attributes_begun = file->writes_begun;
-    if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_APPEND))
-        file->has_other_writes = true;
-    if (rv == 0 && (kind == MOUNT_WRITE_DATA || kind == MOUNT_WRITE_RANGE) && !inode->is_overwritten) {
-        inode->is_overwritten = true;
-        mount_inodes_saved_update(&mount->inodes, inode);
-    }
+        inode->unpublished->attributes_begun = inode->unpublished->writes_begun;
     pthread_mutex_unlock(&mount->inodes.lock);
     return rv;
 }
@@ -55,28 +115,49 @@ void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-int mount_shared_files_begin_range(struct node_mount *mount, struct mount_inode *inode,
-                                   struct mount_shared_range range)
+/* An append that the last node has made may be in the record already, or committed. */
+static void record_change(struct mount_unpublished *file, const struct mount_change *change,
+                          uint64_t old_size)
 {
-    const int rv = mount_shared_files_begin_write(mount, inode, MOUNT_WRITE_RANGE);
-    if (rv != 0)
-        return rv;
-    pthread_mutex_lock(&mount->inodes.lock);
-    struct mount_unpublished *file = inode->unpublished;
-    if (!file->has_other_writes && !mount_shared_ranges_begin_write(&file->ranges, range))
-        file->has_other_writes = true;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return 0;
+    uint8_t unused[REPLICA_INLINE_MAX];
+    struct replica_blob blob;
+    node_file_source_get(change->file, unused, &blob);
+    struct replica_write write = {.kind = change->kind,
+                                  .offset = change->offset,
+                                  .end = change->offset + change->n,
+                                  .seq = change->offset > 0 ? change->seen : file->mount->snapshot,
+                                  .draft = blob.kind == REPLICA_BLOB_DRAFT ? blob.draft : 0};
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    if (write.kind != REPLICA_WRITE_APPEND || write.end > old_size ||
+        (write.draft != 0 && !replica_writes_is_appended(&file->writes, write.offset, write.end)))
+        add_write(file, write, old_size);
+    write.kind = REPLICA_WRITE_EXTEND;
+    if (change->mode == FALLOC_FL_ZERO_RANGE)
+        add_write(file, write, old_size);
+    file->size = change->kind == REPLICA_WRITE_TRUNCATE || write.end > old_size ? write.end : old_size;
+    pthread_mutex_unlock(&file->mount->inodes.lock);
 }
 
-void mount_shared_files_end_range(struct node_mount *mount, struct mount_inode *inode,
-                                  struct mount_shared_range range)
+/* A new draft is truncated from its start, so only an earlier attempt sees the size that a truncation reduces. */
+int mount_shared_writes_act(struct mount_change *change)
 {
-    pthread_mutex_lock(&mount->inodes.lock);
-    if (!inode->unpublished->has_other_writes)
-        mount_shared_ranges_end_write(&inode->unpublished->ranges, range);
-    pthread_mutex_unlock(&mount->inodes.lock);
-    mount_shared_files_end_write(mount, inode);
+    struct mount_unpublished *file = change->inode->unpublished;
+    struct node_file_times old;
+    pthread_mutex_lock(&file->writing);
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    int rv = replica_writes_reserve(&file->writes, WRITES_PER_CHANGE);
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    node_files_look(change->file, &old);
+    if (change->kind != REPLICA_WRITE_TRUNCATE || change->old_size < old.size)
+        change->old_size = old.size;
+    if (rv == 0) /* The loop must not wait for the disk. */
+        rv = mounts_is_on_loop(file->mount) ? REPLICA_E_AGAIN : change->act(change);
+    if (rv == 0 && change->kind != 0)
+        record_change(file, change, change->old_size);
+    if (change->kind == REPLICA_WRITE_APPEND)
+        mount_requests_set_append(file->mount, change->request, 0, rv == 0);
+    pthread_mutex_unlock(&file->writing);
+    return rv;
 }
 
 void mount_shared_files_note_overlap(struct node_mount *mount, struct mount_inode *inode)
@@ -86,50 +167,100 @@ void mount_shared_files_note_overlap(struct node_mount *mount, struct mount_inod
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
-/* Lock held. */
-static bool has_only_ranges(const struct mount_unpublished *file)
-{
-    return file != NULL && !file->has_other_writes && file->inode->is_overwritten;
-}
+/* Commits */
 
-int mount_shared_files_copy_ranges(struct node_mount *mount, const struct mount_inode *inode,
-                                   struct mount_shared_ranges *copy)
+void mount_shared_writes_settle(struct mount_unpublished *file)
 {
-    pthread_mutex_lock(&mount->inodes.lock);
-    const int rv = has_only_ranges(inode->unpublished)
-                       ? mount_shared_ranges_copy(&inode->unpublished->ranges, copy)
-                       : REPLICA_E_NOTFOUND;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return rv;
-}
-
-/* Without memory, a sweep commits the file. */
-void mount_shared_files_adopt(struct node_mount *mount, struct mount_inode *inode, enum mount_write kind)
-{
-    if (mount_shared_files_begin_write(mount, inode, kind) != 0)
+    const struct node_mount *mount = file->mount;
+    if (file->writes.taken == 0 || mount->mounts->is_stopped)
         return;
-    pthread_mutex_lock(&mount->inodes.lock);
-    inode->may_merge = inode->found.draft || inode->found.apply_seq == 0;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    mount_shared_files_end_write(mount, inode);
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const struct replica_volume *volume =
+        gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume);
+    if (view != NULL && volume != NULL && replica_view_writes_settle(view, volume, &file->writes))
+        mount_shared_writes_save(file, 0, 0);
 }
 
-static bool only_appends(struct node_mount *mount, const struct mount_inode *inode)
+static bool is_at(const struct mount_unpublished *file, struct replica_path whole)
 {
-    bool appends;
-    pthread_mutex_lock(&mount->inodes.lock);
-    appends = inode->unpublished != NULL && !inode->is_overwritten;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    return appends;
+    char text[REPLICA_PATH_MAX + 1], joined[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    return mount_inodes_path(&file->mount->inodes, file->inode, NULL, text, &path) == 0 &&
+           replica_path_join(file->mount->options.sub, path, joined, &path) == 0 &&
+           replica_bytes_compare(path.text, path.size, whole.text, whole.size) == 0;
 }
 
-bool mount_shared_files_can_merge(struct node_mount *mount, const struct mount_inode *inode)
+/* A new file may just have taken the identity of another node's file at its path. Only the loop removes files from the list. */
+static struct mount_unpublished *find_file(struct node_mount *mount, const struct replica_op *op)
+{
+    const uint64_t identity = mount_xattr_identity(&op->entry);
+    struct mount_unpublished *found = NULL;
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link) {
+        const struct mount_found *known = &file->inode->found;
+        if (file->inode->standing == MOUNT_LINKED &&
+            (known->identity != 0 ? known->identity : known->number) == identity)
+            found = file;
+    }
+    REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
+        if (found == NULL && op->target == REPLICA_TARGET_PATH && !replica_stamp_is_zero(&op->base) &&
+            (file->inode->found.identity == 0 || replica_writes_has(&file->writes, REPLICA_WRITE_CREATE))) {
+            pthread_mutex_unlock(&mount->inodes.lock);
+            found = is_at(file, op->path) ? file : NULL;
+            pthread_mutex_lock(&mount->inodes.lock);
+        }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return found;
+}
+
+static void take_writes(struct replica_view_writes_hook *hook, struct replica_view *view,
+                        const struct replica_op *op, struct replica_buffer *out)
+{
+    const struct node_mounts *mounts =
+        (struct node_mounts *)((char *)hook - offsetof(struct node_mounts, writes_hook));
+    struct node_mount *mount = mounts_find_view(mounts, &replica_view_info(view)->options.id);
+    struct mount_unpublished *file = mount == NULL ? NULL : find_file(mount, op);
+    if (file == NULL)
+        return;
+    pthread_mutex_lock(&file->writing);
+    pthread_mutex_lock(&mount->inodes.lock);
+    mount_shared_writes_settle(file);
+    replica_view_writes_take(view, op, &file->writes, out);
+    mount_shared_writes_save(file, file->writes.n, 0);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    pthread_mutex_unlock(&file->writing);
+    mount_state_commit(mount);
+}
+
+void mount_shared_writes_watch(struct node_mounts *mounts)
+{
+    mounts->writes_hook.take = take_writes;
+    replica_view_writes_set_hook(mounts_views(mounts), &mounts->writes_hook);
+}
+
+/* Queries */
+
+bool mount_shared_writes_are_fresh(struct node_mount *mount, const struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
-    const bool can =
-        inode->unpublished != NULL && (!inode->is_overwritten || has_only_ranges(inode->unpublished));
+    const struct mount_unpublished *file = inode->unpublished;
+    const bool are_fresh = file != NULL && file->writes.taken == 0 &&
+                           (replica_writes_has(&file->writes, REPLICA_WRITE_CREATE) ||
+                            replica_writes_has(&file->writes, REPLICA_WRITE_TRUNCATE));
     pthread_mutex_unlock(&mount->inodes.lock);
-    return can;
+    return are_fresh;
+}
+
+bool mount_shared_writes_hit_append(const struct mount_change *change)
+{
+    if (change->kind != REPLICA_WRITE_DATA && change->kind != REPLICA_WRITE_ZERO)
+        return false;
+    pthread_mutex_lock(&change->mount->inodes.lock);
+    const struct mount_unpublished *file = change->inode->unpublished;
+    const bool hits = file != NULL && file->has_appends &&
+                      replica_writes_is_appended(&file->writes, change->offset, change->offset + change->n);
+    pthread_mutex_unlock(&change->mount->inodes.lock);
+    return hits;
 }
 
 bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_inode *inode)
@@ -140,13 +271,12 @@ bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_
     return file != NULL && (file->must_merge || mount_shared_locks_has_part(mount, inode));
 }
 
-/* Other writes hide nothing that will last, because they win when the file is closed. */
 bool mount_shared_files_is_hiding(struct node_mount *mount, struct mount_inode *inode)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
-    if (view == NULL || !only_appends(mount, inode) ||
+    if (view == NULL || !mount_shared_files_is_due(mount, inode, true) ||
         mount_lookup_locate(mount, inode, NULL, text, &path) != 0)
         return false;
     const int rv = replica_view_select_base(view, path, NULL);

@@ -1,0 +1,190 @@
+/* Puts a file's writes into its op, and reads those of other nodes from the log. */
+#include "view/view.h"
+#include "view/writes/writes.h"
+
+#include "replica/error.h"
+#include "replica/view_shared.h"
+
+#define VERSIONS_MAX 1000   /* of a file since our truncation */
+#define OPS_MAX      200000 /* in their commits, which are read in one step */
+
+static struct replica_target_name name_of(const struct replica_op *op)
+{
+    return (struct replica_target_name){.target = op->target, .path = op->path, .object = op->object};
+}
+
+/* Our commits */
+
+void replica_view_writes_set_hook(struct replica_views *views, struct replica_view_writes_hook *hook)
+{
+    views->writes_hook = hook;
+}
+
+void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct replica_buffer *ops)
+{
+    struct replica_view_writes_hook *hook = view->views->writes_hook;
+    struct replica_buffer writes = {0};
+    if (hook != NULL && op.entry.kind == REPLICA_KIND_FILE && replica_view_shared_is_enabled(view))
+        hook->take(hook, view, &op, &writes);
+    op.writes = writes.data;
+    op.writes_size = writes.size;
+    replica_op_pack(ops, &op);
+    ops->failed |= writes.failed;
+    replica_buffer_close(&writes);
+}
+
+/* The drafts of the commit are settled, so a draft that the view still references has later writes. */
+void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
+                              struct replica_writes *writes, struct replica_buffer *out)
+{
+    const struct replica_target_name name = name_of(op);
+    struct view_record newest = {0};
+    const int rv = view_record_find(view, &name, &newest);
+    const bool has_draft =
+        rv == 0 && newest.entry.kind == REPLICA_KIND_FILE && newest.entry.blob.kind == REPLICA_BLOB_DRAFT;
+    replica_writes_begin_commit(writes, &view->frozen.commit, has_draft ? newest.entry.blob.draft : 0);
+    if ((rv != 0 && rv != REPLICA_E_NOTFOUND) ||
+        (!replica_stamp_is_zero(&op->base) && replica_writes_pack(writes, out) != 0))
+        out->failed = true;
+    view_record_close(&newest);
+}
+
+bool replica_view_writes_settle(const struct replica_view *view, const struct replica_volume *volume,
+                                struct replica_writes *writes)
+{
+    struct replica_dot dot;
+    if (writes->taken == 0 ||
+        (view->info.commit != REPLICA_COMMIT_NONE && replica_id_equal(&view->frozen.commit, &writes->commit)))
+        return false;
+    replica_writes_end_commit(
+        writes,
+        replica_id_equal(&view->last.stamp.commit, &writes->commit) ||
+            replica_volume_find(volume, &writes->commit, &replica_volume_state(volume)->applied, &dot) == 0);
+    return true;
+}
+
+/* Their commits */
+
+/* A walk from the newest version back, which collects the writes in reverse. */
+struct walk {
+    struct replica_view_writes_history *history;
+    struct replica_map map;
+    struct replica_op target;
+    struct replica_version version, before;
+    uint64_t ops_n;
+};
+
+static void reverse(struct replica_writes *writes, size_t first)
+{
+    for (size_t i = first, j = writes->n; i + 1 < j; i++, j--) {
+        const struct replica_write write = writes->items[i];
+        writes->items[i] = writes->items[j - 1];
+        writes->items[j - 1] = write;
+    }
+}
+
+static int read_op(void *context, const struct replica_op *op)
+{
+    struct walk *walk = context;
+    if (++walk->ops_n > OPS_MAX)
+        return REPLICA_E_LIMIT;
+    return replica_op_compare(op, &walk->target) != 0
+               ? 0
+               : replica_writes_read(&walk->history->theirs, op->writes, op->writes_size,
+                                     walk->version.apply_seq, walk->version.entry.size);
+}
+
+static int read_commit(struct walk *walk)
+{
+    struct replica_buffer record = {0}, ops = {0};
+    struct replica_delta delta;
+    struct replica_dot dot;
+    const uint8_t *list = NULL;
+    size_t n = 0;
+    int rv = replica_volume_at(walk->history->volume, walk->version.apply_seq, &dot);
+    if (rv == 0)
+        rv = replica_volume_read(walk->history->volume, &dot, &record);
+    if (rv == 0)
+        rv = replica_delta_decode(record.data, record.size, &delta);
+    if (rv == 0)
+        rv = replica_delta_ops(&delta, walk->history->contents, &ops, &list, &n);
+    if (rv == 0)
+        rv = replica_ops_each(list, n, read_op, walk);
+    replica_buffer_close(&record);
+    replica_buffer_close(&ops);
+    return rv;
+}
+
+/* Adds the writes of walk->version, and goes to its base. Errors: NOTFOUND and others (they are unknown). */
+static int step_back(struct walk *walk)
+{
+    const struct replica_target_name name = name_of(&walk->target);
+    const struct replica_version version = walk->version;
+    struct replica_writes *theirs = &walk->history->theirs;
+    const size_t first = theirs->n;
+    int rv = replica_map_get(&walk->map, &name, version.apply_seq - 1, &walk->before);
+    if (rv == 0 && (walk->before.tombstone || replica_stamp_compare(&walk->before.stamp, &version.base) != 0))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        rv = read_commit(walk);
+    if (rv == 0 && theirs->n == first && !map_apply_keeps_bytes(&walk->before.entry, &version.entry))
+        rv = walk->before.entry.size > 0
+                 ? REPLICA_E_NOTFOUND
+                 : writes_push(theirs, (struct replica_write){.kind = REPLICA_WRITE_DATA,
+                                                              .end = version.entry.size,
+                                                              .seq = version.apply_seq});
+    reverse(theirs, first);
+    walk->version = walk->before;
+    walk->before = version;
+    return rv;
+}
+
+/* The walk ends at a version that our truncations saw, that we have committed, or that has no bytes of an earlier one. */
+static int walk_back(struct walk *walk, const struct replica_writes *ours, uint64_t seen)
+{
+    const struct replica_version *version = &walk->version;
+    const bool is_new = replica_writes_has(ours, REPLICA_WRITE_CREATE);
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < VERSIONS_MAX; i++) {
+        const bool is_seen =
+            version->apply_seq <= seen || replica_id_equal(&version->stamp.commit, &ours->committed);
+        const struct replica_write whole = {.kind = version->entry.size > 0 ? REPLICA_WRITE_DATA
+                                                                            : REPLICA_WRITE_TRUNCATE,
+                                            .end = version->entry.size,
+                                            .seq = is_seen ? 0 : version->apply_seq};
+        if (is_seen || whole.end == 0 || (is_new && replica_stamp_is_zero(&version->base)))
+            return writes_push(&walk->history->theirs, whole);
+        rv = step_back(walk);
+    }
+    return rv == REPLICA_E_NOMEM || rv == REPLICA_E_IO
+               ? rv
+               : writes_push(&walk->history->theirs, (struct replica_write){.kind = REPLICA_WRITE_UNKNOWN});
+}
+
+int replica_view_writes_read(struct replica_view *view, const struct replica_writes *ours,
+                             struct replica_view_writes_history *history)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct walk walk = {.history = history, .map = view_map(view), .target.target = REPLICA_TARGET_OBJECT};
+    const struct replica_write *lowest = NULL;
+    for (size_t i = 0; i < ours->n; i++)
+        if (ours->items[i].kind == REPLICA_WRITE_TRUNCATE &&
+            (lowest == NULL || ours->items[i].offset <= lowest->offset))
+            lowest = &ours->items[i];
+    if (lowest == NULL)
+        return 0;
+    int rv = view_shared_find_object(view, history->path, &walk.target.object);
+    if (rv == 0 && replica_id_is_zero(&walk.target.object)) {
+        walk.target.target = REPLICA_TARGET_PATH;
+        rv = view_full_path(view, history->path, text, &walk.target.path);
+    }
+    const struct replica_target_name name = name_of(&walk.target);
+    if (rv == 0)
+        rv = replica_map_get(&walk.map, &name, view->info.options.snapshot, &walk.version);
+    if (rv == 0)
+        rv = walk_back(&walk, ours, lowest->seq);
+    reverse(&history->theirs, 0);
+    replica_version_close(&walk.version);
+    replica_version_close(&walk.before);
+    return rv;
+}

@@ -1,0 +1,139 @@
+"""Truncations, ranges and appends in shared mounts give a local file's result, or their program gets an error."""
+import contextlib
+import errno
+import itertools
+import mmap
+import os
+import signal
+import sys
+import unittest
+
+from remora import Cluster, full, wait_for
+from restarts import Service
+from shared_mounts import SharedMounts, at_once, errno_of, libc, read, scatter, write
+from test_mount import FUSE, mounted
+
+REWRITE = os.O_RDWR | os.O_CREAT | os.O_TRUNC
+APPEND = os.O_WRONLY | os.O_APPEND
+PUNCH_HOLE, ZERO_RANGE = 3, 16
+
+
+class Writes(SharedMounts):
+    VOTERS = 1  # The caches must fetch what they merge with.
+
+    def test_a_rewrite_costs_one_commit_and_truncate_is_committed_at_once(self):
+        write(f"{self.a}/f", b"good")
+        before = self.commits()
+        write(f"{self.b}/f", b"new")
+        self.assertEqual(self.commits(), before + 1)
+        self.open(f"{self.b}/f", os.O_WRONLY)
+        os.truncate(f"{self.b}/f", 0)
+        self.assertEqual(read(f"{self.c}/f"), b"")
+        write(f"{self.a}/f", b"again")
+        os.close(os.open(f"{self.c}/f", os.O_RDONLY | os.O_TRUNC))
+        self.assertEqual(read(f"{self.a}/f"), b"")
+
+    def test_slices_outlive_a_truncation_that_has_not_seen_them(self):
+        """A job that runs again writes the bytes that the file already has."""
+        for size, exists, all_truncate in itertools.product((5, 1200001), (False, True), (False, True)):
+            name, slices = f"{size}-{exists}-{all_truncate}", [os.urandom(size) for _ in self.tops]
+            if exists:
+                write(f"{self.a}/{name}", b"old".join(slices) + b"old tail")
+            fds = [self.open(f"{top}/{name}", REWRITE if all_truncate or top == self.c else os.O_WRONLY | os.O_CREAT) for top in self.tops]
+            os.ftruncate(fds[2], 3 * (size + 3))
+            for rank, fd in enumerate(fds):
+                os.pwrite(fd, slices[rank], rank * (size + 3))
+            for fd in fds:
+                os.fsync(fd)
+            self.assertTrue(read(f"{self.a}/{name}") == bytes(3).join([*slices, b""]), name)
+        self.assertNotRegex(self.logs(), rf"(version_lost|write_overlap) volume={self.volume} ")
+
+    def test_a_mapping_of_a_truncated_file_keeps_the_bytes_of_others(self):
+        write(f"{self.a}/f", b"old bytes")
+        fd = self.open(f"{self.b}/f", REWRITE)
+        os.ftruncate(fd, 4)
+        with mmap.mmap(fd, 0) as mapping:
+            mapping[3:] = b"B"
+            write(f"{self.a}/f", b"oA", "r+b")
+            mapping.flush()
+        self.assertEqual(read(f"{self.c}/f"), b"oA\0B")
+
+    def test_concurrent_rewrites_leave_no_old_byte_and_no_hole(self):
+        data = {self.a: b"aaa", self.b: b"bb", self.c: b"c"}
+        for _ in range(10):
+            write(f"{self.a}/f", b"abaaaa")
+            at_once(lambda top: write(f"{top}/f", data[top]), self.tops)
+            self.assertIn(read(f"{self.a}/f"), (b"aaa", b"bb", b"c", b"bba", b"caa", b"cb", b"cba"))
+
+    def test_appends_follow_a_truncation_that_has_not_seen_them(self):
+        write(f"{self.a}/log", b"old\n" * 1000)
+        fd = self.open(f"{self.b}/log", REWRITE)
+        write(f"{self.a}/log", b"new\n", "ab")
+        os.fsync(fd)
+        self.assertEqual(read(f"{self.c}/log"), b"new\n")
+
+    def test_an_old_descriptor_changes_the_current_file(self):
+        changes = [(lambda fd, log: os.ftruncate(fd, 5), b"ABCDE"),
+                   (lambda fd, log: os.pwrite(fd, b"a", 0), b"aBCDEFG"),
+                   (lambda fd, log: libc.fallocate(fd, PUNCH_HOLE, 4, 2), b"ABCD\0\0G"),
+                   (lambda fd, log: libc.fallocate(fd, ZERO_RANGE, 6, 2), b"ABCDEF\0\0"),
+                   (lambda fd, log: (os.write(log, b"xy"), os.ftruncate(fd, 8)), b"ABCDEFGx"),
+                   (lambda fd, log: (os.write(log, b"xy"), os.pwrite(fd, b"z", 0)), b"zBCDEFGxy"),
+                   (lambda fd, log: (os.write(log, b"xy"), os.pwrite(fd, b"z", 3)), b"ABCzEFGxy"),
+                   (lambda fd, log: (os.write(log, b"xy"), self.assertEqual(os.fstat(fd).st_size, 9)), b"ABCDEFGxy")]
+        for name, (change, expected) in enumerate(changes):
+            write(f"{self.a}/{name}", b"abc")
+            fd, log = self.open(f"{self.b}/{name}", os.O_RDWR), self.open(f"{self.b}/{name}", APPEND)
+            write(f"{self.a}/{name}", b"ABCDEFG")
+            change(fd, log)
+            os.fsync(fd)
+            self.assertEqual(read(f"{self.c}/{name}"), expected)
+
+    def test_a_new_file_is_committed_while_it_grows(self):
+        fd = self.open(f"{self.b}/log", REWRITE)
+        wait_for("the first line", lambda: os.write(fd, b"line\n") and os.path.exists(f"{self.c}/log") and read(f"{self.c}/log"))
+
+    def test_writes_that_cannot_be_merged_fail_each_sync_and_close(self):
+        write(f"{self.a}/f", b"....")
+        theirs = self.open(f"{self.a}/f", os.O_WRONLY)
+        scatter(theirs, b"AAA", 0)
+        ours = os.open(f"{self.b}/f", REWRITE)
+        os.fsync(theirs)
+        errors = [errno_of(call, ours) for call in (os.fsync, os.fsync, os.close)]
+        if errors == [0, 0, 0] and b"." not in read(f"{self.b}/f"):
+            self.skipTest("the machine has stalled, so a pause has committed the file")
+        self.assertEqual((errors, read(f"{self.b}/f")), ([errno.EIO] * 3, b"AAA."))
+        write(f"{self.b}/f", b"again")
+
+    @full("it makes 65,537 writes")
+    def test_too_many_ranges_fail_the_close_after_a_conflict(self):
+        write(f"{self.a}/f", b"...")
+        fd = os.open(f"{self.b}/f", os.O_WRONLY)
+        write(f"{self.a}/f", b"AAA", "r+b")
+        for i in range(65537):
+            os.pwrite(fd, b"B", i % 2 * 2)
+        self.assertEqual((errno_of(os.close, fd), read(f"{self.b}/f")), (errno.EIO, b"AAA"))
+
+
+class Restarts(unittest.TestCase):
+    def test_writes_still_merge_after_a_restart(self):
+        cluster = self.enterContext(Cluster(1))
+        cluster[1].cli("volume", "create", "v")
+        service = Service(cluster.add("cache"))
+        theirs, ours = (self.enterContext(mounted(node, "v", "--shared", name=f"m-{node.name}")) + "/f" for node in cluster.nodes)
+        for stop in signal.SIGKILL, signal.SIGTERM:
+            write(theirs, b"old bytes")
+            with contextlib.ExitStack() as stack:
+                file, log = (stack.enter_context(open(ours, mode, buffering=0)) for mode in ("wb", "ab"))
+                write(theirs, b"oA", "r+b")
+                os.pwrite(file.fileno(), b"B", 3)
+                log.write(b"C")
+                service.restart(stop)
+            self.assertEqual(read(theirs), b"oA\0BC")
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

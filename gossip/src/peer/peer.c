@@ -131,6 +131,12 @@ static bool may_prefetch(void *context, const struct replica_id *volume,
     return retention_purge_contents_admits(&peer->retention, volume, content);
 }
 
+static bool is_small_append(void *context, const struct replica_content_id *content)
+{
+    const struct gossip_peer *peer = context;
+    return shared_upload_is_small_append(&peer->shared, content);
+}
+
 /* The voters are served in any case, because a purge waits for the commits that they prepare. */
 static bool defers(void *context, const struct replica_id *volume, const struct replica_id *store)
 {
@@ -298,6 +304,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .needed = needed,
                                                .zone = zone_of,
                                                .defers = defers,
+                                               .is_small_append = is_small_append,
                                                .bases = peer_bases_of,
                                                .siblings = peer_siblings_of,
                                                .may_prefetch = may_prefetch,

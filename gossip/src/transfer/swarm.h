@@ -404,6 +404,7 @@ struct swarm_upload {
     bool slow;            /* … whose link is slow: others have their turns beside it */
     bool left;            /* in swarm->unheard */
     bool has_differences; /* It has left as small differences. */
+    bool is_express;      /* swarm_serve_is_express */
     bool heard;           /* its receiver was quicker to tell than the shell */
     uint64_t began_ms;
     struct replica_id volume;
@@ -974,6 +975,8 @@ void swarm_ledger_close_all(struct gossip_swarm *swarm);
 bool swarm_serve_is_allowed(const struct gossip_swarm *swarm, const struct gossip_principal *from,
                             const struct replica_id *volume, const struct replica_content_id *content,
                             struct gossip_update *update);
+/* Whether the content is a small append that would wait behind other data. It then needs no turn, and its new pieces go first. */
+bool swarm_serve_is_express(const struct gossip_swarm *swarm, const struct replica_content_id *content);
 bool swarm_serve_derives(const struct gossip_swarm *swarm, const struct replica_id *volume,
                          const struct replica_content_id *content);
 void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_principal *from,

@@ -101,6 +101,8 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
     else if (state == SWARM_PARTIAL)
         set_stored(swarm, &map);
     map.features = announce_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
+    if (state == SWARM_WHOLE && swarm_serve_is_express(swarm, content))
+        map.features &= ~(uint64_t)SWARM_FEATURE_TURNS;
     map.ids = large == NULL ? 0 : large->ids_low;
     if (suggested != NULL)
         map.bases = *suggested;

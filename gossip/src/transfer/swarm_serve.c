@@ -12,6 +12,7 @@
 
 #define UPLOAD_MS_MAX   60000 /* a slot is free again after this, whatever became of its upload */
 #define ADMITTED_MAX    64    /* contents that are audited together */
+#define APPENDED_CHUNKS 2     /* that a small append can change */
 #define READS_PER_CHECK 4     /* of the kv, to know whether a content belongs to a volume */
 
 /* Connections */
@@ -34,6 +35,15 @@ bool swarm_serve_derives(const struct gossip_swarm *swarm, const struct replica_
 {
     return swarm->directory.derives != NULL &&
            swarm->directory.derives(swarm->directory.context, volume, content);
+}
+
+bool swarm_serve_is_express(const struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    const struct swarm_upload *oldest = REPLICA_ITEM(
+        swarm->unheard.n > 0 ? swarm->unheard.first : swarm->uploading.first, struct swarm_upload, link);
+    return oldest != NULL && !replica_content_id_equal(&oldest->content, content) &&
+           swarm->directory.is_small_append != NULL &&
+           swarm->directory.is_small_append(swarm->directory.context, content);
 }
 
 static void report_miss(const struct gossip_swarm *swarm, const struct replica_id *volume,
@@ -166,7 +176,7 @@ static bool has_room(const struct gossip_swarm *swarm, const struct swarm_peer *
 static void enqueue(struct gossip_swarm *swarm, struct swarm_upload *upload)
 {
     struct swarm_peer *peer = upload->peer;
-    replica_list_append(&peer->queue, &upload->link);
+    replica_list_insert(&peer->queue, upload->is_express ? peer->queue.first : NULL, &upload->link);
     if (peer->queue.n == 1)
         replica_list_append(&swarm->turns, &peer->turn);
     peer->queued_turns += upload->turn;
@@ -200,7 +210,8 @@ static void start(struct gossip_swarm *swarm, struct swarm_upload *upload, struc
                                                          .piece = upload->piece,
                                                          .following = upload->following,
                                                          .bases = upload->bases,
-                                                         .is_far = upload->far});
+                                                         .is_far = upload->far,
+                                                         .is_express = upload->is_express});
 }
 
 int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, const struct swarm_item *item,
@@ -222,6 +233,9 @@ int swarm_serve_add_upload(struct gossip_swarm *swarm, struct swarm_peer *peer, 
     upload->far = item->turn && far;
     upload->following = item->following;
     upload->volume = item->volume;
+    upload->is_express = item->following == 0 && swarm_serve_is_express(swarm, &item->content) &&
+                         (item->kind != REPLICA_PIECE_CHUNK ||
+                          item->index + APPENDED_CHUNKS >= replica_merkle_chunks(item->content.length));
     if (item->kind == REPLICA_PIECE_CHUNK)
         upload->bases = item->bases;
     upload->began_ms = swarm->now_ms;
@@ -430,13 +444,24 @@ static void free_forgotten(struct gossip_swarm *swarm)
     }
 }
 
+/* A receiver gets one express piece at a time beyond its share of the slots. */
+static bool may_exceed_share(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
+{
+    if (!REPLICA_ITEM(peer->queue.first, struct swarm_upload, link)->is_express)
+        return false;
+    REPLICA_LIST_EACH (const struct swarm_upload, upload, &swarm->uploading, link)
+        if (upload->is_express && upload->peer == peer)
+            return false;
+    return true;
+}
+
 /* Whose turn it is. Nobody has more slots than are free: whoever reads nothing of what he asks for would else have all of
  * them for UPLOAD_MS_MAX, and nobody else would get anything. NULL: nobody. */
 static struct swarm_peer *next_receiver(const struct gossip_swarm *swarm)
 {
     const size_t parts = (size_t)swarm->options.upload_slots * GOSSIP_SWARM_SLOT_PARTS;
     REPLICA_LIST_EACH (struct swarm_peer, peer, &swarm->turns, turn)
-        if (peer->slot_parts + swarm->slot_parts < parts)
+        if ((may_exceed_share(swarm, peer) ? 0 : peer->slot_parts) + swarm->slot_parts < parts)
             return peer;
     return NULL;
 }

@@ -137,6 +137,12 @@
     X(WRITES_EMPTY_CHECKPOINT, "a large file is not committed while it is being rewritten")                  \
     X(SHARED_WITHOUT_MERGE, "a write that changes no data keeps that of others")                             \
     X(SHARED_STRAND_IN_SILENCE, "a file whose directory was renamed is reported")                            \
+    X(SHARED_UPLOAD_IN_SLOT, "an upload gives the view's slot to waiting calls")                             \
+    X(SHARED_UPLOAD_IS_MINTED, "a detached commit is never minted")                                          \
+    X(SHARED_UPLOAD_CHASES_WRITER, "the commit of a growing file takes the version that was uploaded")       \
+    X(SHARED_UPLOAD_OUTLIVES_FILE, "an upload ends when its file is removed")                                \
+    X(SHARED_UPLOAD_OUTLIVES_LOCKS, "a call that waits for an upload fails when its view loses its locks")   \
+    X(SHARED_UPLOAD_OUTLIVES_PURGE, "a purge ends the uploads that began before it")                         \
     X(REFRESH_BEFORE_SYNC, "a refresh is told only what a voter holds durably")
 #define REPLICA_MUTANT_TABLE_CHANGE(X)                                                                       \
     X(FORGET_EARLIER_CUT, "a store that has all of an earlier cut does not count it as lost")                \

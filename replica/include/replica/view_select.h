@@ -24,6 +24,8 @@ enum replica_view_clash_kind {
 struct replica_view_pick {
     struct replica_path path;
     bool appends;
+    bool
+        takes_uploaded; /* The uploaded version has all that the caller needs, so a draft above it stays out. */
     struct replica_id object; /* set by the selection: its link object, or zero */
 };
 
@@ -40,6 +42,8 @@ struct replica_view_selection {
     size_t picks_n;
     int (*clash)(void *context,
                  const struct replica_view_clash *clash); /* A non-zero result ends the selection. */
+    /* Whether a content is being uploaded, or has been. Such a version keeps a record beneath a later draft. NULL: none is. */
+    bool (*is_uploaded)(void *context, const struct replica_content_id *content);
     void *context;
 };
 

@@ -84,6 +84,7 @@ static bool is_picked(struct view_change *change)
         if (replica_view_select_matches(change->view, pick, &change->name) ||
             (entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &pick->object))) {
             picked = true;
+            change->needs_newest = change->needs_newest || !pick->takes_uploaded;
             if (pick->path.size > 0 && !is_named)
                 change->appends = false;
             is_named = is_named || pick->path.size > 0;
@@ -113,6 +114,21 @@ bool view_select_may_stay(const struct view_change *change)
     return change->is_write && change->has_base && !is_grafted(change);
 }
 
+static bool has_uploaded(const struct view_change *change)
+{
+    const struct replica_view_selection *selection = change->selection;
+    const struct replica_entry *entry = &change->settled.entry;
+    return selection != NULL && selection->is_uploaded != NULL && entry->kind == REPLICA_KIND_FILE &&
+           entry->blob.kind == REPLICA_BLOB_CONTENT &&
+           selection->is_uploaded(selection->context, &entry->blob.content);
+}
+
+static bool has_draft_above_upload(const struct view_change *change)
+{
+    return is_draft(&change->newest) && has_uploaded(change);
+}
+
+/* An uploaded version goes below the newest generation, where no write replaces it. */
 int view_select_leave_out(struct view_change *change)
 {
     struct replica_view *view = change->view;
@@ -121,7 +137,7 @@ int view_select_leave_out(struct view_change *change)
     assert(change->has_base);
     if (rv != 0)
         return rv;
-    record->generation = view->generation;
+    record->generation = view->generation - has_uploaded(change);
     record->base = change->base;
     record->base_generation = 0;
     record->write_since = change->write_since;
@@ -133,13 +149,58 @@ int view_select_leave_out(struct view_change *change)
     return view_record_write(view, &change->name, record, change->log);
 }
 
+/* Replaces the target's records by two, as if the draft had begun while a commit of the uploaded version was in flight. Both get the
+ * attributes of the newest record, which is the one that a merge changes. */
+static int split_uploaded(struct view_change *change, uint64_t generation)
+{
+    struct replica_view *view = change->view;
+    struct view_record uploaded = change->newest, *draft = &change->newest;
+    uploaded.generation = generation;
+    uploaded.base = change->base;
+    uploaded.base_generation = 0;
+    uploaded.write_since = change->write_since;
+    uploaded.kept = change->settled.kept;
+    uploaded.entry.blob = change->settled.entry.blob;
+    uploaded.entry.size = change->settled.entry.size;
+    uploaded.entry.mtime_ns = change->settled.entry.mtime_ns;
+    draft->generation = view->generation;
+    draft->base = (struct replica_stamp){0};
+    draft->base_generation = generation;
+    draft->write_since = view->info.options.snapshot + 1;
+    int rv = view_record_forget_dirty(view, &change->name, change->log);
+    view->info.dirty += 2;
+    if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_select_leave_out */
+        view->bases.unknown_generation = view->generation;
+    if (rv == 0)
+        rv = view_record_write(view, &change->name, &uploaded, change->log);
+    return rv != 0 ? rv : view_record_write(view, &change->name, draft, change->log);
+}
+
+/* The merge may have rewritten or moved the records. The scan has passed the oldest generation, so it does not visit them again. */
+static int take_uploaded(const struct view_change *merged)
+{
+    struct view_change change = {
+        .view = merged->view, .selection = merged->selection, .log = merged->log, .name = merged->name};
+    uint64_t oldest;
+    int rv = view_select_read_change(&change, &oldest);
+    if (rv == 0 && has_draft_above_upload(&change))
+        rv = split_uploaded(&change, oldest);
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
 static int decide(struct view_change *change, uint64_t high)
 {
     const bool may_stay = view_select_may_stay(change);
     bool stays = !is_picked(change) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
     change->appends = change->appends && may_stay;
     const int rv = stays ? 0 : view_merge(change, high, &stays);
-    return rv != 0 || !stays ? rv : view_select_leave_out(change);
+    if (rv != 0 || !may_stay || !has_draft_above_upload(change))
+        return rv != 0 || !stays ? rv : view_select_leave_out(change);
+    if (stays)
+        return split_uploaded(change, change->view->generation - 1);
+    return change->needs_newest || REPLICA_MUTANT(SHARED_UPLOAD_CHASES_WRITER) ? 0 : take_uploaded(change);
 }
 
 /* A target is decided when the scan comes to its oldest record. */
@@ -196,6 +257,8 @@ int replica_view_select(struct replica_view *view, const struct replica_view_sel
     if (view->tentative.low != 0)
         view->tentative.high = view->stage > high ? view->stage : high;
     view_part_begin_generation(view);
+    if (selection->is_uploaded != NULL) /* Uploaded versions that stay out get the generation in between. */
+        view_part_begin_generation(view);
     view->selected = high;
     if (rv == 0)
         rv = divide(view, selection, high, log);

@@ -18,6 +18,7 @@ struct view_change {
     bool is_write;        /* All records are writes. */
     uint64_t write_since; /* of the oldest write; 0: there is none */
     bool appends;
+    bool needs_newest; /* Some pick is not content with the uploaded version. */
 };
 
 /* Reads the records of change->name. *ret_oldest: the generation of the oldest one; 0: there is none. */

@@ -84,6 +84,14 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_WRITES_EMPTY_CHECKPOINT] = "test_world_shared_writes/open_files_are_due_by_their_writes",
     [REPLICA_MUTANT_SHARED_WITHOUT_MERGE] = "test_world_shared/a_creation_does_not_erase_closed_data",
     [REPLICA_MUTANT_SHARED_STRAND_IN_SILENCE] = "test_world_shared/a_stranded_file_is_kept_and_reported",
+    [REPLICA_MUTANT_SHARED_UPLOAD_IN_SLOT] = "test_world_shared_upload/small_calls_overtake_an_upload",
+    [REPLICA_MUTANT_SHARED_UPLOAD_IS_MINTED] = "test_world_shared_upload/an_upload_publishes_nothing",
+    [REPLICA_MUTANT_SHARED_UPLOAD_CHASES_WRITER] =
+        "test_world_shared_upload/a_growing_file_is_committed_as_it_was_uploaded",
+    [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_FILE] = "test_world_shared_upload/a_removal_ends_the_upload",
+    [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_LOCKS] =
+        "test_world_shared_upload/lost_locks_fail_a_waiting_rename",
+    [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_PURGE] = "test_world_shared_upload/a_purge_restarts_the_upload",
     [REPLICA_MUTANT_REFRESH_BEFORE_SYNC] =
         "test_world_shared/a_refresh_shows_nothing_that_a_power_loss_can_take",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",

@@ -24,6 +24,7 @@ static void check_commit(const struct gossip_quorum *quorum, const struct commit
     assert(commit->phase < COMMIT_MINTING || !replica_stamp_is_zero(&commit->stamp));
     assert(commit->phase != COMMIT_APPLYING || commit->dot.seq > 0);
     assert(!commit->withdrawn || replica_stamp_is_zero(&commit->stamp)); /* nobody was asked to mint it */
+    assert(!commit->is_detached || replica_stamp_is_zero(&commit->stamp));
     assert(commit->lacking_n <= QUORUM_LACKING_MAX);
 }
 

@@ -63,6 +63,8 @@ int quorum_purge_end_lists(struct gossip_quorum *quorum, const struct replica_id
                            struct gossip_update *update)
 {
     int rv = 0;
+    if (!REPLICA_MUTANT(SHARED_UPLOAD_OUTLIVES_PURGE))
+        quorum_writer_detach_end(quorum, volume, REPLICA_E_AGAIN, "", update);
     for (size_t i = 0; rv == 0 && i < quorum->commits_n; i++) {
         struct commit *commit = quorum->commits[i];
         struct replica_view *view = replica_view_find(quorum->views, &commit->view);

@@ -14,7 +14,7 @@ uint64_t quorum_purge_count(const struct gossip_quorum *quorum, const struct rep
 bool quorum_purge_is_list_stale(const struct gossip_quorum *quorum, const struct replica_id *volume,
                                 const struct replica_op_list *ops);
 /* This node has just adopted new purges. Each commit of an op list with data of the volume fails with STALE, unless it has a
- * stamp. Errors: NOMEM. */
+ * stamp. Detached commits fail with AGAIN. Errors: NOMEM. */
 int quorum_purge_end_lists(struct gossip_quorum *quorum, const struct replica_id *volume,
                            struct gossip_update *update);
 /* Whether a commit that is being decided may have purged data of its volume. Voters that know the purge never prepare it again. */

@@ -7,6 +7,7 @@
 #include "replica/view_shared.h"
 #include "runtime/own_token.h"
 #include "volume/quorum/writer/quorum_writer.h"
+#include "volume/shared/shared_upload.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ void shared_init(struct gossip_shared *shared, struct gossip_quorum *quorum, con
 {
     *shared = (struct gossip_shared){.quorum = quorum, .edits = edits, .running = running};
     quorum->add_conditions = shared_conditions_add;
+    quorum->review = shared_review;
     quorum->add_conditions_context = shared;
 }
 
@@ -27,6 +29,8 @@ void shared_init(struct gossip_shared *shared, struct gossip_quorum *quorum, con
 void shared_end_call(struct replica_list *list, struct shared_call *call)
 {
     replica_list_remove(list, &call->link);
+    if (call->upload != NULL)
+        call->upload->calls_n--;
     replica_path_set_close(&call->lost);
     free(call->path);
     free(call);
@@ -85,6 +89,7 @@ static void close_state(struct shared_view *state, int code, const char *reason)
             else
                 shared_fail_call(state, lists[i], call, code, reason);
         }
+    shared_upload_close(state);
     shared_forget_answer(&state->commit);
     shared_forget_answer(&state->reload);
     replica_buffer_close(&state->overwrites);
@@ -127,6 +132,7 @@ int shared_set_fence(struct gossip_shared *shared, const struct replica_id *view
     assert(fence == NULL || fence->kind == REPLICA_CONDITION_VERSION);
     if (state == NULL)
         return REPLICA_E_NOMEM;
+    state->has_lost_locks = fence != NULL && replica_id_is_zero(&fence->stamp.commit);
     replica_buffer_clear(&state->fence);
     return fence == NULL ? 0 : replica_condition_add(&state->fence, fence);
 }
@@ -276,6 +282,11 @@ static void take_answer(void *context, struct gossip_answer answer, struct gossi
     struct gossip_shared *shared = context;
     REPLICA_LIST_EACH (struct shared_view, state, &shared->views, link) {
         struct shared_answer *own = state->commit.token == answer.token ? &state->commit : &state->reload;
+        REPLICA_LIST_EACH (struct shared_upload, upload, &state->uploads, link)
+            if (upload->answer.token == answer.token) {
+                own = &upload->answer;
+                upload->has_reported = true;
+            }
         if (own->token != answer.token)
             continue;
         replica_buffer_clear(&own->payload);
@@ -300,12 +311,12 @@ static void expire_calls(struct shared_view *state, struct replica_list *list, c
             (call->came_ms > state->progress_ms ? call->came_ms : state->progress_ms) + call->timeout_ms;
         if (now_ms < at_ms)
             gossip_update_wake(state->shared->running->update, at_ms);
-        else if (call != state->running)
+        else if (call != state->running && !shared_upload_is_awaited(call))
             shared_fail_call(state, list, call, REPLICA_E_UNAVAILABLE, reason);
     }
 }
 
-/* The calls of the batch end with their commit. The others wait as long as that makes progress. */
+/* The calls of the batch or of an upload end with their commit. The others wait as long as that makes progress. */
 static void check_time(struct shared_view *state, const struct commit *commit)
 {
     if (state->is_running || (commit != NULL && commit->phase <= COMMIT_BUILDING))
@@ -332,6 +343,8 @@ static int advance(struct shared_view *state)
 {
     int rv = shared_refresh_continue(state);
     if (rv == 0)
+        rv = shared_upload_continue(state);
+    if (rv == 0)
         rv = shared_batch_continue(state);
     if (rv == 0)
         rv = shared_refresh_continue(state);
@@ -339,6 +352,7 @@ static int advance(struct shared_view *state)
         return rv;
     const struct commit *commit = quorum_writer_find(state->shared->quorum, &state->id);
     check_time(state, commit);
+    shared_upload_sweep(state);
     if (commit == NULL && is_idle(state) && state->fence.size == 0)
         close_state(state, 0, NULL);
     return 0;
@@ -351,10 +365,13 @@ int shared_step(struct gossip_shared *shared)
         own_token_take_answers(shared->running->update, 0, OWN_TOKEN_SHARED, take_answer, shared);
     REPLICA_LIST_EACH (struct shared_view, state, &shared->views, link) {
         state->view = replica_view_find(shared->quorum->views, &state->id);
-        if (state->view == NULL)
+        if (state->view == NULL) {
+            quorum_writer_detach_end(shared->quorum, &state->id, REPLICA_E_CANCELLED, "",
+                                     shared->running->update);
             close_state(state, REPLICA_E_NOTFOUND, "the view was closed");
-        else if (rv == 0 && shared->running->failed == 0)
+        } else if (rv == 0 && shared->running->failed == 0) {
             rv = advance(state);
+        }
     }
     return rv;
 }

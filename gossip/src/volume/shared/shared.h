@@ -5,6 +5,7 @@
  *   shared.c             calls, their timeouts, and the answers of the module quorum
  *   shared_batch.c       publications and changes share commits, and are retried after conflicts
  *   shared_conditions.c  the conditions of such a commit
+ *   shared_upload.h      large files send their data while other calls commit
  *   shared_refresh.c     refreshes share quorum rounds, and the snapshot moves
  *
  * A view has state here only while it has work to do, or a fence. */
@@ -18,6 +19,8 @@
 #include "volume/local/view_edits.h"
 
 #define SHARED_CALLS_MAX 4096 /* of one view; further calls are refused as BUSY */
+
+#define SHARED_FENCED "this mount has lost its locks, so nothing was committed; written data is kept"
 
 struct shared_call {
     struct replica_link link;
@@ -37,6 +40,11 @@ struct shared_call {
     struct replica_message message;
     bool appends, is_stranded, has_diverged;
     struct replica_path_set lost; /* whole paths at which it has overridden another writer */
+    struct shared_upload *upload; /* that has its data, or NULL */
+    unsigned uploads;             /* so far */
+    uint64_t new_bytes;           /* in its batch (shared_review.c) */
+    bool is_heavy;
+    struct replica_id object; /* as in its pick */
     size_t path_size;
     char *path; /* It follows the file. */
 };
@@ -68,6 +76,13 @@ struct shared_view {
     bool is_blocked;                  /* as in one of its clashes */
     struct replica_buffer overwrites; /* conditions: the versions that the commit knowingly replaces */
     struct replica_buffer fence;      /* one condition, or none */
+    bool has_lost_locks;              /* The fence names no commit, so it can never hold. */
+    /* shared_upload.h */
+    struct replica_list uploads;
+    struct replica_buffer
+        new_contents; /* an array of the commit's new content ids; empty: it keeps the slot */
+    struct replica_buffer small_appends; /* likewise, those that add only a few bytes */
+    uint64_t reviewed_ms;
     /* shared_refresh.c */
     struct replica_list refreshes;
     struct shared_answer reload;
@@ -107,6 +122,9 @@ bool shared_has_answers(const struct gossip_shared *shared);
  * not hold, the commit's calls fail with EXPIRED, and the fence stays. A restart forgets it. Errors: INVALID, NOMEM. */
 int shared_set_fence(struct gossip_shared *shared, const struct replica_id *view,
                      const struct replica_condition *fence);
+/* As is_small_append of struct gossip_swarm_directory. */
+bool shared_upload_is_small_append(const struct gossip_shared *shared,
+                                   const struct replica_content_id *content);
 void shared_check_invariants(const struct gossip_shared *shared);
 
 /* Between the parts */
@@ -123,6 +141,10 @@ void shared_pass_failure(struct shared_view *state, struct replica_list *list, s
                          const struct shared_answer *answer);
 
 int shared_batch_continue(struct shared_view *state);
+/* Returns the calls of the batch to the front of the queue. */
+void shared_batch_requeue(struct shared_view *state);
+/* Whether a call waits only for the view's slot. */
+bool shared_batch_has_ready(const struct shared_view *state);
 /* Answers a publication at once if its file has no uncommitted change. */
 int shared_batch_answer_if_clean(struct shared_view *state, struct shared_call *call);
 

@@ -16,6 +16,7 @@
 #include "replica/view_select.h"
 #include "replica/view_shared.h"
 #include "volume/quorum/writer/quorum_writer.h"
+#include "volume/shared/shared_upload.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -28,16 +29,17 @@
 /* Conflicts in a row after which the snapshot had nothing new. One is normal: it settles the drafts for their merge. */
 #define STALLS_MAX 4
 
-#define FENCED "this mount has lost its locks, so nothing was committed; written data is kept"
-
 static struct gossip_update *update_of(const struct shared_view *state)
 {
     return state->shared->running->update;
 }
 
+/* After a stall, the merge needs the newest draft settled. */
 static struct replica_view_pick pick_of(const struct shared_call *call)
 {
-    return (struct replica_view_pick){.path = {call->path, call->path_size}, .appends = call->appends};
+    return (struct replica_view_pick){.path = {call->path, call->path_size},
+                                      .appends = call->appends,
+                                      .takes_uploaded = call->upload != NULL && call->stalls == 0};
 }
 
 /* Answers */
@@ -153,10 +155,17 @@ static int hear_clash(void *context, const struct replica_view_clash *clash)
                : tell_call(state, REPLICA_ITEM(state->batch.first, struct shared_call, link), clash, false);
 }
 
+static bool is_uploaded(void *context, const struct replica_content_id *content)
+{
+    const struct selecting *selecting = context;
+    return shared_upload_find(selecting->state, content) != NULL;
+}
+
 static int select_batch(struct shared_view *state)
 {
     struct selecting selecting = {.state = state};
-    struct replica_view_selection selection = {.clash = hear_clash, .context = &selecting};
+    struct replica_view_selection selection = {
+        .clash = hear_clash, .is_uploaded = state->uploads.n > 0 ? is_uploaded : NULL, .context = &selecting};
     if (!replica_view_shared_is_tentative(state->view)) {
         selection.picks = selecting.picks = calloc(state->batch.n, sizeof *selecting.picks);
         if (selection.picks == NULL)
@@ -168,6 +177,10 @@ static int select_batch(struct shared_view *state)
     state->is_blocked = false;
     state->selected_snapshot = replica_view_info(state->view)->options.snapshot;
     const int rv = replica_view_select(state->view, &selection, &update_of(state)->log);
+    size_t i = 0;
+    REPLICA_LIST_EACH (struct shared_call, call, &state->batch, link)
+        if (i < selection.picks_n)
+            call->object = selection.picks[i++].object;
     free(selection.picks);
     return rv;
 }
@@ -191,8 +204,7 @@ static int commit_batch(struct shared_view *state)
 
 /* The end of a commit */
 
-/* The calls keep their place in front of those that came later. */
-static void requeue_batch(struct shared_view *state)
+void shared_batch_requeue(struct shared_view *state)
 {
     struct replica_link *before = state->queue.first;
     REPLICA_LIST_EACH (struct shared_call, call, &state->batch, link) {
@@ -236,13 +248,13 @@ static void retry_after_conflict(struct shared_view *state)
         call->stalls = has_news ? 0 : call->stalls + 1;
         call->is_alone = call->is_alone || ++call->conflicts >= CONFLICTS_IN_BATCH;
         if (is_fenced)
-            shared_fail_call(state, &state->batch, call, REPLICA_E_EXPIRED, FENCED);
+            shared_fail_call(state, &state->batch, call, REPLICA_E_EXPIRED, SHARED_FENCED);
         else if (call->stalls > STALLS_MAX)
             shared_fail_call(state, &state->batch, call, REPLICA_E_BUSY,
                              "the changes conflict with those of other nodes in too many files, so nothing "
                              "was committed; written data is kept");
     }
-    requeue_batch(state);
+    shared_batch_requeue(state);
 }
 
 /* Whether the error can be due to one file or one change, so that the other calls would succeed without it. */
@@ -260,7 +272,7 @@ static void fail_batch(struct shared_view *state)
         if (!splits)
             shared_pass_failure(state, &state->batch, call, &state->commit);
     }
-    requeue_batch(state);
+    shared_batch_requeue(state);
 }
 
 /* No commit is in flight, so a change that is still tentative has not happened. */
@@ -298,7 +310,16 @@ static int end_commit(struct shared_view *state)
 
 static bool is_ready(const struct shared_view *state, const struct shared_call *call)
 {
-    return (!call->awaits_round || call->round <= state->rounds_done) && !follows_change(state, call);
+    return (!call->awaits_round || call->round <= state->rounds_done) && !shared_upload_is_awaited(call) &&
+           !follows_change(state, call);
+}
+
+bool shared_batch_has_ready(const struct shared_view *state)
+{
+    REPLICA_LIST_EACH (const struct shared_call, call, &state->queue, link)
+        if (is_ready(state, call))
+            return true;
+    return false;
 }
 
 static void join_batch(struct shared_view *state, struct shared_call *call)
@@ -322,7 +343,7 @@ static struct shared_call *next_change(const struct shared_view *state)
         return NULL;
     REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link)
         if (call->kind == GOSSIP_PEER_CHANGE && call->period != state->period && fits(state, call) &&
-            (!call->awaits_round || call->round <= state->period_round))
+            !shared_upload_is_awaited(call) && (!call->awaits_round || call->round <= state->period_round))
             return call;
     return NULL;
 }
@@ -350,7 +371,7 @@ static int run_changes(struct shared_view *state)
     replica_view_table_set_time(state->shared->quorum->views, state->shared->running->time.wall_ms);
     if (state->running != NULL && state->running->token == 0) { /* Its edit is half done. */
         shared_fail_call(state, &state->queue, state->running, REPLICA_E_CANCELLED, "");
-        requeue_batch(state);
+        shared_batch_requeue(state);
     } else {
         for (size_t i = 0; (call = next_change(state)) != NULL; i++) {
             if (i == EDITS_PER_STEP || (i > 0 && state->running != NULL)) {
@@ -396,7 +417,7 @@ static int begin_publications(struct shared_view *state)
     int rv = shared_refresh_move(state);
     REPLICA_LIST_EACH (struct shared_call, call, &state->queue, link) {
         const size_t n = state->queue.n;
-        if (rv != 0 || call->kind != GOSSIP_PEER_PUBLISH || follows_change(state, call))
+        if (rv != 0 || call->kind != GOSSIP_PEER_PUBLISH || !is_ready(state, call))
             continue;
         rv = shared_batch_answer_if_clean(state, call);
         if (state->queue.n == n && fits(state, call))

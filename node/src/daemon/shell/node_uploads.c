@@ -508,7 +508,8 @@ static void proceed(struct upload *upload)
     } else if (replica_id_equal(&upload->order.to, &node->store->id)) {
         upload->job = (struct node_job){.run = run_copy, .done = copied};
         node_workers_submit(node->movers, &upload->job);
-    } else if (!use_bulk_channel(upload)) {
+    } else if (upload->order.is_express /* A bulk connection first finishes its chunk. */ ||
+               !use_bulk_channel(upload)) {
         use_data_channel(upload);
     }
 }

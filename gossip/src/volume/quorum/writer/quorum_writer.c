@@ -12,6 +12,7 @@
  *
  * NEXT_PHASES has all transitions. A conditional commit can also end in LOSING (quorum_writer_sequence.c).
  * The parts and the merged commit of a group (quorum_group.h) pause after PREPARING, in AWAITING.
+ * A detached commit ends there (quorum_writer_detach.c).
  *
  * Before the stamp nobody was asked to mint. So a failure, or a caller who withdraws the commit, thaws the
  * drafts, and the answer that nothing happened leaves once that is durable. The stamp is fixed once and
@@ -501,10 +502,11 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
         update->again = true; /* The views of a group all begin at once. */
         return 0;
     }
-    if ((view != NULL || commit->role == COMMIT_MERGED || commit->tag.action == REPLICA_TAG_CATALOG) &&
+    if ((view != NULL || commit->is_detached || commit->role == COMMIT_MERGED ||
+         commit->tag.action == REPLICA_TAG_CATALOG) &&
         commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
-    if (view != NULL && commit->phase == COMMIT_UPLOADING)
+    if ((view != NULL || commit->is_detached) && commit->phase == COMMIT_UPLOADING)
         rv = quorum_writer_build_upload(quorum, commit, view, event, update);
     return rv != 0 || commit->again ? rv : check_time(quorum, commit, event, update);
 }
@@ -702,6 +704,12 @@ static int withdraw(struct gossip_quorum *quorum, const struct gossip_quorum_eve
 {
     struct commit *commit = quorum_writer_find(quorum, &event->view);
     const bool parts = commit != NULL && !replica_id_is_zero(&commit->done.id);
+    const bool has_detached = quorum_writer_detach_find(quorum, &event->view) != NULL;
+    quorum_writer_detach_end(quorum, &event->view, REPLICA_E_REFUSED, WITHDRAWN, update);
+    if (commit == NULL && has_detached) {
+        gossip_update_answer(update, event->token, 0, NULL, false);
+        return 0;
+    }
     if (commit != NULL && commit->again && commit->callers_n > 0 && !parts) {
         /* The changes were too many for one commit, and the first of several has not begun yet. */
         gossip_update_answer(update, event->token, 0, NULL, false);
@@ -740,6 +748,8 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
                    : withdraw(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_CANCEL)
         cancel(quorum, event->token);
+    if (event->kind == GOSSIP_QUORUM_EVENT_REWOUND)
+        quorum_writer_detach_end(quorum, &event->volume, REPLICA_E_AGAIN, "", update);
     for (size_t i = quorum->commits_n; i > 0 && rv == 0; i--) {
         struct commit *commit = quorum->commits[i - 1];
         if (event->kind == GOSSIP_QUORUM_EVENT_COMMITTED && replica_id_equal(&commit->volume, &event->volume))

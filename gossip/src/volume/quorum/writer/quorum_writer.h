@@ -5,6 +5,7 @@
  *   quorum_writer_store.c     a long op list becomes a content
  *   quorum_writer_upload.c    new data goes to the volume's bucket
  *   quorum_writer_prepare.c   voters are asked to hold the closure
+ *   quorum_writer_detach.c    commits that only deliver their data
  *   quorum_writer_gone.c      files whose bytes nobody has any more
  *   quorum_writer_mint.c      the stamp, and who is asked to mint
  *   quorum_writer_sequence.c  conditional commits
@@ -18,15 +19,19 @@
 
 #define CALLERS_MAX 256 /* callers waiting for one view's commit */
 
+/* A larger file that was appended to is fetched as a difference, which costs a round trip. Carrying it would put all of it
+ * into the log of every node at each commit. */
+#define CARRIED_EXTENDED_MAX 8192
+
 enum commit_phase {
     COMMIT_SETTLING,  /* drafts become contents */
     COMMIT_BUILDING,  /* overlay becomes op list */
     COMMIT_UPLOADING, /* New data goes to the bucket, if the volume has one. */
     COMMIT_PREPARING, /* voters fetch the closure */
-    COMMIT_AWAITING,  /* It is prepared, and waits for the outcome or the verdict of its group. */
-    COMMIT_MINTING,   /* a request to mint may have been sent */
-    COMMIT_APPLYING,  /* committed; shown here soon */
-    COMMIT_LOSING,    /* A condition has failed. The answer waits until this node has applied the rival. */
+    COMMIT_AWAITING, /* It is prepared, and is detached, or waits for the outcome or the verdict of its group. */
+    COMMIT_MINTING,  /* a request to mint may have been sent */
+    COMMIT_APPLYING, /* committed; shown here soon */
+    COMMIT_LOSING,   /* A condition has failed. The answer waits until this node has applied the rival. */
 };
 
 /* What a seat last said of the proposal. */
@@ -101,6 +106,8 @@ struct commit {
     struct replica_id view, volume, id;
     enum commit_role role; /* Unless it is plain, it has one caller without a token, for its timeout. */
     enum commit_phase phase;
+    bool is_detached; /* `view` is then its own id. */
+    struct replica_id former_view;
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
     struct replica_message message, later_message; /* of this commit, and of the next one */
@@ -263,6 +270,17 @@ int quorum_writer_prepare_tick(struct gossip_quorum *quorum, struct commit *comm
  * reason. */
 int quorum_writer_prepare_expire(struct gossip_quorum *quorum, struct commit *commit,
                                  struct gossip_update *update);
+
+/* quorum_writer_detach.c */
+bool quorum_writer_detach_is_possible(const struct gossip_quorum *quorum, const struct commit *commit);
+/* Thaws the view, which can then begin another commit. Errors: NOMEM. */
+int quorum_writer_detach(struct commit *commit, struct replica_view *view, struct gossip_update *update);
+void quorum_writer_detach_prepared(struct commit *commit, struct gossip_update *update);
+/* id: of the commit, of its former view, or of its volume. NULL: there is no such detached commit. */
+struct commit *quorum_writer_detach_find(const struct gossip_quorum *quorum, const struct replica_id *id);
+/* Abandons all such commits. A caller that still waits gets that error. */
+void quorum_writer_detach_end(const struct gossip_quorum *quorum, const struct replica_id *id, int code,
+                              const char *reason, struct gossip_update *update);
 
 /* quorum_writer_gone.c: what a seat says that it lacks. */
 void quorum_writer_gone_note(const struct gossip_quorum *quorum, struct commit *commit, int seat,

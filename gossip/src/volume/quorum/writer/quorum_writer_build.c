@@ -19,10 +19,6 @@
 #define REASON_MAX     (REPLICA_PATH_MAX + 512 + GOSSIP_SPACE_ADVICE_SIZE)
 #define MIB            ((uint64_t)1 << 20)
 
-/* A larger file that was appended to is fetched as a difference, which costs a round trip. Carrying it would put all of it
- * into the log of every node at each commit. */
-#define CARRIED_EXTENDED_MAX 8192
-
 /* SETTLING */
 
 int quorum_writer_build_settle_next(struct commit *commit, struct replica_view *view,
@@ -121,6 +117,7 @@ struct carry_context {
     struct replica_delta *delta;
     struct replica_buffer *bytes; /* one per carried content */
     size_t left;                  /* bytes of the record */
+    bool is_link_busy;            /* A voter's requests could queue behind those for an upload. */
 };
 
 static int carry(void *context, const struct replica_op *op)
@@ -131,7 +128,7 @@ static int carry(void *context, const struct replica_op *op)
     struct replica_piece piece = {.kind = REPLICA_PIECE_CHUNK, .index = 0};
     if (op->tombstone || op->entry.kind != REPLICA_KIND_FILE || op->entry.blob.kind != REPLICA_BLOB_CONTENT)
         return 0;
-    if (id->length > (op->extends ? CARRIED_EXTENDED_MAX : GOSSIP_CARRIED_MAX) ||
+    if (id->length > (op->extends && !c->is_link_busy ? CARRIED_EXTENDED_MAX : GOSSIP_CARRIED_MAX) ||
         id->length + REPLICA_CONTENT_ID_SIZE + 16 > c->left || c->delta->carried_n == REPLICA_CARRIED_MAX)
         return 0;
     for (size_t i = 0; i < c->delta->carried_n; i++)
@@ -159,6 +156,7 @@ static int pack_proposal(struct gossip_quorum *quorum, struct commit *commit, st
     /* The voters usually have the data of a copy, and would upload what they get a second time. */
     if (delta->ops != NULL && !commit->is_given && !commit->upload.is_complete) {
         context.left = REPLICA_DELTA_INLINE_MAX - delta->ops_size;
+        context.is_link_busy = quorum_writer_detach_find(quorum, &commit->view) != NULL;
         (void)replica_ops_each(delta->ops, delta->ops_size, carry, &context);
     }
     replica_buffer_clear(&commit->proposal);
@@ -251,7 +249,7 @@ static int begin_parts(struct gossip_quorum *quorum, struct commit *commit, stru
     return rv;
 }
 
-/* The op list, piece by piece. AGAIN until it is there, or until the commit has ended. */
+/* The op list, piece by piece. AGAIN until it is there, or until the commit has ended or left its view. */
 static int list_changes(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                         struct gossip_update *update)
 {
@@ -277,7 +275,9 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
         rv = end_empty(quorum, commit, view, update);
     else
         commit->listed = rv == 0;
-    return rv == 0 && !commit->listed ? REPLICA_E_AGAIN : rv;
+    if (commit->listed && replica_view_shared_is_enabled(view))
+        rv = quorum->review(quorum->add_conditions_context, view, commit);
+    return rv == 0 && (!commit->listed || commit->is_detached) ? REPLICA_E_AGAIN : rv;
 }
 
 static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,

@@ -83,11 +83,13 @@ int quorum_writer_gone_end(struct gossip_quorum *quorum, struct commit *commit,
     char name[REPLICA_PATH_MAX + 1] = "", reason[REASON_MAX];
     size_t n = 0;
     int rv = 0;
-    for (size_t i = 0; i < commit->lacking_n && view != NULL && rv == 0; i++)
+    for (size_t i = 0; i < commit->lacking_n && (view != NULL || commit->is_detached) && rv == 0; i++)
         if (is_gone(quorum, commit, volume, &commit->lacking[i])) {
-            if (commit->is_given) {
+            if (commit->is_given || commit->is_detached) {
                 *ret_gone = true;
-                return quorum_writer_given_fail_gone(quorum, commit, update);
+                return commit->is_detached
+                           ? quorum_writer_end_fail(quorum, commit, REPLICA_E_ABSENT, "", update)
+                           : quorum_writer_given_fail_gone(quorum, commit, update);
             }
             rv = replica_view_lost_undo_content(view, &commit->lacking[i].content, &update->log, name, &n);
         }

@@ -181,6 +181,10 @@ int quorum_writer_mint(struct gossip_quorum *quorum, struct commit *commit,
     struct replica_view *view = replica_view_find(quorum->views, &commit->view);
     int rv = 0;
     assert(commit->phase == COMMIT_PREPARING);
+    if (commit->is_detached && !REPLICA_MUTANT(SHARED_UPLOAD_IS_MINTED)) {
+        quorum_writer_detach_prepared(commit, update);
+        return 0;
+    }
     if (commit->role == COMMIT_PART)
         return quorum_group_member_prepared(quorum, commit, update);
     if (commit->role == COMMIT_MERGED && replica_stamp_is_zero(&commit->stamp)) {

@@ -1,0 +1,65 @@
+"""Small calls in a shared mount end before a slow upload does. tests/bench/shared_upload.py measures their latency.
+
+The uploads begin with the close of a duplicate, because the kernel locks the file during an fsync."""
+import os
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from remora import wait_for
+from shared_mounts import SharedMounts, read, write
+from test_mount import FUSE
+
+MIB = 1 << 20
+
+
+class Uploads(SharedMounts):
+    def mount_with_limit(self, rate):
+        node = self.cluster.add(f"slow-{self.volume}", "--upload-limit", rate).start()
+        self.addCleanup(self.cluster.nodes.remove, node)
+        self.addCleanup(lambda: self.assertEqual(node.stop(), 0, node.tail()))
+        node.wait_cluster()
+        return self.mount(node, f"{node.name}-mount", "--timeout", "600")
+
+    def test_small_calls_overtake_an_upload(self):
+        """The upload would take minutes, so the test ends it by removing the file."""
+        top = self.mount_with_limit("256K")
+        logs = {f"log-{size}": os.urandom(size) for size in (0, 30_000, 200_000, MIB + 1000)}
+        for name, data in logs.items():
+            write(f"{self.a}/{name}", data)
+        with ThreadPoolExecutor(1) as pool, open(f"{top}/model", "wb", buffering=0) as model:
+            model.write(os.urandom(24 * MIB))
+            saving = pool.submit(os.close, os.dup(model.fileno()))
+            for name, data in logs.items():
+                write(f"{top}/{name}", b"line\n", "ab")
+                os.mkdir(f"{top}/after-{name}")
+                self.assertEqual(read(f"{self.b}/{name}"), data + b"line\n")
+            self.assertFalse(saving.done())
+            os.unlink(model.name)
+            saving.result()
+        self.assertNotIn("model", os.listdir(self.b))
+
+    def test_a_file_grows_during_its_upload(self):
+        top, data = self.mount_with_limit("4M"), bytearray(os.urandom(3 * MIB))
+        with ThreadPoolExecutor(1) as pool, open(f"{top}/model", "ab", buffering=0) as model:
+            def grow():
+                data.extend(os.urandom(1000))
+                model.write(data[-1000:])
+                write(f"{top}/log", b"line\n", "ab")
+                return saving.done()
+
+            model.write(data)
+            saving = pool.submit(os.close, os.dup(model.fileno()))
+            wait_for("the close does not end", grow)
+            saving.result()
+            published = read(f"{self.b}/model")
+            self.assertTrue(len(published) >= 3 * MIB and data.startswith(published))
+        self.assertTrue(read(f"{self.b}/model") == data)
+        self.assertNotIn("version_lost", self.logs())
+
+
+if __name__ == "__main__":
+    if not FUSE:
+        print("skipped: needs libfuse3 in the build, /dev/fuse and root")
+        sys.exit(77)
+    unittest.main()

@@ -11,6 +11,7 @@ from remora import Cluster
 from test_mount import mounted
 
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE = -100, 1, 2
+CACHE_TIME = os.environ.get("REMORA_TEST_CACHE_TIME")
 
 libc = ctypes.CDLL(None, use_errno=True)
 numbers = itertools.count()
@@ -73,7 +74,8 @@ class SharedMounts(unittest.TestCase):
         self.a, self.b, self.c = self.tops
 
     def mount(self, node, name, *options, sub=""):
-        return self.enterContext(mounted(node, self.volume + sub, "--shared", *self.MOUNT_OPTIONS, *options, name=name))
+        caching = ("--cache-time", CACHE_TIME) if CACHE_TIME else ()
+        return self.enterContext(mounted(node, self.volume + sub, "--shared", *caching, *self.MOUNT_OPTIONS, *options, name=name))
 
     def open(self, path, flags):
         fd = os.open(path, flags)

@@ -136,6 +136,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(read(second, "shared"), b"data")
         self.assertFalse(self.described(self.publish(mode=MANY_WRITERS, shared="false"))["shared"])
         self.assertTrue(self.described(self.publish(shared="true"))["shared"])
+        self.assertEqual(self.described(self.publish(mode=MANY_WRITERS, cacheTime="1s"))["cache_time_ms"], 1000)
 
     def test_attributes_choose_the_version_the_directory_and_the_owner(self):
         self.voter.cli("put", self.volume, "-", "/a:ro/f", input=b"one")
@@ -169,6 +170,8 @@ class Driver(unittest.TestCase):
             self.refused(f"INVALID_ARGUMENT: the attribute {key} must be .*, not \"{re.escape(value.strip())}", **{key: value})
         self.refused('"path" is unknown; the attributes are volume,', path="/etc")
         self.refused("its commits cannot be manual", shared="true", commit="manual")
+        self.refused("at most 1h", shared="true", cacheTime="2h")
+        self.refused("needs a shared mount", cacheTime="1s")
         self.refused("NOT_FOUND.*nowhere", volume="nowhere")
         self.refused("NOT_FOUND.*never", tag="never")
         self.refused("Not a directory", subPath="file")

@@ -63,6 +63,14 @@ def test_a_shared_mount_needs_no_commit(volume, tmp_path):
         (tmp_path / "closed").unlink()
 
 
+def test_only_a_shared_mount_has_a_cache_time(volume, node, tmp_path):
+    with volume.mount(tmp_path, shared=True, cache_time=0.5), node.api() as api:
+        assert [mount["cache_time_ms"] for mount in api.call("mount.list")["mounts"] if mount["volume"] == volume.name] == [500]
+    for shared, seconds in (False, 1), (True, -1):
+        with pytest.raises(remora.Invalid, match="cache.time"), volume.mount(tmp_path, shared=shared, cache_time=seconds):
+            pass
+
+
 def test_a_mounted_volume_is_held(volume, node, tmp_path):
     def held():
         with node.api() as api:

@@ -56,6 +56,14 @@ def _read_timeout_ms(socket_path: str, timeout: float) -> int:
     return max(1, round(timeout * 1000))
 
 
+def _cache_time_ms(socket_path: str, cache_time: float) -> int:
+    if not 0 <= cache_time <= 3600:
+        raise Invalid(f"`cache_time` must be between 0 and 3600 seconds, not {cache_time}")
+    if cache_time and not call(socket_path, "mount.list").get("can_cache"):
+        raise Conflict("the node is too old for mounts with a cache time; upgrade it")
+    return round(cache_time * 1000)
+
+
 @contextlib.contextmanager
 def _holding(socket: str, view: bytes) -> Iterator[None]:
     """After a failed commit the node refuses the release, which must not hide the commit's own exception."""
@@ -595,6 +603,7 @@ class Volume:
         path: Path,
         *,
         shared: bool = False,
+        cache_time: float = 0,
         follow: bool | str = False,
         verify: bool = False,
         timeout: float | None = None,
@@ -602,6 +611,7 @@ class Volume:
         """Mounts the volume on this machine for the duration of the block, and commits the changes at its end. The
         node performs the mount, so the call is restricted to the node's own users. `remora run` needs no
         permissions. With `shared=True` each closed file is committed, and is visible at once in all shared mounts.
+        Such a mount caches attributes and existing names for `cache_time` seconds.
         With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
         are local. With `verify=True` every read is checked against the file's hash. A read whose data is unreachable
         waits for `timeout` seconds (default 30).
@@ -615,9 +625,10 @@ class Volume:
         if shared and not call(self._socket, "mount.list").get("can_share"):
             raise Conflict("the node is too old for shared mounts; upgrade it")
         waiting = {} if timeout is None else {"read_timeout_ms": _read_timeout_ms(self._socket, timeout)}
+        sharing = {"shared": shared, "cache_time_ms": _cache_time_ms(self._socket, cache_time)}
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
-        options: dict[str, object] = {"verify": verify, "shared": shared, **self._mount_options, **mode, **waiting}
+        options: dict[str, object] = {"verify": verify, **sharing, **self._mount_options, **mode, **waiting}
         call(self._socket, "mount.create", volume=self.name, path=place, **options)
         try:
             yield place

@@ -84,7 +84,7 @@ struct mount_follow {
 struct mount_shared {
     struct replica_list unpublished; /* under the lock of inodes */
     _Atomic uint64_t refreshed_ms;   /* when the last refresh was requested */
-    _Atomic uint64_t current_ms;     /* The picture has all commits that had returned by this time. */
+    struct mount_dentries *dentries; /* NULL unless the mount has a cache time */
     struct mount_recent *recent;
     pthread_mutex_t pages_lock; /* the next two (shared_pages.h) */
     struct replica_list switches;

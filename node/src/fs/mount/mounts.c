@@ -9,6 +9,7 @@
 #include "fs/mount/resume/crash.h"
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/resume/state.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/snapshot/follow.h"
 #include "fs/mount/snapshot/grow.h"
@@ -67,6 +68,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_grow_close(mount);
     mount_shared_files_close(mount);
     mount_shared_pages_close(mount);
+    mount_shared_dentries_close(mount);
     free(mount->shared.recent);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
@@ -175,6 +177,7 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .view = mount->origin.view,
                                              .volume = mount->origin.volume,
                                              .read_timeout_ms = mounts_read_timeout_ms(mount),
+                                             .cache_time_ms = mount->options.cache_time_ms,
                                              .read_only = mount->options.read_only,
                                              .verifies = mount->options.verifies,
                                              .manual = mount->options.manual};
@@ -402,10 +405,12 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
         const bool has_changed = mount->picture != NULL && log != NULL &&
                                  (mount->intent.record.kind != MOUNT_INTENT_NONE ||
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
+        mount_shared_dentries_stepped(mount);
         if (mount->options.shared && (has_changed || (log != NULL && mount->shared.tentative.n > 0)))
             mount_shared_stepped(mount);
         else if (has_changed)
             publish_step(mount);
+        mount_shared_dentries_stepped(mount);
         if (has_changed && mount->follow.is_held)
             mount_follow_wake(mount);
         mount_intent_resolve(mount, false);

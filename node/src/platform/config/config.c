@@ -207,7 +207,7 @@ static const struct setting SETTINGS[] = {
      "addresses of cluster nodes; host names are resolved again on each attempt"},
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
      "mount a volume at DIR while the node runs; with shared, closed files are visible in all shared mounts "
-     "at once; "
+     "at once, and cache-time=S caches their attributes and names; "
      "with commit=manual, only `remora commit` publishes changes; "
      "with follow or follow=warm, the mount reloads after each commit; with verify, it checks every read "
      "against the file's hash (repeatable)"},

@@ -8,7 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FORM "VOL:DIR[:ro|rw][:sub=PATH][:shared][:commit=auto|manual][:follow[=warm]][:verify][:timeout=S]"
+#define FORM                                                                                                 \
+    "VOL:DIR[:ro|rw][:sub=PATH][:shared][:cache-time=S][:commit=auto|manual][:follow[=warm]][:verify][:"     \
+    "timeout=S]"
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -62,6 +64,33 @@ int mount_words_check_shared(const struct replica_view_version *version, bool is
     return 0;
 }
 
+bool mount_words_parse_cache_time(const char *text, uint32_t *ret_ms)
+{
+    uint64_t ms = 0;
+    if (node_quantity_parse_duration(text, NODE_SECOND_MS, &ms) != 0 || ms > MOUNT_WORDS_CACHE_TIME_MS_MAX)
+        return false;
+    *ret_ms = (uint32_t)ms;
+    return true;
+}
+
+int mount_words_check_cache_time(uint32_t cache_time_ms, bool is_shared,
+                                 char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    if (cache_time_ms == 0 || is_shared)
+        return 0;
+    return refuse(ret_message,
+                  "a cache time needs a shared mount; other mounts cache all names until they reload");
+}
+
+static int read_cache_time(const char *value, size_t n, struct mount_words *words, char *message)
+{
+    char text[32];
+    snprintf(text, sizeof text, "%.*s", (int)n, value);
+    if (n >= sizeof text || !mount_words_parse_cache_time(text, &words->cache_time_ms))
+        return refuse(message, "\"cache-time=%.*s\": expected " MOUNT_WORDS_CACHE_TIME_FORM, (int)n, value);
+    return 0;
+}
+
 /* rest: what comes after "follow". */
 static int read_follow(const char *rest, size_t n, struct mount_words *words, char *message)
 {
@@ -112,6 +141,9 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     value = value_of(word, n, "timeout=", &value_n);
     if (value != NULL)
         return read_timeout(value, value_n, words, message);
+    value = value_of(word, n, "cache-time=", &value_n);
+    if (value != NULL)
+        return read_cache_time(value, value_n, words, message);
     value = value_of(word, n, "sub=", &value_n);
     if (value != NULL) {
         if (replica_path_canonicalize(value, value_n, words->sub, &sub_n) != 0)
@@ -125,8 +157,8 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
                       (int)n, word);
     if (value == NULL)
         return refuse(message,
-                      "\"%.*s\" is none of ro, rw, sub=PATH, shared, commit=auto|manual, follow[=warm], "
-                      "verify and timeout=S",
+                      "\"%.*s\" is none of ro, rw, sub=PATH, shared, cache-time=S, commit=auto|manual, "
+                      "follow[=warm], verify and timeout=S",
                       (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
@@ -183,6 +215,8 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
     }
     if (words.shared && mount_words_check_shared(&words.version, words.says_commit && !words.automatic,
                                                  words.follow, ret_message) != 0)
+        return REPLICA_E_INVALID;
+    if (mount_words_check_cache_time(words.cache_time_ms, words.shared, ret_message) != 0)
         return REPLICA_E_INVALID;
     words.automatic |= words.shared;
     *ret_words = words;

@@ -156,13 +156,17 @@ static int get_follow(struct api_call *call, struct node_mount_options *options)
     return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
 }
 
-/* Reads options->shared, after the options that it excludes. 0, or the call is answered. */
+/* Reads options->shared and the cache time, after the options that they exclude. 0, or the call is answered. */
 static int get_shared(struct api_call *call, struct node_mount_options *options)
 {
     char message[MOUNT_WORDS_MESSAGE_MAX];
-    const int code = API_PARAMS(call, API_BOOL("shared", &options->shared));
-    if (code != 0 || !options->shared ||
-        mount_words_check_shared(&options->version, options->manual, options->follow, message) == 0)
+    const int code =
+        API_PARAMS(call, API_BOOL("shared", &options->shared),
+                   API_UINT("cache_time_ms", &options->cache_time_ms, MOUNT_WORDS_CACHE_TIME_MS_MAX));
+    if (code != 0 ||
+        (options->shared
+             ? mount_words_check_shared(&options->version, options->manual, options->follow, message)
+             : mount_words_check_cache_time(options->cache_time_ms, false, message)) == 0)
         return code;
     return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
 }
@@ -332,6 +336,7 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_pack_cstr(out, "commit",
                   view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");
     api_pack_uint(out, "read_timeout_ms", mount->read_timeout_ms);
+    api_pack_uint(out, "cache_time_ms", mount->cache_time_ms);
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);
@@ -365,6 +370,7 @@ void api_mount_list(struct api_call *call)
     api_pack_bool(&call->result, "can_wait", true);
     api_pack_bool(&call->result, "can_verify", true);
     api_pack_bool(&call->result, "can_share", true);
+    api_pack_bool(&call->result, "can_cache", true);
     api_pack_page(&call->result, "mounts", &call->page);
     api_call_reply(call);
 }

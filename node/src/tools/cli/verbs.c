@@ -281,6 +281,8 @@ static const struct cli_option MOUNT[] = {
     {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
     {0, "shared", CLI_FLAG, NULL,
      "commit each closed file and each change of a name, and show those of other shared mounts at once"},
+    {0, "cache-time", CLI_TEXT, "DURATION",
+     "with --shared, cache attributes and existing names for this long, such as 1s"},
     {0, "commit", CLI_TEXT, "auto|manual",
      "commit every few seconds and at unmount (default), or only on `remora commit`"},
     {0, "follow", CLI_OPTIONAL, NULL,
@@ -569,7 +571,7 @@ const struct cli_verb CLI_VERBS[] = {
      "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
      ":follow=warm, :shared, :verify, and :timeout=S. A read whose data is unreachable waits for that\n"
      "timeout, or else for --timeout. With :shared, a closed file is visible at once in all shared mounts,\n"
-     "as a job on several machines expects.\n\n"
+     "as a job on several machines expects; :cache-time=1s makes its lookups cheaper.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define KEYS      "volume, tag, subPath, follow, commit, shared, uid, gid, verify and timeout"
+#define KEYS      "volume, tag, subPath, follow, commit, shared, cacheTime, uid, gid, verify and timeout"
 #define PAIRS_MAX 64 /* more than the attributes and the keys that Kubernetes adds */
 
 enum access_mode {
@@ -99,6 +99,11 @@ static bool read_duration(const char *value, struct csi_attributes *attributes)
     return rv == 0 && ms > 0 && ms <= MOUNT_WORDS_TIMEOUT_MS_MAX;
 }
 
+static bool read_cache_time(const char *value, struct csi_attributes *attributes)
+{
+    return mount_words_parse_cache_time(value, &attributes->cache_time_ms);
+}
+
 static const struct attribute {
     const char *key;
     bool (*read)(const char *value, struct csi_attributes *attributes);
@@ -111,6 +116,7 @@ static const struct attribute {
     {"follow", read_following, "true, false or warm", false},
     {"commit", read_commit_mode, "auto or manual", false},
     {"shared", read_shared, "true or false", false},
+    {"cacheTime", read_cache_time, MOUNT_WORDS_CACHE_TIME_FORM, false},
     {"uid", read_uid, "a numeric user id", false},
     {"gid", read_gid, "a numeric group id", false},
     {"verify", read_verify, "true or false", false},
@@ -223,6 +229,8 @@ static enum csi_status apply_access(struct csi_call *call, const Csi__PublishReq
         request->read_only || mode == MODE_ONE_READER || mode == MODE_MANY_READERS || is_version;
     if (!attributes->says_shared && check_sharing(attributes, message) == 0)
         attributes->shared = mode == MODE_MANY_WRITERS;
+    if (mount_words_check_cache_time(attributes->cache_time_ms, attributes->shared, message) != 0)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "%s", message);
     if (attributes->gid == CSI_OWNER_ANY && group[0] != '\0' && !read_id(group, &attributes->gid))
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "fsGroup must be a numeric group id, not \"%.200s\"",
                              group);

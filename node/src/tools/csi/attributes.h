@@ -18,6 +18,7 @@ struct csi_attributes {
     bool says_shared;
     uint32_t uid, gid;   /* that all files show, or CSI_OWNER_ANY */
     uint32_t timeout_ms; /* of reads; 0: the default */
+    uint32_t cache_time_ms;
 };
 
 /* Returns the value (borrowed) of a key, or NULL. */

@@ -23,6 +23,7 @@ static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
                field_text("follow", mount_words_follow_name(attributes->follow)),
                field_bool("shared", attributes->shared), field_bool("verify", attributes->verifies),
                field_uint("read_timeout_ms", attributes->timeout_ms),
+               field_uint("cache_time_ms", attributes->cache_time_ms),
                field_if(attributes->uid != CSI_OWNER_ANY, field_uint("uid", attributes->uid)),
                field_if(attributes->gid != CSI_OWNER_ANY, field_uint("gid", attributes->gid))),
         fuse);
@@ -73,6 +74,7 @@ static enum csi_status compare_mount(struct csi_call *call, const struct cli_val
         strcmp(cli_value_text(mount, "sub"), attributes->sub) == 0 &&
         strcmp(cli_value_text(mount, "follow"), mount_words_follow_name(attributes->follow)) == 0 &&
         cli_value_bool(mount, "shared") == attributes->shared &&
+        cli_value_number(mount, "cache_time_ms") == attributes->cache_time_ms &&
         cli_value_bool(mount, "read_only") == attributes->read_only)
         return CSI_OK;
     return csi_call_fail(call, CSI_ALREADY_EXISTS,
@@ -100,6 +102,10 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
     if (attributes->shared && !cli_value_bool(call->answer, "can_share"))
         return csi_call_fail(call, CSI_FAILED_PRECONDITION,
                              "the cache node of %s is too old for shared mounts; upgrade it",
+                             call->options->machine);
+    if (attributes->cache_time_ms != 0 && !cli_value_bool(call->answer, "can_cache"))
+        return csi_call_fail(call, CSI_FAILED_PRECONDITION,
+                             "the cache node of %s is too old for cacheTime; upgrade it",
                              call->options->machine);
     status = csi_grant_check(call, request, attributes);
     if (status != CSI_OK)

@@ -1,6 +1,7 @@
 /* Terms, and the invalidations that follow changes. A mount runs one invalidation at a time; changes that come meanwhile
  * share the next one. */
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/shared/shared_dentries.h"
 
 #include "replica/array.h"
 #include "replica/error.h"
@@ -20,17 +21,20 @@ uint64_t mount_cache_term(const struct node_mount *mount)
 
 static bool is_current(const struct node_mount *mount, uint64_t term)
 {
-    return !mount->options.shared && term != 0 && term == mount_cache_term(mount);
+    return (!mount->options.shared || mount->shared.dentries != NULL) && term != 0 &&
+           term == mount_cache_term(mount);
 }
 
 double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode,
                           const char *name)
 {
+    const bool is_timed = mount->shared.dentries != NULL;
+    const double valid_s = is_timed ? mount_shared_dentries_grant_name(mount, inode, name) : VALID_S;
     bool is_cached;
     pthread_mutex_lock(&mount->inodes.lock);
-    is_cached = is_current(mount, term) && inode->uncached_replies == 0;
+    is_cached = is_current(mount, term) && (is_timed || inode->uncached_replies == 0);
     pthread_mutex_unlock(&mount->inodes.lock);
-    return is_cached && strstr(name, ".remora-") == NULL ? VALID_S : 0;
+    return is_cached && strstr(name, ".remora-") == NULL ? valid_s : 0;
 }
 
 /* Adds an inode number to a sorted set. False: there is no space for it. */
@@ -52,6 +56,8 @@ static bool add_linked(struct replica_buffer *linked, uint64_t number)
 double mount_cache_attributes_s(struct node_mount *mount, uint64_t term, struct mount_inode *inode)
 {
     bool is_cached;
+    if (mount->shared.dentries != NULL)
+        return is_current(mount, term) ? mount_shared_dentries_grant_attributes(mount, inode) : 0;
     pthread_mutex_lock(&mount->inodes.lock);
     is_cached = is_current(mount, term);
     if (is_cached && inode->uncached_replies > 0) {

@@ -14,7 +14,9 @@
  * not cacheable. Since Linux 6.13, even those briefly revive the previous validity. If the entry has changed, the inode's
  * names are therefore expired too: each thread then makes its own lookup, which takes the lock.
  *
- * A shared mount lets the kernel cache only pages (shared.h). Two things are never cached in any mount. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
+ * A shared mount lets the kernel cache only pages (shared.h), unless it has a cache time (shared_dentries.h).
+ *
+ * Two things are never cached in any mount. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
  * (replica/map.h): they come and go with changes at other paths. So does the link count of a file with hard links. Its
  * attributes are therefore cached only while the file is uncommitted, and every change invalidates them. */
 #ifndef NODE_MOUNT_CACHE_H
@@ -56,6 +58,7 @@ void mount_reload_advance(struct node_mount *mount, struct replica_view_picture 
 struct mount_reload_visitor {
     int (*visit)(void *context, const struct replica_op *op);
     void *context;
+    uint64_t visited;   /* Commits up to this apply_seq are skipped. */
     uint64_t commit_ms; /* during `visit`: the time of the op's commit */
 };
 bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,

@@ -21,15 +21,15 @@
 void mount_pages_fill(struct node_mount *mount, struct mount_inode *inode)
 {
     const int64_t ctime_ns = atomic_load(&inode->ctime_ns);
-    struct fuse_bufvec data = {.count = 1, .buf = {{.mem = mount_buffer}}};
+    char bytes[FILL_MAX + 1];
+    struct fuse_bufvec data = {.count = 1, .buf = {{.mem = bytes}}};
     uint64_t size;
     pthread_mutex_lock(&mount->inodes.lock);
     size = inode->found.draft && inode->opens == 1 ? inode->found.size : 0;
     pthread_mutex_unlock(&mount->inodes.lock);
     if (size == 0 || size > FILL_MAX || mount->options.verifies ||
         atomic_exchange(&inode->was_filled, true) ||
-        node_file_read(inode->file, mount_buffer, size + 1, 0, &data.buf[0].size) != 0 ||
-        data.buf[0].size != size)
+        node_file_read(inode->file, bytes, size + 1, 0, &data.buf[0].size) != 0 || data.buf[0].size != size)
         return;
     mount_shared_pages_renew(mount, inode->number, 0, FILL_MAX);
     pthread_mutex_lock(&mount->inodes.lock);

@@ -10,6 +10,7 @@
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_dentries.h"
 
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
@@ -230,9 +231,13 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
 static void op_setxattr(fuse_req_t req, fuse_ino_t number, const char *name, const char *value, size_t n,
                         int flags)
 {
+    const struct node_mount *mount = fuse_req_userdata(req);
     name = (const char *)request_body + WIRE_SETXATTR_SIZE;
     value = name + strlen(name) + 1;
-    mount_xattr_on_setxattr(req, number, name, value, n, flags);
+    if (mount->shared.dentries != NULL)
+        mount_shared_revalidate_setxattr(req, number, name, value, n, flags);
+    else
+        mount_xattr_on_setxattr(req, number, name, value, n, flags);
 }
 
 static const struct fuse_lowlevel_ops OPERATIONS = {
@@ -346,6 +351,11 @@ static int make_session(struct node_mount *mount)
         return REPLICA_E_NOMEM;
     if (mount->options.shared)
         mount_shared_calls_install(&operations);
+    if (mount->options.cache_time_ms != 0) {
+        if (mount_shared_dentries_open(mount) != 0)
+            return REPLICA_E_NOMEM;
+        mount_shared_revalidate_install(mount, &operations);
+    }
     snprintf(options, sizeof options, "fsname=remora:%s,subtype=remora,default_permissions%s%s",
              mount->volume_name, mount->options.read_only ? ",ro" : "", geteuid() == 0 ? ",allow_other" : "");
     fuse_set_log_func(listen_to_libfuse);

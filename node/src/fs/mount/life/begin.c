@@ -45,17 +45,28 @@ static void write_owner(uint32_t owner, char ret_text[OWNER_TEXT])
         snprintf(ret_text, OWNER_TEXT, "%u", (unsigned)owner);
 }
 
-static void write_label(const struct node_mount *mount, char ret_label[REPLICA_VIEW_LABEL_MAX + 1])
+/* A cache time comes before the owners, as in "mount:1000ms:/data". Returns false if the label is too long. */
+static bool write_label(const struct node_mount *mount, char ret_label[REPLICA_VIEW_LABEL_MAX + 1])
 {
     const struct node_mount_options *options = &mount->options;
-    bool shows_owner = options->uid != NODE_MOUNT_OWNER_ANY || options->gid != NODE_MOUNT_OWNER_ANY;
-    char uid[OWNER_TEXT], gid[OWNER_TEXT];
+    const char *colon =
+        options->uid != NODE_MOUNT_OWNER_ANY || options->gid != NODE_MOUNT_OWNER_ANY ? ":" : "";
+    char uid[OWNER_TEXT], gid[OWNER_TEXT], cache_time[sizeof "4294967295ms:"] = "";
     write_owner(options->uid, uid);
     write_owner(options->gid, gid);
-    if (shows_owner)
-        snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s:%s:%s", uid, gid, mount->path);
-    else
-        snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s", mount->path);
+    if (options->cache_time_ms != 0)
+        snprintf(cache_time, sizeof cache_time, "%ums:", (unsigned)options->cache_time_ms);
+    return snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s%s%s%s%s%s", cache_time, uid,
+                    colon, gid, colon, mount->path) <= REPLICA_VIEW_LABEL_MAX;
+}
+
+/* label: of a mount. Returns 0 if it has no cache time. */
+static uint32_t cache_time_of(const char *label)
+{
+    char *end;
+    const unsigned long ms = strtoul(label + strlen(NODE_MOUNT_LABEL), &end, 10);
+    return strncmp(end, "ms:", 3) == 0 && ms <= (unsigned long)MOUNT_WORDS_CACHE_TIME_MS_MAX ? (uint32_t)ms
+                                                                                             : 0;
 }
 
 /* Moves *at behind a number, or nothing, and a colon. */
@@ -78,6 +89,8 @@ const char *mount_begin_read_label(const char *label, uint32_t *ret_uid, uint32_
     *ret_uid = *ret_gid = NODE_MOUNT_OWNER_ANY;
     if (strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) != 0)
         return NULL;
+    if (cache_time_of(label) != 0)
+        at += strcspn(at, ":") + 1;
     if (*at != '/' && (!read_owner(&at, ret_uid) || !read_owner(&at, ret_gid)))
         return NULL;
     return *at == '/' ? at : NULL;
@@ -326,6 +339,7 @@ static bool fits(const struct node_mount *mount, const struct replica_view_info 
                                 REPLICA_VIEW_WARMS | REPLICA_VIEW_VERIFIES | REPLICA_VIEW_TIMEOUT |
                                 REPLICA_VIEW_LOCKED | REPLICA_VIEW_FRAGMENT;
     return (info->options.flags & ~changeable) == (flags_of(&mount->options) & ~changeable) &&
+           cache_time_of(info->options.label) == mount->options.cache_time_ms &&
            replica_view_sub_matches(replica_view_find(mounts_views(mount->mounts), &info->options.id),
                                     mount->options.sub);
 }
@@ -362,8 +376,13 @@ static void begin_view(struct node_mount *mount)
 {
     const struct replica_view_info *info = find_view(mount);
     struct gossip_peer_request close = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    char label[REPLICA_VIEW_LABEL_MAX + 1];
     assert(!mount->is_lent);
-    if (info == NULL) {
+    if (!write_label(mount, label)) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the path is too long for a mount with both an owner and a cache time", mount->path);
+        fail(mount, REPLICA_E_INVALID);
+    } else if (info == NULL) {
         open_view(mount);
     } else if (mounts_view_is_idle(info) && !is_same_cut(mount, info)) {
         close.view = info->options.id;
@@ -475,6 +494,7 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                    options->fd < 0 && replica_id_equal(&mount->origin.volume, &own.volume) &&
                    flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
                    mount->options.gid == own.gid && mount->options.user == own.user &&
+                   mount->options.cache_time_ms == own.cache_time_ms &&
                    strcmp(mount->options.version.text, own.version.text) == 0 &&
                    replica_view_sub_matches(view, own.sub)
                ? mount
@@ -575,6 +595,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .fd = -1};
     struct node_mount *mount;
     (void)mount_begin_read_label(info->options.label, &options.uid, &options.gid);
+    options.cache_time_ms = options.shared ? cache_time_of(info->options.label) : 0;
     mount = mounts_add_new(mounts, &options);
     if (mount == NULL) {
         refuse(&options, done, context);

@@ -12,6 +12,7 @@
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/locks/shared_locks.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/snapshot/follow.h"
 #include "fs/mount/snapshot/grow.h"
 
@@ -304,6 +305,7 @@ void node_mounts_stop(struct node_mounts *mounts)
         if (mount->state == MOUNT_LIVE && is_followed)
             leave_to_next(mount, is_in_process);
         mount_session_end(mount);
+        mount_shared_revalidate_stop(mount);
         mount_shared_locks_holder_close(mount);
         if (mount->state == MOUNT_LIVE && mount->options.fd < 0 && !is_followed)
             (void)mount_point_detach(mount->path, true);

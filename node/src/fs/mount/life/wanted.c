@@ -153,6 +153,7 @@ static void directory_found(struct node_job *job)
                                          .read_only = words->read_only,
                                          .verifies = words->verifies,
                                          .shared = words->shared,
+                                         .cache_time_ms = words->cache_time_ms,
                                          .read_timeout_ms = words->timeout_ms,
                                          .manual = words->says_commit && !words->automatic,
                                          .uid = NODE_MOUNT_OWNER_ANY,

@@ -54,6 +54,9 @@ static void save_mount(struct node_mount *mount)
     MOUNT_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
+    if (options->cache_time_ms != 0)
+        mount_journal_append(&mount->inodes.journal, RECORD_CACHE_TIME, &options->cache_time_ms,
+                             sizeof options->cache_time_ms, NULL, 0);
 }
 
 static void save_init(struct node_mount *mount)
@@ -247,6 +250,12 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
     return 0;
 }
 
+static int restore_cache_time(struct node_mount_options *options, struct mount_record *from)
+{
+    const bool is_read = mount_journal_shift(from, &options->cache_time_ms, sizeof options->cache_time_ms);
+    return is_read && options->shared ? 0 : REPLICA_E_CORRUPT;
+}
+
 static int restore_refusal(struct mount_saved *saved, struct mount_record *from)
 {
     return mount_journal_shift(from, &saved->refusal_code, sizeof saved->refusal_code) &&
@@ -291,6 +300,8 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     switch (record->kind) {
     case RECORD_MOUNT:
         return restore_mount(mount, record);
+    case RECORD_CACHE_TIME:
+        return restore_cache_time(&mount->options, record);
     case RECORD_INIT:
         return mount_journal_shift(record, &mount->saved.init, sizeof mount->saved.init) ? 0
                                                                                          : REPLICA_E_CORRUPT;

@@ -1,5 +1,6 @@
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -68,6 +69,9 @@ static void on_refreshed(void *context, int code, const uint8_t *result, size_t 
         return;
     if (code != 0)
         report_refresh(waiter->mount, code, result, n);
+    else if (waiter->mount->shared.dentries != NULL)
+        waiter->mount->shared.dentries->fresh_until =
+            waiter->began_us + 1000ull * waiter->mount->options.cache_time_ms;
     waiter->done(waiter,
                  code == REPLICA_E_NOTFOUND ? REPLICA_E_STALE : code); /* The view is gone, not a name. */
 }
@@ -77,6 +81,7 @@ void mount_shared_refresh(struct node_mount *mount, struct mount_shared_waiter *
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_REFRESH, .view = mount->origin.view, .timeout_ms = mounts_read_timeout_ms(mount)};
     waiter->mount = mount;
+    waiter->began_us = node_now_us();
     mount->shared.refreshed_ms = node_now_ms();
     if (mount->mounts->is_stopped)
         waiter->done(waiter, REPLICA_E_CANCELLED);

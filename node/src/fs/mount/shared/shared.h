@@ -14,8 +14,9 @@
  *   shared_follow.c  inodes whose objects another node has renamed, replaced or removed
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
+ *   shared_dentries.c, shared_revalidate.c  mounts with a cache time
  *
- * Reading. The kernel may cache no names and no attributes, so nothing has to be invalidated. It checks the permissions of a
+ * Reading. By default the kernel may cache no names and no attributes, so nothing has to be invalidated. It checks the permissions of a
  * directory before it looks up, lists or changes a name there, and asks for the directory's attributes each time. That
  * GETATTR waits for a refresh, and the requests that follow it in the same system call need none. The first component of a
  * path cannot be told from a later one, so each directory of a path costs one refresh.
@@ -42,6 +43,7 @@ struct mount_shared_waiter {
     void *context;
     uint64_t close_ms; /* when a close began to wait; 0: it is another call */
     /* private */
+    uint64_t began_us;
     struct node_mount *mount;
     struct mount_inode *inode;
     struct replica_link link;
@@ -91,6 +93,8 @@ void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
  * repeat the call once. Lock files come and go all the time, so the repetition may race too. An empty file then opens as if the
  * call had come just before its removal, or just after its creation. */
 bool mount_shared_recent_tolerates_race(fuse_req_t req, struct mount_inode *inode);
+/* The request is about to fail with ESTALE. Returns whether it may itself be a repetition. */
+bool mount_shared_recent_note_repetition(fuse_req_t req);
 /* Gives `version` the inode's bytes, size and mtime, unless they have been forgotten. */
 bool mount_shared_recent_find_file(struct node_mount *mount, const struct mount_inode *inode,
                                    struct replica_version *version);

@@ -3,8 +3,10 @@
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
+#include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -88,7 +90,7 @@ static void send_attributes(struct node_mount *mount, fuse_req_t req, struct mou
     mount_attributes_stat(mount, inode, &status);
     if (code == REPLICA_E_STALE)
         status.st_nlink = 0;
-    fuse_reply_attr(req, &status, 0);
+    fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, mount_cache_term(mount), inode));
 }
 
 static void resume_getattr(struct call *call)
@@ -133,7 +135,8 @@ static bool needs_refresh(fuse_req_t req, struct mount_inode *inode, const struc
     return info == NULL;
 }
 
-static void on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+static void answer_getattr(fuse_req_t req, fuse_ino_t number, const struct fuse_file_info *info,
+                           bool is_fresh)
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
@@ -143,14 +146,24 @@ static void on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info 
         fuse_reply_err(req, ESTALE);
         return;
     }
-    if (needs_refresh(req, inode, info))
+    if (!is_fresh && needs_refresh(req, inode, info))
         begin_call(req, number, &(struct call){.resume = continue_getattr}, start_refresh);
     else if ((rv = mount_lookup_at(mount, inode, NULL)) == 0 &&
              (inode->is_behind || (info == NULL && mount_shared_files_is_due(mount, inode, true))))
         begin_call(req, number, &call, start_getattr);
     else /* A name that was found a moment ago had its link then. */
-        send_attributes(mount, req, inode, rv == REPLICA_E_STALE ? 0 : rv);
+        send_attributes(mount, req, inode, rv == REPLICA_E_STALE && !is_fresh ? 0 : rv);
     mount_inodes_leave(&mount->inodes, inode);
+}
+
+static void on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
+{
+    answer_getattr(req, number, info, false);
+}
+
+void mount_shared_calls_stat(fuse_req_t req, fuse_ino_t number)
+{
+    answer_getattr(req, number, NULL, true);
 }
 
 /* Listings. The directory may have been opened long ago. */

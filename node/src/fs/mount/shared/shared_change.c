@@ -9,6 +9,7 @@
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_rest.h"
 
 #include "replica/error.h"
@@ -124,6 +125,8 @@ void mount_shared_change_show(struct node_mount *mount)
         replica_list_remove(&mount->shared.tentative, &change->link);
         if (change->wait.req == NULL) /* It has had its reply. */
             intent.request = 0;
+        else if (mount->shared.dentries != NULL)
+            mount_shared_dentries_apply(mount, &intent, change->edit->name, change->edit->new_name);
         if (intent.kind != MOUNT_INTENT_NONE)
             mount_intent_apply(mount, &intent, change->edit->name, change->edit->new_name);
     }

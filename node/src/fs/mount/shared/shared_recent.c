@@ -73,15 +73,20 @@ void mount_shared_recent_note_file(struct node_mount *mount, uint64_t bytes,
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
+bool mount_shared_recent_note_repetition(fuse_req_t req)
+{
+    const struct node_mount *mount = fuse_req_userdata(req);
+    const uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
+    const uint64_t now_ms = node_now_ms();
+    return atomic_exchange(&mount->shared.recent->repeats_until_ms[thread % THREADS_MAX],
+                           now_ms + REPEAT_MS) > now_ms;
+}
+
 bool mount_shared_recent_tolerates_race(fuse_req_t req, struct mount_inode *inode)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    const uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
-    const uint64_t now_ms = node_now_ms();
     struct stat status;
-    if (!mount->options.shared ||
-        atomic_exchange(&mount->shared.recent->repeats_until_ms[thread % THREADS_MAX], now_ms + REPEAT_MS) <=
-            now_ms)
+    if (!mount->options.shared || !mount_shared_recent_note_repetition(req))
         return false;
     mount_attributes_stat(mount, inode, &status);
     return S_ISREG(status.st_mode) && status.st_size == 0;

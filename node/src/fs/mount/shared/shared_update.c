@@ -2,6 +2,7 @@
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
@@ -50,9 +51,12 @@ static struct mount_shared_waiter *waiter_of_job(struct node_job *job)
     return (struct mount_shared_waiter *)((char *)job - offsetof(struct mount_shared_waiter, job));
 }
 
+/* After a lock, programs check whether the file still has its path. */
 static void follow_page_drop(struct node_job *job)
 {
-    (void)job;
+    const struct mount_shared_waiter *waiter = waiter_of_job(job);
+    if (waiter->mount->shared.dentries != NULL)
+        mount_shared_dentries_expire_paths(waiter->mount, waiter->inode->number);
 }
 
 static void end_page_drop(struct node_job *job)
@@ -61,7 +65,7 @@ static void end_page_drop(struct node_job *job)
     waiter->done(waiter, 0);
 }
 
-/* The empty job takes the same way as the one of mount_pages_drop, so it ends after it. The kernel discards the size in a GETATTR
+/* The job takes the same way as the one of mount_pages_drop, so it ends after it. The kernel discards the size in a GETATTR
  * reply that crosses a drop, so no drop may be under way when the program continues. */
 static void await_page_drop(void *context)
 {
@@ -80,7 +84,7 @@ static void on_own_changes(struct mount_shared_waiter *first, int code)
     free(first);
     if (code == 0 && (code = mount_shared_files_catch_up(waiter->mount, waiter->inode)) == REPLICA_E_STALE)
         code = 0;
-    if (code != 0 || waiter->inode->drops == 0) {
+    if (code != 0 || (waiter->inode->drops == 0 && waiter->mount->shared.dentries == NULL)) {
         waiter->done(waiter, code);
         return;
     }

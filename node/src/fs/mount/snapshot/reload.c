@@ -110,7 +110,7 @@ bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
                           struct mount_reload_visitor *visitor)
 {
     const struct replica_volume *volume = volume_of(mount);
-    const uint64_t before = mount->snapshot;
+    const uint64_t before = visitor->visited > mount->snapshot ? visitor->visited : mount->snapshot;
     uint64_t ops_left = OPS_MAX;
     if (volume == NULL || after < before || after - before > COMMITS_MAX ||
         (after > before && before < replica_volume_state(volume)->base_seq))

@@ -85,7 +85,7 @@ bool cli_mount_warn(const struct cli_value *result)
     return text[0] != '\0';
 }
 
-int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares)
+int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares, bool caches)
 {
     struct cli_value *result = NULL;
     int code;
@@ -98,6 +98,8 @@ int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares)
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts that verify; upgrade it");
     if (code == 0 && shares && !cli_value_bool(result, "can_share"))
         code = cli_fail(CLI_REFUSED, "the node is too old for shared mounts; upgrade it");
+    if (code == 0 && caches && !cli_value_bool(result, "can_cache"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts with a cache time; upgrade it");
     cli_value_destroy(&result);
     return code;
 }
@@ -128,6 +130,7 @@ struct target {
     const char *sub;
     char path[PATH_MAX];
     enum node_mount_follow follow;
+    uint32_t cache_time_ms;
     bool is_made; /* the directory was missing */
 };
 
@@ -152,6 +155,19 @@ static int read_follow(const struct cli *cli, struct target *target)
     target->follow = mode == NULL      ? NODE_MOUNT_FOLLOW_OFF
                      : mode[0] == '\0' ? NODE_MOUNT_FOLLOW_ON
                                        : NODE_MOUNT_FOLLOW_WARM;
+    return 0;
+}
+
+/* 0 or an exit code. */
+static int read_cache_time(const struct cli *cli, struct target *target)
+{
+    const char *text = cli_text(cli, "cache-time");
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    if (text != NULL && !mount_words_parse_cache_time(text, &target->cache_time_ms))
+        return cli_fail(CLI_REFUSED, "--cache-time takes " MOUNT_WORDS_CACHE_TIME_FORM ", not \"%.200s\"",
+                        text);
+    if (mount_words_check_cache_time(target->cache_time_ms, cli_flag(cli, "shared"), message) != 0)
+        return cli_fail(CLI_REFUSED, "%s", message);
     return 0;
 }
 
@@ -194,7 +210,8 @@ static int create(struct cli *cli, const struct target *target, int fd)
         field_text("sub", target->sub), field_text("follow", mount_words_follow_name(target->follow)),
         field_text("commit", commit != NULL ? commit : "auto"), field_bool("read_only", is_read_only(cli)),
         field_bool("verify", cli_flag(cli, "verify")), field_bool("shared", cli_flag(cli, "shared")),
-        owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));
+        field_uint("cache_time_ms", target->cache_time_ms), owner_field(cli, "uid"), owner_field(cli, "gid"),
+        field_if(fd >= 0, field_uint("fd", 0)));
     int error;
     cli_patience_begin(cli);
     error = cli_call_bare(cli->remora, "mount.create", params, fd, &result);
@@ -330,10 +347,12 @@ int cli_verb_mount(struct cli *cli)
     if (code == 0)
         code = read_follow(cli, &target);
     if (code == 0)
+        code = read_cache_time(cli, &target);
+    if (code == 0)
         code = cli_connect(cli);
     if (code == 0)
         code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"),
-                                 cli_flag(cli, "shared"));
+                                 cli_flag(cli, "shared"), target.cache_time_ms != 0);
     if (code == 0)
         code = make_directory(cli, &target);
     if (code == 0)

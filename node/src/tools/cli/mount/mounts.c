@@ -39,6 +39,8 @@ static bool lacks_quorum(const struct cli_value *mount)
 static void read_row(const struct cli_value *mount, struct row *row)
 {
     const uint64_t behind = cli_value_number(mount, "behind");
+    const uint64_t cache_time_ms = cli_value_number(mount, "cache_time_ms");
+    char cache_time[32];
     const char *at = cli_value_label(mount, "at");
     snprintf(row->cells[DIRECTORY], CELL_TEXT, "%s", cli_value_label(mount, "path"));
     snprintf(row->cells[VOLUME], CELL_TEXT, "%s", cli_value_label(mount, "volume"));
@@ -56,6 +58,8 @@ static void read_row(const struct cli_value *mount, struct row *row)
     else if (!cli_value_bool(mount, "read_only"))
         append(row->cells[MODE], ", ",
                cli_value_bool(mount, "held") ? "held" : cli_value_label(mount, "commit"));
+    snprintf(cache_time, sizeof cache_time, "cache-time=%gs", (double)cache_time_ms / 1000);
+    append(row->cells[MODE], ", ", cache_time_ms != 0 ? cache_time : "");
     append(row->cells[MODE], ", ", cli_value_bool(mount, "verify") ? "verify" : "");
     read_follow(mount, row->cells[FOLLOW]);
     snprintf(row->cells[UNCOMMITTED], CELL_TEXT, "%llu",

@@ -122,8 +122,9 @@ static int open_place(struct run *run, size_t at)
     unsigned flags = (place->words.read_only ? REMORA_READ_ONLY : 0u) |
                      (place->words.automatic ? REMORA_AUTO : 0u) |
                      (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0u);
-    int error = cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF,
-                                  place->words.verifies, place->words.shared);
+    int error =
+        cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF, place->words.verifies,
+                          place->words.shared, place->words.cache_time_ms != 0);
     if (error != 0)
         return error;
     label_place(run, at);
@@ -155,7 +156,8 @@ static int serve(void *context, size_t at, int fd, bool is_alone)
         FIELDS(field_uint("read_timeout_ms", timeout_ms), field_bool("verify", place->words.verifies),
                field_text("follow", mount_words_follow_name(place->words.follow)),
                field_id("view", place->view.id), field_text("path", place->place.path), field_uint("fd", 0),
-               field_if(place->words.shared, field_bool("shared", true)), field_group(owner));
+               field_if(place->words.shared, field_bool("shared", true)),
+               field_uint("cache_time_ms", place->words.cache_time_ms), field_group(owner));
     const int error = cli_call_bare(run->cli->remora, "mount.create", params, fd, &result);
     if (error == 0 && !run->has_lost)
         cli_mount_warn(result);

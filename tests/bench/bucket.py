@@ -162,11 +162,11 @@ class JuiceFs:
 
 
 @contextlib.contextmanager
-def remora_mounts(cluster, n, mode="--commit=manual"):
+def remora_mounts(cluster, n, mode="--commit=manual", *options):
     with cold_caches(cluster, n) as caches, contextlib.ExitStack() as stack:
         for cache in caches:
             os.mkdir(f"{cache.data}.mount")
-            cache.cli("mount", "v", f"{cache.data}.mount", mode)
+            cache.cli("mount", "v", f"{cache.data}.mount", mode, *options)
             stack.callback(subprocess.run, ["umount", "-l", f"{cache.data}.mount"], check=False)
         yield caches, [f"{cache.data}.mount" for cache in caches]
 

@@ -10,7 +10,7 @@ import sysconfig
 
 import remora
 from bucket import JuiceFs, bucket_cluster, can_run_juicefs, remora_mounts
-from measure import GIB, Speed
+from measure import GIB, Latency, Speed
 from mounted import read_blocks
 from yardsticks import make_file
 
@@ -23,9 +23,9 @@ IMPORTS = "asyncio, email.message, http.client, json, logging.handlers, urllib.r
 class Sides:
     """`ours` and `theirs` each have two mounts: the writer's and the reader's."""
 
-    def __init__(self, stack, server):
+    def __init__(self, stack, server, *options):
         cluster = stack.enter_context(bucket_cluster(server))
-        caches, self.ours = stack.enter_context(remora_mounts(cluster, 2, "--shared"))
+        caches, self.ours = stack.enter_context(remora_mounts(cluster, 2, "--shared", *options))
         juicefs = JuiceFs(stack, server, cluster.directory)
         self.theirs = [stack.enter_context(juicefs.mounted()) for _ in range(2)]
         self.nodes = [cluster[1], *caches]
@@ -76,17 +76,17 @@ def create_small(bench, sides, threads, count, goal):
         sides.compare(work, prepare)
 
 
-def stat_deep(bench, sides):
-    """JuiceFS answers from the kernel's cache for a second by default, whereas a shared mount never returns stale attributes."""
+def stat_deep(bench, sides, goal=None):
+    """JuiceFS answers from the kernel's cache for a second by default, whereas a shared mount does so only with a cache time."""
     count, name = bench.scaled(200), "a/b/c/file"
     for writer, _ in sides.ours, sides.theirs:
         os.makedirs(os.path.dirname(f"{writer}/{name}"))
         make_file(f"{writer}/{name}", SMALL)
-    with bench.work(f"shared: {count} × stat, four components", count=count) as work:
+    with bench.work(f"shared: {count} × stat, four components", goal, count=count) as work:
         sides.compare(work, lambda _, reader, i: contextlib.nullcontext(lambda: [os.stat(f"{reader}/{name}") for _ in range(count)]))
 
 
-def import_packages(bench, sides):
+def import_packages(bench, sides, goal=None):
     def run(_writer, reader, _i):
         program = f"import sys; sys.path.insert(0, sys.argv[1]); import {IMPORTS}; assert json.__file__.startswith(sys.argv[1])"
         return contextlib.nullcontext(lambda: subprocess.run([sys.executable, "-I", "-S", "-B", "-c", program, f"{reader}/lib"], check=True))
@@ -95,7 +95,7 @@ def import_packages(bench, sides):
         for package in PACKAGES:
             shutil.copytree(f"{sysconfig.get_path('stdlib')}/{package}", f"{writer}/lib/{package}", ignore=shutil.ignore_patterns("__pycache__"))
         compileall.compile_dir(f"{writer}/lib", quiet=1)
-    with bench.work("shared: a Python import of seven packages") as work:
+    with bench.work("shared: a Python import of seven packages", goal) as work:
         sides.compare(work, run)
 
 
@@ -112,6 +112,17 @@ def juicefs_shared(bench):
         create_small(bench, sides, DIRECTORIES, bench.scaled(40), Speed(2))
         stat_deep(bench, sides)
         import_packages(bench, sides)
+
+
+def juicefs_cached(bench):
+    """shared mounts with a cache time of 1 s beside JuiceFS, which has the same: stat, and a Python import"""
+    import buckets
+    if not can_run_juicefs():
+        return
+    with buckets.Minio() as server, contextlib.ExitStack() as stack:
+        sides = Sides(stack, server, "--cache-time", "1s")
+        stat_deep(bench, sides, Latency(1.2))
+        import_packages(bench, sides, Latency(1.2))
 
 
 def read_shared(bench):
@@ -133,4 +144,4 @@ def read_shared(bench):
                     read_blocks(f"{other}/f")
 
 
-ROWS = {"juicefs-shared": juicefs_shared, "read-shared": read_shared}
+ROWS = {"juicefs-shared": juicefs_shared, "juicefs-cached": juicefs_cached, "read-shared": read_shared}

@@ -233,6 +233,15 @@ class Semantics(LockingMounts):
         os.unlink(f"{self.b}/link")
         self.assertEqual(attempts("link") + attempts("moved/g"), [0] * 3 + [errno.EAGAIN] * 3)
 
+    def test_discarded_writes_fail_the_close_and_no_lock_call(self):
+        a, _, _ = self.open_all(b"old")
+        fcntl.lockf(a, SH)
+        os.unlink(f"{self.b}/f")
+        is_accepted = errno_of(os.write, a, b"new") == 0
+        fcntl.flock(a, SH)
+        fcntl.flock(a, UN)
+        self.assertIn(errno_of(os.close, a), [errno.ESTALE] if is_accepted else [0, errno.ESTALE])
+
     def test_identical_shared_locks_count_once(self):
         _, b, _ = self.open_all()
         readers = [self.open(f"{self.a}/f", os.O_RDWR) for _ in range(scale(4, 40))]
@@ -294,11 +303,12 @@ class Semantics(LockingMounts):
 class Endings(LockingMounts):
     def fail_locked_close(self):
         """A close in self.a fails while a copy of its descriptor stays open, as that of a child would."""
-        os.mkdir(f"{self.a}/d")
-        fd = self.open(f"{self.a}/d/f", os.O_RDWR | os.O_CREAT | os.O_EXCL)
-        fcntl.lockf(fd, EX)
-        os.write(self.open(f"{self.a}/d/new", os.O_WRONLY | os.O_CREAT), b"stranded")
-        os.rename(f"{self.b}/d", f"{self.b}/moved")
+        fd, theirs, _ = self.open_all(b"........")
+        fcntl.lockf(fd, EX, 4)
+        scatter(theirs, b"BBBB", 4)
+        os.pwrite(fd, b"AAAA", 0)
+        os.ftruncate(fd, 7)
+        os.fsync(theirs)
         self.assertNotEqual(errno_of(os.close, os.dup(fd)), 0)
 
     def end_with_lost_lock(self):

@@ -9,6 +9,7 @@
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/locks/lock_owner.h"
 #include "fs/mount/resume/state.h"
+#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/snapshot/shown.h"
 #include "platform/process/log.h"
 
@@ -249,6 +250,8 @@ static void end_order(struct mount_shared_waiter *waiter, int code)
     struct lock_request *request = waiter->context;
     const bool is_refresh = request->call.mode != 0;
     request->is_serving = false;
+    if (code == REPLICA_E_STALE && mount_shared_files_is_lost(request->mount, request->inode))
+        code = 0; /* The file's close reports its discarded writes. */
     if (!replica_list_is_linked(&request->link))
         free_request(request);
     else if (is_refresh && request->req == NULL)

@@ -13,7 +13,7 @@ import unittest.mock
 
 JOBS = pathlib.Path(__file__).parent / "jobs"
 FRAMEWORKS = ["torch.distributed.checkpoint", "torch._dynamo", "transformers.trainer", "transformers.models.bert.modeling_bert", "datasets",
-              "lightning", "orbax.checkpoint"]
+              "lightning", "orbax.checkpoint", "h5py"]
 ENVIRONMENT = {"OMP_NUM_THREADS": "1", "GLOO_SOCKET_IFNAME": "lo", "JAX_PLATFORMS": "cpu", "HF_HUB_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1",
                "AWS_EC2_METADATA_DISABLED": "true", "PYTHONHASHSEED": "0"}
 CONTEXT = multiprocessing.get_context("forkserver")

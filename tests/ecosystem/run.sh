@@ -16,7 +16,7 @@ others=$PWD/build/ecosystem
         pytorch-cpu transformers datasets safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
-"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio zarr accelerate lightning jax orbax-checkpoint
+"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint
 
 # The CSI conformance tests and the provisioner are published only as Go modules and images.
 build_go() { # PROGRAM MODULE@VERSION
@@ -32,6 +32,7 @@ export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin" REMORA_TEST_LONG=1
 for tests in python ecosystem; do
     "$others/bin/python" -m pytest -q -p no:cacheprovider "tests/$tests"
 done
+REMORA_TEST_CACHE_TIME=1s "$others/bin/python" -m pytest -q -p no:cacheprovider tests/ecosystem/test_jobs.py
 # The system's Python has no PyTorch, so only this run includes the training job.
 REMORA_FUSE=1 "$others/bin/python" tests/integration/test_mount_restarts.py -k kills -k upgrade
 

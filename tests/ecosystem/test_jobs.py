@@ -1,6 +1,8 @@
 """The programs in jobs/ know nothing of Remora. On three nodes with shared mounts, each must leave the same files and compute the same numbers
 as in one local directory."""
 import contextlib
+import errno
+import functools
 import hashlib
 import importlib
 import itertools
@@ -16,6 +18,8 @@ import ranks
 
 pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse") or os.geteuid() != 0, reason="needs /dev/fuse and root")
 RANKS = 3
+CACHE_TIME = os.environ.get("REMORA_TEST_CACHE_TIME")
+MOUNT_WORDS = f"shared:cache-time={CACHE_TIME}" if CACHE_TIME else "shared"
 NUMBERS = itertools.count()
 # These differ between two runs in a local directory too, because they contain times or random ids.
 VARYING_DATA = re.compile(r"/\.metadata$|/_CHECKPOINT_METADATA$|/manifest\.ocdbt$|/trainer_state\.json$")
@@ -28,7 +32,7 @@ def cluster():
     ranks.start_server()
     with nodes.Cluster(3) as started:
         for rank in range(RANKS):
-            started.add(f"rank{rank}").start().wait_cluster()
+            started.add(f"rank{rank}", "--keep-mounts", "--mount-timeout", "120").start().wait_cluster()
         yield started
 
 
@@ -56,10 +60,30 @@ class Local:
     def namespaces(self):
         return contextlib.nullcontext([None] * RANKS)
 
+    def restart_node(self, rank):
+        pass
+
+    def serve_pause(self, fifo, rank, stop):
+        while not stop.wait(0.01):
+            try:
+                descriptor = os.open(fifo, os.O_WRONLY | os.O_NONBLOCK)
+            except OSError as error:
+                assert error.errno == errno.ENXIO  # The rank has not opened it yet.
+                continue
+            with open(descriptor, "wb"):
+                self.restart_node(rank)
+            return
+
     def launch(self, *command, **variables):
+        """A rank may read the FIFO $PAUSE$RANK once. Its node is restarted during that read."""
         reports = self.top / f"{type(self).__name__}-{next(NUMBERS)}"
         reports.mkdir()
-        with self.namespaces() as pids:
+        variables["PAUSE"] = str(reports / "pause")
+        pauses = []
+        for rank in range(RANKS):
+            os.mkfifo(fifo := f"{variables['PAUSE']}{rank}")
+            pauses.append(functools.partial(self.serve_pause, fifo, rank))
+        with self.namespaces() as pids, nodes.Threads(*pauses):
             return ranks.launch(command, self.place, pids, reports, nodes.free_ports(1)[0], 2 * nodes.READY_S, **variables)
 
     def take_files(self):
@@ -74,9 +98,14 @@ class Shared(Local):
         self.cluster, self.volume = cluster, f"v{next(NUMBERS)}"
         cluster[1].cli("volume", "create", self.volume)
 
+    def restart_node(self, rank):
+        node = self.cluster.nodes[rank - RANKS]
+        assert node.stop() == 0, node.tail()
+        node.start()
+
     @contextlib.contextmanager
     def namespaces(self):
-        command = [nodes.REMORA, "run", "-v", f"{self.volume}:{self.place}:shared", "--", "sh", "-c", "echo $$; exec cat"]
+        command = [nodes.REMORA, "run", "-v", f"{self.volume}:{self.place}:{MOUNT_WORDS}", "--", "sh", "-c", "echo $$; exec cat"]
         with contextlib.ExitStack() as stack:
             runs = [stack.enter_context(subprocess.Popen(command, env={**os.environ, "REMORA_SOCKET": node.socket}, stdin=subprocess.PIPE,
                                                          stdout=subprocess.PIPE)) for node in self.cluster.nodes[-RANKS:]]
@@ -111,6 +140,16 @@ def test_a_distributed_checkpoint_is_saved_and_loaded(compare, options):
     results, files = compare(lambda launch: launch("checkpoint.py", *options))
     assert results == [[[0, 1, 2], [10, 11, 12], [20, 21, 22]]] * RANKS
     assert children(files, "/") == ["step-0", "step-1", "step-2"]
+
+
+def test_a_background_save_and_a_redirected_log_survive_a_restart(compare):
+    results, _ = compare(lambda launch: launch("background_save.py"))
+    assert results == [{"shards": [[0, 1, 2], [10, 11, 12], [20, 21, 22]], "lines": 16}] * RANKS
+
+
+def test_open_hdf5_files_survive_a_restart(compare):
+    results, _ = compare(lambda launch: launch("hdf5.py"))
+    assert results == [{"entries": 4 * RANKS, "neighbour": [(100_000 * step + 1) * other for step in range(4)]} for other in (1, 2, 0)]
 
 
 def test_trainer_loads_the_best_model_on_every_rank(compare):

@@ -11,6 +11,7 @@ from shared_mounts import SharedMounts, read, write
 from test_mount import FUSE
 
 MIB = 1 << 20
+FOREIGN = b"a line from another node\n"
 
 
 class Uploads(SharedMounts):
@@ -54,7 +55,9 @@ class Uploads(SharedMounts):
             saving.result()
             published = read(f"{self.b}/model")
             self.assertTrue(len(published) >= 3 * MIB and data.startswith(published))
-        self.assertTrue(read(f"{self.b}/model") == data)
+            write(f"{self.b}/model", FOREIGN, "ab")
+        before, foreign, after = read(f"{self.b}/model").partition(FOREIGN)
+        self.assertTrue(foreign and before + after == data)
         self.assertNotIn("version_lost", self.logs())
 
 

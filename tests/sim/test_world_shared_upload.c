@@ -2,6 +2,7 @@
 #include "bucket_support.h"
 
 #include "peer/peer.h"
+#include "replica/view_writes.h"
 #include "sim/purge.h"
 #include "sim/shared.h"
 #include "volume/quorum/writer/quorum_writer.h"
@@ -179,6 +180,42 @@ static void a_growing_file_is_committed_as_it_was_uploaded(void **state)
     end();
 }
 
+struct record {
+    struct replica_view_writes_hook hook;
+    struct replica_writes writes;
+};
+
+static void take_writes(struct replica_view_writes_hook *hook, struct replica_view *view,
+                        const struct replica_op *op, struct replica_buffer *out)
+{
+    if (op->entry.size >= LARGE)
+        replica_view_writes_take(view, op, &((struct record *)hook)->writes, out);
+}
+
+/* A merge would lose the writes that wrongly count as committed. Each write has a draft of its own. */
+static void writes_during_an_upload_stay_in_the_record(void **state)
+{
+    struct replica_write items[3];
+    struct record record = {.hook.take = take_writes, .writes = {.items = items, .capacity = 3}};
+    struct world_call *slow = NULL;
+    begin(state);
+    replica_view_writes_set_hook(gossip_peer_views(world_peer(world, A)), &record.hook);
+    for (size_t size = LARGE; size < LARGE + 3; size++) {
+        struct replica_version version = {0};
+        write_file(A, "model", size);
+        assert_int_equal(replica_view_lookup(world_view_find(world, A, &views[A]),
+                                             (struct replica_path){"model", 5}, &version),
+                         0);
+        items[record.writes.n++] = (struct replica_write){
+            .kind = REPLICA_WRITE_DATA, .end = size, .draft = version.entry.blob.draft};
+        replica_version_close(&version);
+        slow = overtake(slow != NULL ? slow : publish(A, "model"));
+    }
+    assert_int_equal(finish(slow), 0);
+    assert_int_equal(record.writes.taken, 1);
+    end();
+}
+
 static void a_later_call_publishes_the_later_writes(void **state)
 {
     begin(state);
@@ -290,6 +327,7 @@ int main(void)
         cmocka_unit_test(small_calls_overtake_an_upload),
         cmocka_unit_test(a_small_file_leaves_a_batch_of_medium_files),
         cmocka_unit_test(a_growing_file_is_committed_as_it_was_uploaded),
+        cmocka_unit_test(writes_during_an_upload_stay_in_the_record),
         cmocka_unit_test(a_later_call_publishes_the_later_writes),
         cmocka_unit_test(small_calls_overtake_the_rename_of_an_open_file),
         cmocka_unit_test(an_upload_publishes_nothing),

@@ -140,6 +140,7 @@
     X(SHARED_UPLOAD_IN_SLOT, "an upload gives the view's slot to waiting calls")                             \
     X(SHARED_UPLOAD_IS_MINTED, "a detached commit is never minted")                                          \
     X(SHARED_UPLOAD_CHASES_WRITER, "the commit of a growing file takes the version that was uploaded")       \
+    X(SHARED_UPLOAD_TAKES_LATER_WRITES, "writes during an upload stay in their file's record")               \
     X(SHARED_UPLOAD_OUTLIVES_FILE, "an upload ends when its file is removed")                                \
     X(SHARED_UPLOAD_OUTLIVES_LOCKS, "a call that waits for an upload fails when its view loses its locks")   \
     X(SHARED_UPLOAD_OUTLIVES_PURGE, "a purge ends the uploads that began before it")                         \

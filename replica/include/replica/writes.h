@@ -46,7 +46,9 @@ struct replica_writes {
     size_t sealed; /* A plan has the first so many, so they must not grow. */
     size_t taken;  /* `commit` has the first so many, and its outcome is not known yet. */
     struct replica_id commit;
-    struct replica_id committed; /* the last such commit that has succeeded */
+    struct replica_id committed;      /* the last such commit that has succeeded */
+    struct replica_content_id listed; /* the data of the last commit, unless that has succeeded, */
+    size_t listed_n;                  /* and how many writes it had */
 };
 
 /* Makes room for n more writes, so that a write that has been made can always be added. Errors: NOMEM. */

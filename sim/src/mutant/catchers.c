@@ -88,6 +88,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SHARED_UPLOAD_IS_MINTED] = "test_world_shared_upload/an_upload_publishes_nothing",
     [REPLICA_MUTANT_SHARED_UPLOAD_CHASES_WRITER] =
         "test_world_shared_upload/a_growing_file_is_committed_as_it_was_uploaded",
+    [REPLICA_MUTANT_SHARED_UPLOAD_TAKES_LATER_WRITES] =
+        "test_world_shared_upload/writes_during_an_upload_stay_in_the_record",
     [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_FILE] = "test_world_shared_upload/a_removal_ends_the_upload",
     [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_LOCKS] =
         "test_world_shared_upload/lost_locks_fail_a_waiting_rename",

@@ -129,6 +129,7 @@ void replica_writes_end_commit(struct replica_writes *writes, bool has_succeeded
         writes->n -= writes->taken;
         memmove(writes->items, writes->items + writes->taken, writes->n * sizeof *writes->items);
         writes->sealed = 0;
+        writes->listed.length = 0;
         writes->committed = writes->commit;
     }
     writes->taken = 0;

@@ -3,6 +3,7 @@
 #include "view/writes/writes.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "replica/view_shared.h"
 
 #define VERSIONS_MAX 1000   /* of a file since our truncation */
@@ -34,6 +35,18 @@ void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct
 }
 
 /* The drafts of the commit are settled, so a draft that the view still references has later writes. */
+/* The commit after an upload has the same version again, however many drafts have followed that one. */
+static void recall_listed(struct replica_writes *writes, const struct replica_blob *blob, bool has_draft)
+{
+    const struct replica_content_id content =
+        blob->kind == REPLICA_BLOB_CONTENT ? blob->content : (struct replica_content_id){.length = 0};
+    if (has_draft && content.length > 0 && replica_content_id_equal(&content, &writes->listed) &&
+        writes->listed_n < writes->taken && !REPLICA_MUTANT(SHARED_UPLOAD_TAKES_LATER_WRITES))
+        writes->taken = writes->listed_n;
+    writes->listed = content;
+    writes->listed_n = writes->taken;
+}
+
 void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
                               struct replica_writes *writes, struct replica_buffer *out)
 {
@@ -43,6 +56,7 @@ void replica_view_writes_take(struct replica_view *view, const struct replica_op
     const bool has_draft =
         rv == 0 && newest.entry.kind == REPLICA_KIND_FILE && newest.entry.blob.kind == REPLICA_BLOB_DRAFT;
     replica_writes_begin_commit(writes, &view->frozen.commit, has_draft ? newest.entry.blob.draft : 0);
+    recall_listed(writes, &op->entry.blob, has_draft);
     if ((rv != 0 && rv != REPLICA_E_NOTFOUND) ||
         (!replica_stamp_is_zero(&op->base) && replica_writes_pack(writes, out) != 0))
         out->failed = true;

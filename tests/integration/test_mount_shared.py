@@ -240,7 +240,7 @@ class Options(SharedMounts):
 
     def test_mounts_shows_the_mode(self):
         node = self.cluster[1]
-        self.assertRegex(node.cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared ")
+        self.assertRegex(node.cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared\b")
         with mounted(node, self.volume, name="plain") as plain:
             modes = {mount["path"]: mount["shared"] for mount in json.loads(node.cli("mounts", "--json").stdout)["mounts"]}
             self.assertEqual((modes[self.a], modes[plain]), (True, False))

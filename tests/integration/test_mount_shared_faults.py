@@ -148,7 +148,7 @@ class Restarts(SharedMounts):
             self.assertEqual(child.wait(READY_S), 0)
             self.assertIn(read(f"{self.c}/{name}"), (b"1ba", b"1ab"))
             self.assertEqual(os.stat(f"{self.a}/{name}").st_ino, number)
-        self.assertRegex(self.cluster[1].cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared ")
+        self.assertRegex(self.cluster[1].cli("mounts").stdout.decode(), rf"{self.a} .* rw, shared\b")
 
     @needs_resend
     def test_a_resent_append_is_not_mistaken_for_that_of_another_node(self):

@@ -79,8 +79,9 @@ class Writes(SharedMounts):
                    (lambda fd, log: libc.fallocate(fd, ZERO_RANGE, 6, 2), b"ABCDEF\0\0"),
                    (lambda fd, log: (os.write(log, b"xy"), os.ftruncate(fd, 8)), b"ABCDEFGx"),
                    (lambda fd, log: (os.write(log, b"xy"), os.pwrite(fd, b"z", 0)), b"zBCDEFGxy"),
-                   (lambda fd, log: (os.write(log, b"xy"), os.pwrite(fd, b"z", 3)), b"ABCzEFGxy"),
-                   (lambda fd, log: (os.write(log, b"xy"), self.assertEqual(os.fstat(fd).st_size, 9)), b"ABCDEFGxy")]
+                   (lambda fd, log: (os.write(log, b"xy"), os.pwrite(fd, b"z", 3)), b"ABCzEFGxy")]
+        if not os.environ.get("REMORA_TEST_CACHE_TIME"):  # Otherwise fstat may show the cached size.
+            changes.append((lambda fd, log: (os.write(log, b"xy"), self.assertEqual(os.fstat(fd).st_size, 9)), b"ABCDEFGxy"))
         for name, (change, expected) in enumerate(changes):
             write(f"{self.a}/{name}", b"abc")
             fd, log = self.open(f"{self.b}/{name}", os.O_RDWR), self.open(f"{self.b}/{name}", APPEND)

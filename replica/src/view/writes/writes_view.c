@@ -34,7 +34,6 @@ void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct
     replica_buffer_close(&writes);
 }
 
-/* The drafts of the commit are settled, so a draft that the view still references has later writes. */
 /* The commit after an upload has the same version again, however many drafts have followed that one. */
 static void recall_listed(struct replica_writes *writes, const struct replica_blob *blob, bool has_draft)
 {
@@ -47,6 +46,7 @@ static void recall_listed(struct replica_writes *writes, const struct replica_bl
     writes->listed_n = writes->taken;
 }
 
+/* The drafts of the commit are settled, so a draft that the view still references has later writes. */
 void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
                               struct replica_writes *writes, struct replica_buffer *out)
 {

@@ -561,6 +561,24 @@ static void a_change_goes_into_its_own_directory(void **state)
     }
 }
 
+/* The holder lacks an earlier commit, so it cannot apply its own mkdir. */
+static void a_directory_is_pinned_before_the_snapshot_has_it(void **state)
+{
+    (void)state;
+    begin(1, false);
+    world_network_set_filter(model.three.world, drop_news, NULL);
+    (void)make("earlier", true, 0);
+    const size_t run = add_object(true, 1);
+    assert_int_equal(try_change(HOLDER, (struct edit){MAKE, "run", .object = run}), 0);
+    hold(&model.objects[run], "run");
+    write_through(run);
+    change(RENAME, "run", "run.old");
+    (void)make("run", true, 2);
+    assert_int_equal(replica_view_info(view_of(HOLDER))->options.snapshot, 0);
+    world_network_set_filter(model.three.world, NULL, NULL);
+    end();
+}
+
 static int hold_proposals(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     (void)context;
@@ -624,6 +642,7 @@ int main(void)
         cmocka_unit_test(handles_and_writes_agree_with_a_model),
         cmocka_unit_test(objects_are_followed_through_an_image),
         cmocka_unit_test(a_change_goes_into_its_own_directory),
+        cmocka_unit_test(a_directory_is_pinned_before_the_snapshot_has_it),
         cmocka_unit_test(a_write_in_flight_follows_its_file),
         cmocka_unit_test(one_commit_does_not_turn_an_object_into_another),
         cmocka_unit_test(an_own_exchange_is_not_followed_again),

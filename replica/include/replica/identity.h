@@ -54,4 +54,9 @@ int replica_identity_writes_move(struct replica_identity_trace *trace, struct re
 int replica_identity_writes_find(struct replica_identity_trace *trace, struct replica_path path,
                                  struct replica_identity_place *ret_place);
 
+/* The newest committed version of a directory (whole path), for a condition of the commit in flight: that of the view's own
+ * commits, or else that at the snapshot. Errors: NOTFOUND (it is not live), CORRUPT, IO, NOMEM. */
+int replica_identity_stamp(struct replica_view *view, struct replica_path path, uint64_t snapshot,
+                           struct replica_stamp *ret_stamp);
+
 #endif

@@ -78,6 +78,31 @@ int identity_read(const struct replica_identity_trace *trace, const char *path, 
     return 0;
 }
 
+int replica_identity_stamp(struct replica_view *view, struct replica_path path, uint64_t snapshot,
+                           struct replica_stamp *ret_stamp)
+{
+    const struct replica_target_name name = view_name_of(path);
+    const struct replica_map map = view_volume_map(view);
+    const uint64_t generation = view->generation;
+    struct replica_version version = {0};
+    struct view_record record = {0};
+    view->generation = view->frozen.low - 1;
+    int rv = view->own_n == 0 ? REPLICA_E_NOTFOUND : view_record_find(view, &name, &record);
+    view->generation = generation;
+    version.tombstone = record.tombstone;
+    if (rv == 0)
+        rv = view_own_stamp(view, record.generation, &version.stamp);
+    else if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_map_get(&map, &name, snapshot, &version);
+    if (rv == 0 && (version.tombstone || replica_stamp_is_zero(&version.stamp)))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        *ret_stamp = version.stamp;
+    view_record_close(&record);
+    replica_version_close(&version);
+    return rv;
+}
+
 static bool is_live_link(const struct replica_version *version)
 {
     return !version->tombstone && version->entry.kind == REPLICA_KIND_LINK;
@@ -324,7 +349,9 @@ static int find_start(struct walk *walk)
     struct replica_version *version = &walk->version;
     int rv = list_versions(walk, walk->trace->from);
     uint64_t id = replica_identity_of(&version->entry);
-    const uint64_t own_id = place->id != 0 ? place->id : id;
+    const uint64_t own_id = place->id != 0                                             ? place->id
+                            : place->kind == REPLICA_KIND_FILE && place->first_id != 0 ? place->first_id
+                                                                                       : id;
     place->is_new = !has_kind(version, place->kind) ||
                     (id != 0 && id != own_id && version->apply_seq <= walk->trace->from);
     if (rv != 0 || !place->is_new || walk->n == 0)

@@ -4,6 +4,7 @@
 #include "volume/shared/shared.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
 
@@ -12,7 +13,7 @@
 #define PARENTS_MAX 512 /* that are looked up for one commit, and more than a batch has files */
 
 struct pinning {
-    struct replica_map map;
+    struct replica_view *view;
     uint64_t snapshot;
     struct replica_buffer *conditions;
     struct replica_path last_parent; /* Ops come sorted by parent. */
@@ -27,7 +28,6 @@ static int pin_parent(void *context, const struct replica_op *op)
     struct pinning *pinning = context;
     struct replica_condition condition = {.kind = REPLICA_CONDITION_VERSION};
     struct replica_path *parent = &condition.name.path, name;
-    struct replica_version version = {0};
     if (op->target != REPLICA_TARGET_PATH || op->tombstone)
         return 0;
     replica_path_split(op->path, parent, &name);
@@ -39,23 +39,18 @@ static int pin_parent(void *context, const struct replica_op *op)
     if (pinning->parents_n++ == PARENTS_MAX)
         return REPLICA_E_TOOBIG;
     pinning->last_parent = *parent;
-    int rv = replica_map_get(&pinning->map, &condition.name, pinning->snapshot, &version);
-    condition.stamp = version.stamp;
-    if (rv == 0 && !version.tombstone)
+    int rv = replica_identity_stamp(pinning->view, *parent, pinning->snapshot, &condition.stamp);
+    if (rv == 0)
         rv = replica_condition_add(pinning->conditions, &condition);
     else
         pinning->new_parent = *parent;
-    replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int pin_parents(const struct shared_view *state, const struct replica_view *view,
+static int pin_parents(const struct shared_view *state, struct replica_view *view,
                        const struct replica_buffer *ops, struct replica_buffer *conditions)
 {
-    struct pinning pinning = {
-        .map = {.kv = state->shared->quorum->table->map, .volume = replica_view_info(view)->options.volume},
-        .snapshot = state->selected_snapshot,
-        .conditions = conditions};
+    struct pinning pinning = {.view = view, .snapshot = state->selected_snapshot, .conditions = conditions};
     const int rv = replica_ops_each(ops->data, ops->size, pin_parent, &pinning);
     return rv == REPLICA_E_TOOBIG ? 0 : rv;
 }

@@ -7,7 +7,7 @@ import signal
 import sys
 import unittest
 
-from remora import Cluster
+from remora import Cluster, full
 from restarts import Service
 from shared_mounts import RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
 from test_mount import FUSE, mounted
@@ -46,6 +46,36 @@ class Identity(SharedMounts):
         self.assertEqual(sorted(files(self.c)), ["done/run/1", "done/run/3"])
         self.assertEqual({os.stat(f"{top}/done/run").st_ino for top in self.tops}, {os.stat(".").st_ino})
         self.assertEqual(os.listxattr("."), [])
+
+    def test_a_moved_working_directory_has_its_new_parent(self):
+        os.makedirs(f"{self.a}/running/job/step")
+        os.mkdir(f"{self.a}/done")
+        self.enter(f"{self.b}/running/job/step")
+        os.rename(f"{self.a}/running/job", f"{self.a}/done/job")
+        write("../../result", b"1")
+        self.assertEqual((files(self.c), os.getcwd()), ({"done/result": b"1"}, f"{self.b}/done/job/step"))
+
+    def test_a_program_in_its_own_namespace_gets_the_new_parent_too(self):
+        place = f"{self.cluster.directory}/{self.volume}-run"
+        script = f"cd {place} && mkdir job done && cd job && mv {self.a}/job {self.a}/done && echo 1 >../result"
+        self.cluster[2].cli("run", "-v", f"{self.volume}:{place}:shared", "--", "sh", "-c", script)
+        self.assertEqual(files(self.c), {"done/result": b"1\n"})
+
+    def test_nodes_take_turns_at_moving_a_directory(self):
+        """The kernel still has it in its old parent. A node cannot walk paths in a mount whose own path has changed."""
+        os.mkdir(base := f"{self.cluster.directory}/{self.volume}-base")
+        self.mount(self.cluster[3], f"{self.volume}-base/top")
+        os.rename(base, f"{base}-moved")
+        self.addCleanup(os.rename, f"{base}-moved", base)
+        for state in "todo", "running", "done":
+            os.mkdir(f"{self.a}/{state}")
+        for job, top in ("idle", self.b), ("held", self.b), ("unreachable", f"{base}-moved/top"):
+            os.mkdir(f"{top}/todo/{job}")
+            if job == "held":
+                self.open(f"{top}/todo/{job}", os.O_RDONLY)
+            os.rename(f"{self.a}/todo/{job}", f"{self.a}/running/{job}")
+            os.rename(f"{top}/running/{job}", f"{top}/done/{job}")
+        self.assertEqual(sorted(os.listdir(f"{self.c}/done")), ["held", "idle", "unreachable"])
 
     def test_a_directory_that_is_made_again_is_another_one(self):
         makers = {"mkdir": lambda: os.mkdir(f"{self.a}/run"), "put": lambda: self.cli("put", "-", "/run/f", input=b"")}
@@ -107,6 +137,21 @@ class Identity(SharedMounts):
         self.assertIn(errno.ESTALE, (errno_of(os.write, held, b"3"), errno_of(os.fsync, held)))
         self.assertEqual((files(self.b), files(self.c)), ({}, {}))
 
+    @full("a thousand commits")
+    def test_an_idle_mount_follows_more_commits_than_it_reads(self):
+        os.mkdir(f"{self.a}/run")
+        write(f"{self.a}/log", b"1")
+        self.enter(f"{self.b}/run")
+        log, root = self.open(f"{self.b}/log", APPEND), self.open(self.a, os.O_RDONLY)
+        for name in "run", "log":
+            os.rename(f"{self.a}/{name}", f"{self.a}/{name}.1")
+        for i in range(1001):
+            os.utime(root, (i, i))
+        write("f", b"")
+        os.write(log, b"2")
+        os.fsync(log)
+        self.assertEqual(files(self.c), {"run.1/f": b"", "log.1": b"12"})
+
     def test_an_object_that_leaves_a_mounted_subdirectory_is_stale(self):
         os.makedirs(f"{self.a}/sub/run")
         self.enter(self.mount(self.cluster[2], f"{self.volume}-sub", sub=":sub") + "/run")
@@ -131,11 +176,17 @@ class Restarts(unittest.TestCase):
                 stack.callback(os.close, directory)
                 log = stack.enter_context(open(f"{ours}/run/log", "ab", buffering=0))
                 log.write(b"1")
+                write(f"{theirs}/run/gone", b"")
+                gone = os.open(f"{ours}/run/gone", APPEND)
+                stack.callback(errno_of, os.close, gone)
+                os.unlink(f"{theirs}/run/gone")
+                write_error = errno_of(os.write, gone, b"1")
                 os.rename(f"{theirs}/run", f"{theirs}/seen")
                 os.listdir(ours)
                 os.rename(f"{theirs}/seen", f"{theirs}/{stop.name}")
                 os.mkdir(f"{theirs}/run")
                 service.restart(stop)
+                self.assertEqual(write_error or errno_of(os.fsync, gone), errno.ESTALE)
                 log.write(b"2")
                 os.close(os.open("done", APPEND, dir_fd=directory))
             self.assertEqual((files(f"{theirs}/{stop.name}"), files(f"{theirs}/run")), ({"log": b"12", "done": b""}, {}))

@@ -37,6 +37,7 @@ static struct model {
     } names[OBJECTS_MAX];
     size_t objects_n, names_n;
     uint64_t snapshot, links;
+    bool is_blind;
 } model;
 
 static size_t moves_n, discards_n;
@@ -264,6 +265,7 @@ static bool follow_until_answered(void *call)
                                            .volume =
                                                world_volume(model.three.world, HOLDER, &model.three.volume),
                                            .from = model.snapshot,
+                                           .is_blind = model.is_blind,
                                            .to = replica_view_info(view_of(HOLDER))->options.snapshot};
     for (size_t i = 1; trace.from != trace.to && i <= model.objects_n; i++) {
         struct object *object = &model.objects[i];
@@ -623,6 +625,23 @@ static void one_commit_does_not_turn_an_object_into_another(void **state)
     end();
 }
 
+static void without_a_history_only_ids_count(void **state)
+{
+    (void)state;
+    begin(1, false);
+    (void)make("run", true, 1);
+    (void)make("run/file", false, 2);
+    (void)make("plain", true, 0);
+    check();
+    model.is_blind = true;
+    change(RENAME, "run", "run.old");
+    change(LINK, "run.old/file", "link");
+    change(REMOVE, "plain", NULL);
+    (void)make("run", true, 3);
+    (void)make("plain", true, 0);
+    end();
+}
+
 static void an_own_exchange_is_not_followed_again(void **state)
 {
     (void)state;
@@ -645,6 +664,7 @@ int main(void)
         cmocka_unit_test(a_directory_is_pinned_before_the_snapshot_has_it),
         cmocka_unit_test(a_write_in_flight_follows_its_file),
         cmocka_unit_test(one_commit_does_not_turn_an_object_into_another),
+        cmocka_unit_test(without_a_history_only_ids_count),
         cmocka_unit_test(an_own_exchange_is_not_followed_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

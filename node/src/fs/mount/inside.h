@@ -95,6 +95,7 @@ struct mount_shared {
     uint64_t failed_ms;            /* when a failed refresh was last logged */
     bool is_sweeping;
     bool is_snapshot_lost;        /* in the last picture */
+    struct mount_walks *walks;    /* shared_walk.c; any thread */
     struct replica_id unfollowed; /* the last commit of a change with an unknown outcome */
 };
 

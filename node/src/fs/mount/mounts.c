@@ -70,6 +70,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_shared_pages_close(mount);
     mount_shared_dentries_close(mount);
     free(mount->shared.recent);
+    free(mount->shared.walks);
     replica_buffer_close(&mount->cache.pending);
     replica_buffer_close(&mount->cache.linked);
     replica_buffer_close(&mount->anchors);

@@ -1,7 +1,7 @@
 /* Names and what lies behind them: all that the kernel asks without opening anything. */
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/kernel/cache.h"
-#include "fs/mount/shared/shared.h"
+#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
 
@@ -139,8 +139,10 @@ void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char
     if (error == 0) {
         mount_attributes_entry(mount, inode, name, term, &entry);
         atomic_store(&inode->told, term);
-        if (mount->options.shared)
+        if (mount->options.shared) {
             mount_shared_recent_note_lookup(req, inode);
+            mount_shared_walk_note_lookup(req, inode);
+        }
     }
     if (error == ETIMEDOUT)
         defer_lookup(req, parent_number, name);

@@ -122,6 +122,17 @@ static int bind_removed(const struct mount_edit *edit, struct mount_inode **ret_
                                                     strlen(edit->name), &found, ret_inode));
 }
 
+/* Whether another node has replaced the new entry since its commit. A resent request does not know the id that it has given. */
+static bool is_replaced(const struct mount_edit *edit, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&edit->mount->inodes.lock);
+    const bool is_other = inode->found.kind != edit->entry.kind ||
+                          (edit->info.flags & O_EXCL && !edit->is_resent &&
+                           inode->found.identity != mount_xattr_identity(&edit->entry));
+    pthread_mutex_unlock(&edit->mount->inodes.lock);
+    return is_other;
+}
+
 /* What the kernel is told of what was made, or of why it was not. Errors: an errno. */
 static int show(const struct mount_edit *edit, int code, struct mount_inode **ret_inode,
                 struct fuse_entry_param *ret_entry)
@@ -130,6 +141,10 @@ static int show(const struct mount_edit *edit, int code, struct mount_inode **re
     if (error != 0)
         return error;
     error = mount_lookup_in(edit->mount, edit->parent, edit->name, ret_inode);
+    if (error == 0 && edit->mount->options.shared && is_replaced(edit, *ret_inode)) {
+        mount_inodes_forget(&edit->mount->inodes, (*ret_inode)->number, 1);
+        error = edit->info.flags & O_EXCL ? ENOENT : ESTALE;
+    }
     if (error == ENOENT && edit->mount->options.shared)
         error = bind_removed(edit, ret_inode);
     if (error == 0)
@@ -301,6 +316,7 @@ void mount_names_on_create(fuse_req_t req, fuse_ino_t parent, const char *name, 
         return;
     describe(edit, S_IFREG | (mode & 07777));
     edit->info = *info;
+    edit->is_resent = mount_is_resent;
     edit->is_data = !(info->flags & O_EXCL) && mount_file_may_write(info);
     if (make_file(edit) != 0)
         return;

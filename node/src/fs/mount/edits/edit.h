@@ -17,6 +17,7 @@ struct mount_edit {
     enum mount_intent_kind intent;
     uint64_t argument; /* of the intent; `run` may set it */
     uint64_t request;  /* its id; only valid with an intent */
+    bool is_resent;    /* only of a creation (session.h) */
     bool is_repeated;  /* The last node has run the edit, so only `done` is called. */
     /* On the loop, once what was written is seen by every reader. Answers the kernel; the edit is freed after it. */
     void (*done)(struct mount_edit *edit, int code);

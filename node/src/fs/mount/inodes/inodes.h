@@ -91,6 +91,7 @@ struct mount_inode {
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
     bool is_followed;          /* It may be between two names (shared_follow.h). */
+    _Atomic bool is_misplaced; /* The kernel has the directory under a former name (shared_walk.c). */
     bool has_lost_creation;    /* It became stale before its first commit. */
     bool may_merge;            /* In a shared mount: the view has its uncommitted version. */
     _Atomic bool is_set_aside; /* Its writes were made under a lost lock (shared_locks.h). */
@@ -306,6 +307,8 @@ struct mount_cached_name {
     uint64_t parent;
     char text[REPLICA_NAME_MAX + 1];
 };
+/* Lock held. Whether the kernel may have an inode under that name. */
+bool mount_inodes_cached_has_name(struct mount_inodes *inodes, const struct mount_cached_name *name);
 /* Appends the inode's names, as struct mount_cached_name. */
 void mount_inodes_cached_names(struct mount_inodes *inodes, const struct mount_inode *inode,
                                struct replica_buffer *names);

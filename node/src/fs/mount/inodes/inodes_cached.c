@@ -136,6 +136,14 @@ static void add_name(const struct mount_inode *parent, const char *text, size_t 
     (void)replica_buffer_append(names, &name, sizeof name);
 }
 
+bool mount_inodes_cached_has_name(struct mount_inodes *inodes, const struct mount_cached_name *name)
+{
+    const struct mount_inode *parent = inodes_tables_find_number(inodes, name->parent);
+    const struct mount_name *found =
+        parent == NULL ? NULL : inodes_tables_find_name(inodes, parent, name->text, strlen(name->text));
+    return found != NULL && found->inode->lookups > 0;
+}
+
 void mount_inodes_cached_names(struct mount_inodes *inodes, const struct mount_inode *inode,
                                struct replica_buffer *names)
 {

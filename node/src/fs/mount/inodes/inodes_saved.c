@@ -40,6 +40,7 @@ static uint16_t saved_flags(const struct mount_inode *inode)
                       (inode->pages != PAGES_CURRENT ? RECORD_HAS_OLD_PAGES : 0) |
                       (inode->is_set_aside ? RECORD_IS_SET_ASIDE : 0) |
                       (inode->has_switched ? RECORD_HAS_SWITCHED : 0) |
+                      (inode->is_misplaced ? RECORD_IS_MISPLACED : 0) |
                       (inode->is_retained ? RECORD_IS_RETAINED : 0) |
                       (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0));
 }
@@ -141,6 +142,7 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
                                         .draft = record.flags & RECORD_IS_DRAFT};
     atomic_init(&inode->standing, record.standing);
     atomic_init(&inode->ctime_ns, record.ctime_ns);
+    atomic_init(&inode->is_misplaced, record.flags & RECORD_IS_MISPLACED);
     inode->restored_flags = record.flags;
     inode->is_mtime_moving = record.flags & RECORD_IS_MTIME_MOVING;
     inode->is_set_aside = record.flags & RECORD_IS_SET_ASIDE;

@@ -33,7 +33,7 @@ void mount_notifier_add_tail(struct replica_buffer *notices, uint64_t number, ui
 /* The kernel waits for the lookups that are under way in a directory. */
 void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory);
 /* The kernel writes back the dirty pages of at most MOUNT_NOTIFIER_SYNC_MAX inodes. path: of the mount, or "" if this
- * process does not see it. */
+ * process does not see it. With n = 0, the kernel only looks the path up. */
 #define MOUNT_NOTIFIER_SYNC_MAX 256
 void mount_notifier_add_sync(struct replica_buffer *notices, const char *path, const uint64_t *numbers,
                              size_t n);

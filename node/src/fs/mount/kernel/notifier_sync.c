@@ -56,7 +56,8 @@ void notifier_sync_files(int fd, const uint8_t *body, size_t size)
     memcpy(&files, body, sizeof files);
     if (files.n > MOUNT_NOTIFIER_SYNC_MAX)
         return;
-    root = geteuid() != 0 ? -1 : open((const char *)body + sizeof files, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int flags = (files.n == 0 ? O_PATH : O_RDONLY) | O_DIRECTORY | O_CLOEXEC;
+    root = geteuid() != 0 && files.n > 0 ? -1 : open((const char *)body + sizeof files, flags);
     send_some(fd, root, files.numbers, (size_t)files.n);
     if (root >= 0)
         close(root);

@@ -11,6 +11,7 @@
 #include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_dentries.h"
+#include "fs/mount/shared/shared_follow.h"
 
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
@@ -347,7 +348,8 @@ static int make_session(struct node_mount *mount)
     char *arguments[] = {program, flag, options, NULL};
     struct fuse_args args = FUSE_ARGS_INIT(3, arguments);
     struct fuse_lowlevel_ops operations = OPERATIONS;
-    if (mount->options.shared && (mount->shared.recent = mount_shared_recent_new()) == NULL)
+    if (mount->options.shared && ((mount->shared.recent = mount_shared_recent_new()) == NULL ||
+                                  (mount->shared.walks = mount_shared_walk_new()) == NULL))
         return REPLICA_E_NOMEM;
     if (mount->options.shared)
         mount_shared_calls_install(&operations);

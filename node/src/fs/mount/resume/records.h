@@ -58,6 +58,7 @@ enum record_inode_flag {
     RECORD_IS_RETAINED = 32,
     RECORD_IS_NEWEST = 64,       /* of a lineage */
     RECORD_IS_OVERWRITTEN = 128, /* Only release 0.3 sets it. */
+    RECORD_IS_MISPLACED = 512,
     RECORD_IS_SET_ASIDE = 1024,
     RECORD_HAS_SWITCHED = 2048, /* Release 0.3 ignores it. */
 };

@@ -12,6 +12,7 @@
  *   shared_diff.c    the bytes that other nodes have changed
  *   shared_pages.c   mapped pages that are older than their file
  *   shared_follow.c  inodes whose objects another node has renamed, replaced or removed
+ *   shared_walk.c    moves a renamed directory in the kernel's tree
  *   shared_rest.c    the files that a commit of the whole view leaves out
  *   shared_recent.c  what was looked up a moment ago
  *   shared_dentries.c, shared_revalidate.c  mounts with a cache time

@@ -7,6 +7,7 @@
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_dentries.h"
+#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/shared/shared_writes.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -96,6 +97,8 @@ static void send_attributes(struct node_mount *mount, fuse_req_t req, struct mou
 static void resume_getattr(struct call *call)
 {
     struct node_mount *mount = call->wait.mount;
+    if (mount_shared_walk_await(call->wait.req, call->inode, &call->waiter))
+        return;
     send_attributes(mount, mount_wait_take(&call->wait), call->inode,
                     mount_shared_files_catch_up(mount, call->inode));
     end_call(call, 0);
@@ -149,7 +152,8 @@ static void answer_getattr(fuse_req_t req, fuse_ino_t number, const struct fuse_
     if (!is_fresh && needs_refresh(req, inode, info))
         begin_call(req, number, &(struct call){.resume = continue_getattr}, start_refresh);
     else if ((rv = mount_lookup_at(mount, inode, NULL)) == 0 &&
-             (inode->is_behind || (info == NULL && mount_shared_files_is_due(mount, inode, true))))
+             (inode->is_behind || mount_shared_walk_is_due(req, inode) ||
+              (info == NULL && mount_shared_files_is_due(mount, inode, true))))
         begin_call(req, number, &call, start_getattr);
     else /* A name that was found a moment ago had its link then. */
         send_attributes(mount, req, inode, rv == REPLICA_E_STALE && !is_fresh ? 0 : rv);

@@ -65,7 +65,7 @@ static int trace_written(struct replica_identity_trace *trace, struct replica_pa
     if (rv != 0 || !place->is_new)
         return there == REPLICA_E_MISMATCH ? REPLICA_E_STALE : rv;
     *place = before;
-    place->id = 0;
+    place->id = place->first_id = 0;
     rv = replica_identity_follow(trace, place);
     return rv == 0 && place->is_new && there == REPLICA_E_MISMATCH ? REPLICA_E_STALE : rv;
 }
@@ -111,16 +111,19 @@ static void add_inode(struct following *following, struct mount_inode *inode, bo
                         (!skips_closed_file || inode->found.kind == REPLICA_KIND_DIRECTORY ||
                          inode->opens > 0 || inode->unpublished != NULL);
     pthread_mutex_unlock(&inodes->lock);
-    if (is_due && mount_inodes_path(inodes, inode, NULL, text, &path) == 0 &&
+    const bool has_path = is_due && mount_inodes_path(inodes, inode, NULL, text, &path) == 0;
+    if (has_path &&
         replica_grow(&following->items, following->n, &following->capacity, sizeof *following->items) == 0) {
         pthread_mutex_lock(&inodes->lock);
         inode->is_followed = true;
         pthread_mutex_unlock(&inodes->lock);
         following->items[following->n] = (struct followed){.inode = inode};
         trace_inode(following, &following->items[following->n++], path);
-    } else {
-        mount_inodes_leave(inodes, inode);
+        return;
     }
+    if (has_path)
+        mount_inodes_names_make_stale(inodes, inode, false);
+    mount_inodes_leave(inodes, inode);
 }
 
 static int add_changed(void *context, const struct replica_op *op)
@@ -237,8 +240,10 @@ static void move_inodes(struct following *following)
         pthread_mutex_unlock(&inodes->lock);
         if (item->path == NULL)
             mount_inodes_names_make_stale(inodes, item->inode, false);
-        else if (item->has_moved && is_directory)
+        if (item->path != NULL && item->has_moved && is_directory) {
+            mount_shared_walk_misplace(following->mount, item->inode);
             mount_inodes_names_lift(inodes, item->inode);
+        }
     }
     for (struct followed *item = following->items; item < end; item++)
         if (item->path != NULL)

@@ -17,6 +17,7 @@
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_dentries.h"
+#include "fs/mount/shared/shared_follow.h"
 #include "fs/mount/snapshot/shown.h"
 
 #include <errno.h>
@@ -303,6 +304,7 @@ static bool reply_cacheable(fuse_req_t req, fuse_ino_t number, const char *name)
     if (parent == NULL)
         return false;
     if (mount_lookup_in(mount, parent, name, &inode) == 0) {
+        mount_shared_walk_note_lookup(req, inode);
         mount_attributes_entry(mount, inode, name, term, &entry);
         if (entry.entry_timeout <= 0 || fuse_reply_entry(req, &entry) != 0)
             forget_lookups(mount, entry.ino, 1);

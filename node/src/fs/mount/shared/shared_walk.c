@@ -1,0 +1,224 @@
+/* The kernel has one dentry for each directory, and no notification moves it. Only a lookup of the new name does. Until then, a
+ * directory that another node has renamed is *misplaced*. The notifier therefore walks the new path in two cases, while the
+ * program waits in a permission check:
+ *
+ *   - The program uses the directory. The kernel resolves "..", getcwd(3) and the loop check of rename(2) from its dentries.
+ *   - The program has looked the new name up, and does not go on into it. Under the locks of rename(2) the kernel cannot move
+ *     the dentry (__d_unalias), so it repeats the call once, and then fails with ESTALE.
+ *
+ * A mount has one walk at a time. The tables are direct-mapped. */
+#include "fs/mount/kernel/notifier.h"
+#include "fs/mount/kernel/session.h"
+#include "fs/mount/shared/shared_files.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define WAIT_MS   5000 /* The waiting program may hold the lock of a directory on that path. */
+#define SLOTS_MAX 1021
+
+struct path_walk {
+    struct node_job job;
+    struct node_mount *mount;  /* kept */
+    struct mount_inode *inode; /* held */
+    struct replica_buffer notices;
+    struct node_timer *timer;
+    bool is_overdue;
+    struct replica_list waiters;
+    struct replica_path path;
+    char text[REPLICA_PATH_MAX + 1];
+};
+
+/* The tables are under the lock of inodes. */
+struct mount_walks {
+    struct path_walk *current; /* loop only */
+    struct former_name {
+        uint64_t inode;
+        struct mount_cached_name name;
+    } formers[SLOTS_MAX];
+    struct last_lookup {
+        uint64_t inode; /* It was misplaced. */
+        pid_t thread;
+    } lookups[SLOTS_MAX];
+};
+
+struct mount_walks *mount_shared_walk_new(void)
+{
+    return calloc(1, sizeof(struct mount_walks));
+}
+
+static struct last_lookup *last_lookup_of(const struct node_mount *mount, pid_t thread)
+{
+    return &mount->shared.walks->lookups[(uint32_t)thread % SLOTS_MAX];
+}
+
+/* Lock held. */
+static void set_misplaced(struct node_mount *mount, struct mount_inode *inode, bool is_misplaced)
+{
+    inode->is_misplaced = is_misplaced;
+    mount_inodes_saved_update(&mount->inodes, inode);
+}
+
+void mount_shared_walk_misplace(struct node_mount *mount, struct mount_inode *directory)
+{
+    struct former_name *former = &mount->shared.walks->formers[directory->number % SLOTS_MAX];
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (!directory->is_misplaced && directory->lookups > 0 && directory->names != NULL) {
+        *former = (struct former_name){directory->number, {.parent = directory->names->parent->number}};
+        memcpy(former->name.text, directory->names->text, directory->names->size);
+        set_misplaced(mount, directory, true);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* Lock held. The depth is limited, because a damaged journal could restore a cycle. */
+static struct mount_inode *parent_of(const struct mount_inode *inode, size_t *depth)
+{
+    return inode->names == NULL || ++*depth > REPLICA_PATH_MAX ? NULL : inode->names->parent;
+}
+
+/* With cached attributes, a repeated call would make no permission check. */
+void mount_shared_walk_note_lookup(fuse_req_t req, struct mount_inode *inode)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const pid_t thread = fuse_req_ctx(req)->pid;
+    if (!inode->is_misplaced)
+        return;
+    pthread_mutex_lock(&mount->inodes.lock);
+    *last_lookup_of(mount, thread) = (struct last_lookup){inode->number, thread};
+    set_misplaced(mount, inode, false);
+    for (size_t depth = 0; mount->options.cache_time_ms > 0 && inode != NULL;
+         inode = parent_of(inode, &depth))
+        (void)mount_session_expire(mount, inode->number);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* Returns the directory whose path must be walked before the thread uses this inode, with one user more, or NULL. */
+static struct mount_inode *find_due(struct node_mount *mount, struct mount_inode *inode, pid_t thread)
+{
+    struct last_lookup *last = last_lookup_of(mount, thread);
+    struct mount_inode *due = NULL;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
+    for (size_t depth = 0; is_directory && inode != NULL && due == NULL; inode = parent_of(inode, &depth)) {
+        if (last->inode == inode->number && last->thread == thread)
+            last->inode = 0;
+        due = inode->is_misplaced ? inode : NULL;
+    }
+    if (is_directory && due == NULL && last->inode != 0 && last->thread == thread)
+        due = mount_inodes_peek(&mount->inodes, last->inode);
+    if (due != NULL)
+        due->users++;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return due;
+}
+
+bool mount_shared_walk_is_due(fuse_req_t req, struct mount_inode *inode)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    struct mount_inode *due = find_due(mount, inode, fuse_req_ctx(req)->pid);
+    if (due != NULL)
+        mount_inodes_leave(&mount->inodes, due);
+    return due != NULL;
+}
+
+/* After a further rename, the walk itself may come to a misplaced directory, and must not wait there. */
+static bool is_walk_current(const struct path_walk *walk)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    return mount_inodes_path(&walk->mount->inodes, walk->inode, NULL, text, &path) == 0 &&
+           strcmp(path.text, walk->path.text) == 0;
+}
+
+static void run_walk(struct node_job *job)
+{
+    struct path_walk *walk = (struct path_walk *)job;
+    mount_session_notify(walk->mount, &walk->notices);
+}
+
+static void on_overdue(void *context)
+{
+    struct path_walk *walk = context;
+    walk->is_overdue = true;
+    mount_shared_files_wake_all(&walk->waiters, 0);
+}
+
+/* A walk that has failed is not repeated. */
+static void end_walk(struct node_job *job)
+{
+    struct path_walk *walk = (struct path_walk *)job;
+    struct node_mount *mount = walk->mount;
+    mount->shared.walks->current = NULL;
+    if (!mount->mounts->is_stopped && is_walk_current(walk)) {
+        pthread_mutex_lock(&mount->inodes.lock);
+        set_misplaced(mount, walk->inode, false);
+        pthread_mutex_unlock(&mount->inodes.lock);
+    }
+    mount_shared_files_wake_all(&walk->waiters, 0);
+    mount_inodes_leave(&mount->inodes, walk->inode);
+    node_loop_timer_destroy(&walk->timer);
+    replica_buffer_close(&walk->notices);
+    free(walk);
+    mounts_let_go(mount);
+}
+
+/* The notifier may be unable to reach the mount. Dropping the former name then still frees a dentry that no program uses. */
+static void take_lookup(struct node_mount *mount, const struct mount_inode *inode, pid_t thread,
+                        struct replica_buffer *notices)
+{
+    const struct former_name *former = &mount->shared.walks->formers[inode->number % SLOTS_MAX];
+    struct last_lookup *last = last_lookup_of(mount, thread);
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (last->inode == inode->number) {
+        last->inode = 0;
+        if (former->inode == inode->number && inode->names != NULL &&
+            inode->names->parent->number != former->name.parent &&
+            !mount_inodes_cached_has_name(&mount->inodes, &former->name))
+            mount_notifier_add_name(notices, former->name.parent, former->name.text);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* A mount that another process has made may exist only in the namespace of the program. */
+static void begin_walk(struct node_mount *mount, struct mount_inode *inode, pid_t thread)
+{
+    char root[32] = "", whole[sizeof root + sizeof mount->path + REPLICA_PATH_MAX + 1];
+    struct node_workers *workers = mount->mounts->is_stopped ? NULL : node_get_app_workers(mount->node);
+    struct path_walk *walk = calloc(1, sizeof *walk);
+    if (walk == NULL || workers == NULL ||
+        mount_inodes_path(&mount->inodes, inode, NULL, walk->text, &walk->path) != 0 ||
+        node_loop_timer_new(node_get_loop(mount->node), on_overdue, walk, &walk->timer) != 0) {
+        free(walk);
+        return;
+    }
+    if (mount->options.fd >= 0 && thread > 0)
+        snprintf(root, sizeof root, "/proc/%d/root", (int)thread);
+    snprintf(whole, sizeof whole, "%s%s/%s", root, mount->path, walk->path.text);
+    mount_notifier_add_sync(&walk->notices, whole, &inode->number, 0);
+    take_lookup(mount, inode, thread, &walk->notices);
+    walk->job = (struct node_job){.run = run_walk, .done = end_walk};
+    walk->mount = mount;
+    walk->inode = mount_inodes_use(&mount->inodes, inode->number);
+    mounts_keep(mount);
+    mount->shared.walks->current = walk;
+    node_loop_timer_set(walk->timer, node_now_ms() + WAIT_MS);
+    node_workers_submit(workers, &walk->job);
+}
+
+bool mount_shared_walk_await(fuse_req_t req, struct mount_inode *inode, struct mount_shared_waiter *waiter)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    struct mount_inode *due = find_due(mount, inode, fuse_req_ctx(req)->pid);
+    if (due == NULL)
+        return false;
+    if (mount->shared.walks->current == NULL)
+        begin_walk(mount, due, fuse_req_ctx(req)->pid);
+    mount_inodes_leave(&mount->inodes, due);
+    struct path_walk *walk = mount->shared.walks->current;
+    if (walk == NULL || walk->is_overdue || !is_walk_current(walk))
+        return false;
+    replica_list_append(&walk->waiters, &waiter->link);
+    return true;
+}

@@ -25,7 +25,7 @@
  * Identity. An entry does not say whether a file was written or replaced, so a shared mount stores the file's inode number in
  * NODE_MOUNT_INODE_XATTR. A version with the same number is the same inode: its pages are dropped only if its bytes differ.
  * If it is open, it is *behind* until a stat, an open, a write or a lock switches it to the new version. A version with
- * another number is another inode, and descriptors of the old one keep their bytes.
+ * another number is another inode, and descriptors of the old one keep their bytes. Directories have such a number too.
  *
  * Loop only, unless a comment says otherwise. */
 #ifndef NODE_MOUNT_SHARED_H

@@ -9,7 +9,7 @@ import unittest
 
 from remora import Cluster, full
 from restarts import Service
-from shared_mounts import RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
+from shared_mounts import CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
 from test_mount import FUSE, mounted
 
 APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND
@@ -47,6 +47,7 @@ class Identity(SharedMounts):
         self.assertEqual({os.stat(f"{top}/done/run").st_ino for top in self.tops}, {os.stat(".").st_ino})
         self.assertEqual(os.listxattr("."), [])
 
+    @unittest.skipIf(CACHE_TIME, "the parent is cached too")
     def test_a_moved_working_directory_has_its_new_parent(self):
         os.makedirs(f"{self.a}/running/job/step")
         os.mkdir(f"{self.a}/done")
@@ -55,6 +56,7 @@ class Identity(SharedMounts):
         write("../../result", b"1")
         self.assertEqual((files(self.c), os.getcwd()), ({"done/result": b"1"}, f"{self.b}/done/job/step"))
 
+    @unittest.skipIf(CACHE_TIME, "the parent is cached too")
     def test_a_program_in_its_own_namespace_gets_the_new_parent_too(self):
         place = f"{self.cluster.directory}/{self.volume}-run"
         script = f"cd {place} && mkdir job done && cd job && mv {self.a}/job {self.a}/done && echo 1 >../result"

@@ -123,6 +123,18 @@ class Identity(SharedMounts):
         self.assertIn(errno.ESTALE, (errno_of(os.write, held, b"old"), errno_of(os.fsync, held)))
         self.assertEqual((files(self.b), files(self.c)), ({}, {}))
 
+    def test_a_new_file_stays_open_when_it_takes_the_id_of_another_creation(self):
+        for name in "d", "moved":
+            os.makedirs(f"{self.a}/d", exist_ok=True)
+            held = self.open(f"{self.b}/d/{name}", APPEND)
+            os.write(held, b"1")
+            write(f"{self.a}/d/{name}", b"", "ab")
+            os.rename(f"{self.a}/d", f"{self.a}/{name}")
+            os.fsync(held)
+            os.write(held, b"2")
+            os.fsync(held)
+            self.assertEqual(read(f"{self.c}/{name}/{name}"), b"12")
+
     def test_a_file_with_hard_links_lives_as_long_as_its_last_name(self):
         write(f"{self.a}/f", b"0")
         held = self.open(f"{self.b}/f", APPEND)

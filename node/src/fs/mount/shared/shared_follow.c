@@ -30,6 +30,19 @@ static struct replica_path path_from(const char *text)
     return (struct replica_path){text, strlen(text)};
 }
 
+/* The picture cannot be read while it is being published, but the view shows the same. */
+static int describe_path(const struct following *following, struct replica_path path,
+                         struct mount_found *ret_found)
+{
+    struct replica_version version = {0};
+    const int rv = replica_view_lookup(following->trace.view, path, &version);
+    if (rv == 0)
+        mount_attributes_of_version(following->mount, path, &version, ret_found);
+    ret_found->seen = following->mount->pictures;
+    replica_version_close(&version);
+    return rv;
+}
+
 /* Tracing. The table does not change meanwhile. */
 
 /* Errors: NOTFOUND (the path has no uncommitted change), MISMATCH (it has that of another file). */
@@ -46,17 +59,31 @@ static int check_written(struct replica_view *view, const struct replica_identit
     return rv != 0 || (id != 0 && (id == place->id || id == place->first_id)) ? rv : REPLICA_E_MISMATCH;
 }
 
-/* A written file is where the view has its writes. A refused commit may have merged a new file with that of another node, whose
- * id the inode does not know yet. */
-static int trace_written(struct replica_identity_trace *trace, struct replica_path old,
-                         struct replica_identity_place *place)
+static bool has_bytes_at(const struct following *following, const struct mount_inode *inode, const char *path)
 {
+    struct mount_inodes *inodes = &following->mount->inodes;
+    struct mount_found found;
+    if (describe_path(following, path_from(path), &found) != 0)
+        return false;
+    pthread_mutex_lock(&inodes->lock);
+    const bool has = mount_inodes_bind_has_bytes(inode, found.bytes);
+    pthread_mutex_unlock(&inodes->lock);
+    return has;
+}
+
+/* A written file is where the view has its writes. A selection may have merged a new file with that of another node, whose
+ * id the inode does not know yet. */
+static int trace_written(struct following *following, const struct mount_inode *inode,
+                         struct replica_path old, struct replica_identity_place *place)
+{
+    struct replica_identity_trace *trace = &following->trace;
     const struct replica_identity_place before = *place;
     int rv = replica_identity_follow(trace, place);
     if (rv == 0 && !place->is_new && strcmp(before.path, place->path) == 0)
         return 0;
     const int there = rv != 0 ? rv : check_written(trace->view, place, path_from(place->path));
-    if (there == 0)
+    if (there == 0 ||
+        (there == REPLICA_E_MISMATCH && place->is_new && has_bytes_at(following, inode, place->path)))
         return 0;
     if (check_written(trace->view, &before, old) == 0) {
         *place = before;
@@ -67,7 +94,9 @@ static int trace_written(struct replica_identity_trace *trace, struct replica_pa
     *place = before;
     place->id = place->first_id = 0;
     rv = replica_identity_follow(trace, place);
-    return rv == 0 && place->is_new && there == REPLICA_E_MISMATCH ? REPLICA_E_STALE : rv;
+    return rv == 0 && place->is_new && there == REPLICA_E_MISMATCH && strcmp(before.path, place->path) != 0
+               ? REPLICA_E_STALE
+               : rv;
 }
 
 /* After an error the object counts as gone, so that the inode cannot stand for another one. */
@@ -82,7 +111,7 @@ static void trace_inode(struct following *following, struct followed *item, stru
                             (inode->writers > 0 && inode->found.seen == 0 /* restored */);
     pthread_mutex_unlock(&inodes->lock);
     memcpy(place.path, old.text, old.size);
-    int rv = is_written ? trace_written(&following->trace, old, &place)
+    int rv = is_written ? trace_written(following, inode, old, &place)
                         : replica_identity_follow(&following->trace, &place);
     item->has_moved = rv != 0 || strcmp(place.path, old.text) != 0;
     if (rv == 0 && item->has_moved && !is_written &&
@@ -161,19 +190,7 @@ static void add_unpublished(struct following *following)
     free(files.inodes);
 }
 
-/* Moving. The picture cannot be read while it is being published, but the view shows the same. */
-
-static int describe_path(const struct following *following, struct replica_path path,
-                         struct mount_found *ret_found)
-{
-    struct replica_version version = {0};
-    const int rv = replica_view_lookup(following->trace.view, path, &version);
-    if (rv == 0)
-        mount_attributes_of_version(following->mount, path, &version, ret_found);
-    ret_found->seen = following->mount->pictures;
-    replica_version_close(&version);
-    return rv;
-}
+/* Moving */
 
 /* Returns the directory with one user more, or NULL. */
 static struct mount_inode *bind_directory(const struct following *following, struct replica_path path)

@@ -1,6 +1,7 @@
 /* Small calls on a shared view do not wait for the data of large files. The tests hold that data back, and check the order. */
 #include "bucket_support.h"
 
+#include "gossip/answer.h"
 #include "peer/peer.h"
 #include "replica/view_writes.h"
 #include "sim/purge.h"
@@ -227,6 +228,32 @@ static void a_later_call_publishes_the_later_writes(void **state)
     end();
 }
 
+static int hold_sequence(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)to;
+    return from == A && module == GOSSIP_MODULE_QUORUM && type == QUORUM_SEQUENCE ? 2 : 0;
+}
+
+/* Both uploads end while a mkdir has the slot. */
+static void uploads_share_no_commit(void **state)
+{
+    begin(state);
+    struct world_call *first = begin_upload(LARGE);
+    write_file(A, "other", LARGE + 1);
+    struct world_call *second = overtake(publish(A, "other"));
+    hold_data(false);
+    world_network_set_filter(world, hold_sequence, NULL);
+    (void)change(A, WORLD_MKDIR, "directory", NULL);
+    world_run_for(world, 3500);
+    world_network_set_filter(world, NULL, NULL);
+    world_network_release(world);
+    assert_int_equal(await(first), 0);
+    assert_int_equal(await(second), 0);
+    const struct replica_buffer *answer = world_call_answer(first);
+    assert_int_equal(GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).ops, 1);
+    end();
+}
+
 /* The rename and the mkdir form one batch. */
 static void small_calls_overtake_the_rename_of_an_open_file(void **state)
 {
@@ -331,6 +358,7 @@ int main(void)
         cmocka_unit_test(a_later_call_publishes_the_later_writes),
         cmocka_unit_test(small_calls_overtake_the_rename_of_an_open_file),
         cmocka_unit_test(an_upload_publishes_nothing),
+        cmocka_unit_test(uploads_share_no_commit),
         cmocka_unit_test(a_removal_ends_the_upload),
         cmocka_unit_test(lost_locks_fail_a_waiting_rename),
         cmocka_unit_test(a_purge_restarts_the_upload),

@@ -328,10 +328,12 @@ static void join_batch(struct shared_view *state, struct shared_call *call)
     replica_list_append(&state->batch, &call->link);
 }
 
+/* Together, the files of several uploads could be worth sending to the bucket, although the voters have them. */
 static bool fits(const struct shared_view *state, const struct shared_call *call)
 {
     const struct shared_call *first = REPLICA_ITEM(state->batch.first, struct shared_call, link);
-    return first == NULL || (state->batch.n < BATCH_MAX && !first->is_alone && !call->is_alone);
+    return first == NULL || (state->batch.n < BATCH_MAX && !first->is_alone && !call->is_alone &&
+                             call->upload == first->upload);
 }
 
 /* A change that has moved a directory has begun a new generation. The paths of later callers may be outdated by it. */

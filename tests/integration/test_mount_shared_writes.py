@@ -1,6 +1,7 @@
 """Truncations, ranges and appends in shared mounts give a local file's result, or their program gets an error."""
 import contextlib
 import errno
+import fcntl
 import itertools
 import mmap
 import os
@@ -32,6 +33,29 @@ class Writes(SharedMounts):
         write(f"{self.a}/f", b"again")
         os.close(os.open(f"{self.c}/f", os.O_RDONLY | os.O_TRUNC))
         self.assertEqual(read(f"{self.a}/f"), b"")
+
+    def test_a_merge_keeps_an_extended_attribute(self):
+        write(f"{self.a}/f", b"....")
+        with open(f"{self.b}/f", "r+b", buffering=0) as file:
+            file.write(b"B")
+            os.setxattr(file.fileno(), "user.step", b"7")
+            write(f"{self.c}/f", b"C", "ab")
+        self.assertEqual((read(f"{self.a}/f"), os.getxattr(f"{self.a}/f", "user.step")), (b"B...C", b"7"))
+
+    def test_a_restored_file_shares_neither_writes_nor_locks_with_its_original(self):
+        os.mkdir(f"{self.a}/run")
+        write(f"{self.a}/run/log", b"0")
+        self.cluster[1].cli("tag", self.volume, "before")
+        os.rename(f"{self.a}/run", f"{self.a}/old")
+        self.cluster[1].cli("restore", f"{self.volume}@before", "/run")
+        old, new = (self.open(f"{self.b}/{name}/log", APPEND) for name in ("old", "run"))
+        for fd in old, new:
+            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            os.write(fd, b"B")
+        os.fsync(old)
+        write(f"{self.c}/run/log", b"C", "ab")
+        os.fsync(new)
+        self.assertEqual((read(f"{self.a}/old/log"), sorted(read(f"{self.a}/run/log"))), (b"0B", list(b"0BC")))
 
     def test_slices_outlive_a_truncation_that_has_not_seen_them(self):
         """A job that runs again writes the bytes that the file already has."""

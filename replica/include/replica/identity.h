@@ -16,6 +16,8 @@
 
 /* Returns 0 if the entry has no id. Only files and directories have one. */
 uint64_t replica_identity_of(const struct replica_entry *entry);
+/* A hash of all other extended attributes, in any order. */
+uint64_t replica_identity_hash_others(const struct replica_entry *entry);
 
 /* The pointers are borrowed. A trace lasts for one step at most, and its private fields begin zeroed. */
 struct replica_identity_trace {

@@ -60,6 +60,7 @@ bool replica_view_select_matches(const struct replica_view *view, const struct r
 struct replica_view_base {
     struct replica_entry entry;        /* its kind, size, mode, owner and blob, without pointers */
     uint8_t bytes[REPLICA_INLINE_MAX]; /* of an inline blob */
+    uint64_t xattrs;                   /* replica_identity_hash_others */
 };
 
 /* Returns 0 if the file has dirty writes, and the snapshot has a newer version than the one on which they are based. ret_base

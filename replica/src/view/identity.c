@@ -32,6 +32,21 @@ uint64_t replica_identity_of(const struct replica_entry *entry)
     return id;
 }
 
+static int hash_other(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
+{
+    if (!identity_is_path(REPLICA_IDENTITY_XATTR, (struct replica_path){name, name_n}))
+        *(uint64_t *)context ^= replica_table_hash(replica_table_hash(0, name, name_n), value, n);
+    return 0;
+}
+
+uint64_t replica_identity_hash_others(const struct replica_entry *entry)
+{
+    uint64_t hash = 0;
+    if (entry->xattrs != NULL)
+        (void)replica_entry_each_xattr(entry, hash_other, &hash);
+    return hash;
+}
+
 void replica_identity_close(struct replica_identity_trace *trace)
 {
     REPLICA_TABLE_EACH (struct identity_item, item, &trace->index, slot)

@@ -2,6 +2,7 @@
 #include "view/view_select.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
 
@@ -318,6 +319,7 @@ static struct replica_view_base outline(const struct replica_entry *entry)
     if (entry->blob.kind == REPLICA_BLOB_INLINE && entry->blob.size > 0)
         memcpy(base.bytes, entry->blob.data, entry->blob.size);
     base.entry.blob.data = NULL;
+    base.xattrs = replica_identity_hash_others(entry);
     return base;
 }
 

@@ -3,6 +3,7 @@
 
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
+#include "replica/identity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -293,15 +294,15 @@ static int copy_xattr(void *context, const char *name, size_t name_n, const uint
     return 0;
 }
 
-/* Shared mounts would take a file with the inode number of the original for that original. An earlier version that returns to
- * its own path keeps the number. */
+/* Shared mounts would take a file with the inode number of the original for that original. A version keeps the number only
+ * if it replaces a file with that number, because the original may have been renamed. */
 static int put_copy(const struct change *change, struct replica_path to,
-                    const struct replica_version *version)
+                    const struct replica_version *version, uint64_t replaced_id)
 {
     struct replica_version copy = *version; /* It borrows the bytes. */
     struct copied_xattrs xattrs = {0};
     struct replica_buffer encoded = {0};
-    int rv = strcmp(change->path.text, change->to.text) == 0
+    int rv = replica_identity_of(&version->entry) == replaced_id
                  ? 0
                  : replica_entry_each_xattr(&version->entry, copy_xattr, &xattrs);
     if (xattrs.has_identity && xattrs.n > 0) {
@@ -326,14 +327,15 @@ static int put_copy(const struct change *change, struct replica_path to,
 static int copy_entry(struct change *change, struct replica_path to, const struct replica_version *version)
 {
     struct replica_version existing;
-    bool linked;
     int rv = node_file_seal(node_get_files(api_node(change->call->api)), &version->entry);
     if (rv != 0)
         return rv;
     replica_version_init(&existing);
-    linked = replica_view_lookup(change->in, to, &existing) == 0 && !replica_id_is_zero(&existing.object);
+    const bool exists = replica_view_lookup(change->in, to, &existing) == 0;
+    const bool linked = exists && !replica_id_is_zero(&existing.object);
+    const uint64_t replaced_id = exists && !linked ? replica_identity_of(&existing.entry) : 0;
     replica_version_close(&existing);
-    rv = put_copy(change, to, version);
+    rv = put_copy(change, to, version, replaced_id);
     if (rv != 0)
         return rv;
     change->count++;

@@ -24,6 +24,7 @@ struct call {
     void (*resume)(struct call *call);
     void (*reply)(struct node_mount *mount, fuse_req_t req, struct mount_inode *inode);
     bool is_close;
+    uint64_t old_size; /* of an open file, before its GETATTR */
     struct fuse_file_info info;
     size_t size;    /* of a listing … */
     fuse_req_t req; /* … which a worker answers */
@@ -94,19 +95,37 @@ static void send_attributes(struct node_mount *mount, fuse_req_t req, struct mou
     fuse_reply_attr(req, &status, mount_cache_attributes_s(mount, mount_cache_term(mount), inode));
 }
 
+static void end_getattr(struct call *call, int code)
+{
+    send_attributes(call->wait.mount, mount_wait_take(&call->wait), call->inode, code);
+    end_call(call, 0);
+}
+
+static void resume_dropped(struct call *call)
+{
+    end_getattr(call, 0);
+}
+
+/* A new size makes the kernel drop the pages itself, and would be discarded if its reply came after our drop. */
 static void resume_getattr(struct call *call)
 {
     struct node_mount *mount = call->wait.mount;
     if (mount_shared_walk_await(call->wait.req, call->inode, &call->waiter))
         return;
-    send_attributes(mount, mount_wait_take(&call->wait), call->inode,
-                    mount_shared_files_catch_up(mount, call->inode));
-    end_call(call, 0);
+    const int rv = mount_shared_files_catch_up(mount, call->inode);
+    if (rv != 0 || call->inode->drops == 0 ||
+        mount_shared_update_open_size(mount, call->inode) != call->old_size) {
+        end_getattr(call, rv);
+        return;
+    }
+    call->resume = resume_dropped;
+    mount_shared_update_await_drop(mount, &call->waiter);
 }
 
 static void start_getattr(struct mount_wait *wait)
 {
     struct call *call = (struct call *)wait;
+    call->old_size = mount_shared_update_open_size(wait->mount, call->inode);
     if (mount_shared_files_is_hiding(wait->mount, call->inode))
         start_publish(wait);
     else

@@ -28,8 +28,7 @@ struct mount_unpublished {
     /* Loop only */
     bool is_committing, was_tried;
     unsigned repeats;
-    bool
-        must_merge; /* A part of it was locked, so it may not replace another version, until a commit succeeds. */
+    bool must_merge;       /* A part of it has been locked since the last commit. */
     uint64_t failed_ms;    /* when the last commit ended without a quorum; 0: it did not */
     uint64_t writes_taken; /* that had ended when the commit began */
     struct replica_list waiters, next_waiters;

@@ -15,6 +15,7 @@
 
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/merkle.h"
 #include "replica/view_select.h"
 #include "replica/view_shared.h"
@@ -168,17 +169,19 @@ static int run_steps(struct merge *merge)
 
 /* The edit */
 
-/* Attributes that were set here since the base stay. */
-static int keep_attributes(const struct merge *merge, struct replica_view *view, struct replica_entry *entry)
+/* Attributes that were set here since the base stay. The entry may borrow from `ours` and `xattrs`. */
+static void keep_attributes(const struct replica_view_base *base, const struct replica_entry *ours,
+                            struct replica_entry *entry, struct replica_buffer *xattrs)
 {
-    const struct replica_entry *base = &merge->base.entry;
-    struct replica_version ours = {0};
-    const int rv = replica_view_lookup(view, merge->path, &ours);
-    entry->mode = ours.entry.mode != base->mode ? ours.entry.mode : entry->mode;
-    entry->uid = ours.entry.uid != base->uid ? ours.entry.uid : entry->uid;
-    entry->gid = ours.entry.gid != base->gid ? ours.entry.gid : entry->gid;
-    replica_version_close(&ours);
-    return rv;
+    entry->mode = ours->mode != base->entry.mode ? ours->mode : entry->mode;
+    entry->uid = ours->uid != base->entry.uid ? ours->uid : entry->uid;
+    entry->gid = ours->gid != base->entry.gid ? ours->gid : entry->gid;
+    if (replica_identity_hash_others(ours) == base->xattrs)
+        return;
+    const uint64_t id = replica_identity_of(entry);
+    entry->xattrs = ours->xattrs;
+    entry->xattrs_size = ours->xattrs_size;
+    mount_xattr_set_identity(entry, id, xattrs);
 }
 
 static void replace_record(struct merge *merge, uint64_t draft)
@@ -195,14 +198,17 @@ static int name_merged(struct merge *merge, struct replica_view *view, struct re
 {
     struct node_file_tracker *tracker = &merge->tracker.base;
     struct replica_entry *entry = &merge->theirs.entry;
+    struct replica_version ours = {0};
     struct replica_buffer xattrs = {0};
     uint8_t unused[REPLICA_INLINE_MAX];
     tracker->amend(tracker, merge->path, &merge->theirs, &xattrs);
     node_file_source_get(merge->merged, unused, &entry->blob);
     node_files_refresh(node_get_files(merge->file->mount->node), entry);
-    int rv = keep_attributes(merge, view, entry);
-    if (rv == 0)
+    int rv = replica_view_lookup(view, merge->path, &ours);
+    if (rv == 0) {
+        keep_attributes(&merge->base, &ours.entry, entry, &xattrs);
         rv = replica_view_shared_revert(view, merge->path, log);
+    }
     if (rv == 0)
         rv = replica_view_write(view, merge->path, entry, log);
     if (rv == 0) {
@@ -211,6 +217,7 @@ static int name_merged(struct merge *merge, struct replica_view *view, struct re
         replace_record(merge, entry->blob.draft);
     }
     replica_buffer_close(&xattrs);
+    replica_version_close(&ours);
     return rv;
 }
 

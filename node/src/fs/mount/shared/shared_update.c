@@ -77,6 +77,35 @@ static void await_page_drop(void *context)
         node_workers_submit(notifier, &waiter->job);
 }
 
+static void run_after_drop(struct mount_shared_waiter *waiter, void (*run)(struct node_job *job))
+{
+    waiter->job = (struct node_job){
+        .run = run, .done = end_page_drop, .post = {.call = await_page_drop, .context = waiter}};
+    node_loop_post(node_get_loop(waiter->mount->node), &waiter->job.post);
+}
+
+static void run_nothing(struct node_job *job)
+{
+    (void)job;
+}
+
+void mount_shared_update_await_drop(struct node_mount *mount, struct mount_shared_waiter *waiter)
+{
+    waiter->mount = mount;
+    run_after_drop(waiter, run_nothing);
+}
+
+uint64_t mount_shared_update_open_size(struct node_mount *mount, const struct mount_inode *inode)
+{
+    struct node_file_times times = {0};
+    struct node_file *file = keep_open_file(mount, inode);
+    if (file != NULL) {
+        node_files_look(file, &times);
+        node_files_release(&file);
+    }
+    return times.size;
+}
+
 /* A file that was removed keeps its bytes. */
 static void on_own_changes(struct mount_shared_waiter *first, int code)
 {
@@ -88,9 +117,7 @@ static void on_own_changes(struct mount_shared_waiter *first, int code)
         waiter->done(waiter, code);
         return;
     }
-    waiter->job = (struct node_job){
-        .run = follow_page_drop, .done = end_page_drop, .post = {.call = await_page_drop, .context = waiter}};
-    node_loop_post(node_get_loop(waiter->mount->node), &waiter->job.post);
+    run_after_drop(waiter, follow_page_drop);
 }
 
 void mount_shared_files_update(struct node_mount *mount, struct mount_inode *inode,

@@ -190,7 +190,18 @@ static bool is_at(const struct mount_unpublished *file, struct replica_path whol
            replica_bytes_compare(path.text, path.size, whole.text, whole.size) == 0;
 }
 
-/* A new file may just have taken the identity of another node's file at its path. Only the loop removes files from the list. */
+/* The lock is held, and may be released meanwhile. Only the loop removes files from the list. */
+static bool is_target(const struct mount_unpublished *file, const struct replica_op *op)
+{
+    if (op->target == REPLICA_TARGET_OBJECT)
+        return replica_id_equal(&file->inode->found.object_id, &op->object);
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    const bool is_there = is_at(file, op->path);
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    return is_there;
+}
+
+/* A restore by 0.3 can give two files one id, and a new file may just have taken the id of another node's file at its path. */
 static struct mount_unpublished *find_file(struct node_mount *mount, const struct replica_op *op)
 {
     const uint64_t identity = mount_xattr_identity(&op->entry);
@@ -199,16 +210,15 @@ static struct mount_unpublished *find_file(struct node_mount *mount, const struc
     REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link) {
         const struct mount_found *known = &file->inode->found;
         if (file->inode->standing == MOUNT_LINKED &&
-            (known->identity != 0 ? known->identity : known->number) == identity)
+            (known->identity != 0 ? known->identity : known->number) == identity &&
+            (found == NULL || is_target(file, op)))
             found = file;
     }
     REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
         if (found == NULL && op->target == REPLICA_TARGET_PATH && !replica_stamp_is_zero(&op->base) &&
-            (file->inode->found.identity == 0 || replica_writes_has(&file->writes, REPLICA_WRITE_CREATE))) {
-            pthread_mutex_unlock(&mount->inodes.lock);
-            found = is_at(file, op->path) ? file : NULL;
-            pthread_mutex_lock(&mount->inodes.lock);
-        }
+            (file->inode->found.identity == 0 || replica_writes_has(&file->writes, REPLICA_WRITE_CREATE)) &&
+            is_target(file, op))
+            found = file;
     pthread_mutex_unlock(&mount->inodes.lock);
     return found;
 }

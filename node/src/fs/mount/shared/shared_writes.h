@@ -4,6 +4,7 @@
 #define NODE_MOUNT_SHARED_WRITES_H
 
 #include "fs/mount/edits/draft.h"
+#include "fs/mount/shared/shared.h"
 
 /* shared_writes.c; any thread */
 /* Calls change->act and records its effect, between mount_shared_files_begin_write and _end_write. */
@@ -31,5 +32,9 @@ void mount_shared_update_before(const struct mount_change *change,
 /* The file's earlier writes are then committed. */
 void mount_shared_update_commit_before(const struct mount_change *change,
                                        void (*resume)(const struct mount_change *change));
+/* Loop only. Ends after all drops of pages that have been requested. The caller keeps the mount. */
+void mount_shared_update_await_drop(struct node_mount *mount, struct mount_shared_waiter *waiter);
+/* The size of the version that the inode's descriptors read, or 0 if it has none. */
+uint64_t mount_shared_update_open_size(struct node_mount *mount, const struct mount_inode *inode);
 
 #endif

@@ -65,7 +65,6 @@ int mount_shared_writes_restore(struct node_mount *mount, struct mount_record *f
         inode->users--;
         return 0;
     }
-    file->has_appends = true;
     file->is_void = record.ticket > ticket || (file->is_void && record.first > 0);
     return file->is_void ? 0 : restore_items(&file->writes, &record, from);
 }
@@ -98,6 +97,8 @@ static int resume_file(struct replica_view *view, struct mount_unpublished *file
     struct replica_path path;
     struct replica_writes *writes = &file->writes;
     bool is_uncommitted = true;
+    file->since_ms = file->written_ms =
+        node_now_ms(); /* The writer has waited for the node, and has not paused. */
     if (mount_lookup_locate(file->mount, file->inode, NULL, text, &path) != 0) {
         file->inode->may_merge = writes->n > 0 || !has_record; /* Its close then reports the loss. */
         return 0;
@@ -115,6 +116,8 @@ static int resume_file(struct replica_view *view, struct mount_unpublished *file
     if (writes->taken == 0 && !file->inode->found.draft &&
         replica_view_select_base(view, path, NULL) == REPLICA_E_BUSY)
         replica_writes_begin_commit(writes, &replica_view_info(view)->commit_id, 0);
+    file->size = file->inode->found.size;
+    file->has_appends = replica_writes_has(writes, REPLICA_WRITE_APPEND);
     mount_shared_writes_save(file, 0, 0);
     pthread_mutex_unlock(&file->mount->inodes.lock);
     return rv;

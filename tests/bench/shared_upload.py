@@ -3,7 +3,7 @@ import contextlib
 import os
 import sys
 import time
-import unittest
+import unittest.mock
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -12,6 +12,7 @@ import remora
 
 MIB = 1 << 20
 RATE = 2 * MIB  # bytes per second
+PIECE = 16 << 10  # Connections take turns with this much, as under --upload-limit. The proxy's default would queue for a second.
 UPLOAD_S = 30
 GOAL_S = 1
 LOGS = {"0": 0, "100 kB": 100_000, "5 MB": 5_000_000}  # Each size travels in another way.
@@ -57,7 +58,8 @@ def slow_to_bucket() -> Iterator[Any]:
     import bucket_cluster  # only these rows need botocore
     import buckets
     import http_servers
-    with buckets.Minio() as server, http_servers.Proxy(server.url, total_rate=RATE) as proxy, \
+    with unittest.mock.patch.object(http_servers, "PIECE", PIECE), buckets.Minio() as server, \
+            http_servers.Proxy(server.url, total_rate=RATE) as proxy, \
             bucket_cluster.BucketCluster(arguments=["--bucket-archive-interval", "5", "--bucket-owner-interval", "60"], server=server,
                                          endpoint=proxy.url) as cluster:
         cluster.create("v")

@@ -42,7 +42,7 @@ class Writes(SharedMounts):
             write(f"{self.c}/f", b"C", "ab")
         self.assertEqual((read(f"{self.a}/f"), os.getxattr(f"{self.a}/f", "user.step")), (b"B...C", b"7"))
 
-    def test_a_restored_file_shares_neither_writes_nor_locks_with_its_original(self):
+    def test_a_restored_file_does_not_take_the_writes_of_its_original(self):
         os.mkdir(f"{self.a}/run")
         write(f"{self.a}/run/log", b"0")
         self.cluster[1].cli("tag", self.volume, "before")
@@ -50,12 +50,18 @@ class Writes(SharedMounts):
         self.cluster[1].cli("restore", f"{self.volume}@before", "/run")
         old, new = (self.open(f"{self.b}/{name}/log", APPEND) for name in ("old", "run"))
         for fd in old, new:
-            fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
             os.write(fd, b"B")
         os.fsync(old)
         write(f"{self.c}/run/log", b"C", "ab")
         os.fsync(new)
         self.assertEqual((read(f"{self.a}/old/log"), sorted(read(f"{self.a}/run/log"))), (b"0B", list(b"0BC")))
+
+    def test_a_file_that_is_restored_by_its_path_has_its_own_locks(self):
+        write(f"{self.a}/f", b"0")
+        os.rename(f"{self.a}/f", f"{self.a}/old")
+        self.cluster[1].cli("restore", self.volume, "/f")
+        fds = [self.open(f"{self.b}/{name}", APPEND) for name in ("old", "f")]
+        self.assertEqual([errno_of(fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB) for fd in fds], [0, 0])
 
     def test_slices_outlive_a_truncation_that_has_not_seen_them(self):
         """A job that runs again writes the bytes that the file already has."""

@@ -181,28 +181,37 @@ void mount_shared_writes_settle(struct mount_unpublished *file)
         mount_shared_writes_save(file, 0, 0);
 }
 
-static bool is_at(const struct mount_unpublished *file, struct replica_path whole)
+enum whereabouts { AT_OP, ELSEWHERE, MOVING };
+
+/* The lock is held, and is released meanwhile. The table learns of a rename or a link only after its commit. */
+static enum whereabouts compare_place(const struct mount_unpublished *file, struct replica_view *view,
+                                      const struct replica_op *op)
 {
     char text[REPLICA_PATH_MAX + 1], joined[REPLICA_PATH_MAX + 1];
-    struct replica_path path;
-    return mount_inodes_path(&file->mount->inodes, file->inode, NULL, text, &path) == 0 &&
-           replica_path_join(file->mount->options.sub, path, joined, &path) == 0 &&
-           replica_bytes_compare(path.text, path.size, whole.text, whole.size) == 0;
-}
-
-/* The lock is held, and may be released meanwhile. Only the loop removes files from the list. */
-static bool is_target(const struct mount_unpublished *file, const struct replica_op *op)
-{
-    if (op->target == REPLICA_TARGET_OBJECT)
-        return replica_id_equal(&file->inode->found.object_id, &op->object);
+    struct replica_path path, whole;
+    struct replica_version shown = {0};
+    enum whereabouts result = MOVING;
     pthread_mutex_unlock(&file->mount->inodes.lock);
-    const bool is_there = is_at(file, op->path);
+    if (mount_inodes_path(&file->mount->inodes, file->inode, NULL, text, &path) == 0 &&
+        replica_path_join(file->mount->options.sub, path, joined, &whole) == 0) {
+        if (op->target == REPLICA_TARGET_PATH &&
+            replica_bytes_compare(whole.text, whole.size, op->path.text, op->path.size) == 0)
+            result = AT_OP;
+        else if (replica_view_lookup(view, path, &shown) == 0 &&
+                 mount_xattr_identity(&shown.entry) == mount_xattr_identity(&op->entry))
+            result = op->target == REPLICA_TARGET_OBJECT && replica_id_equal(&shown.object, &op->object)
+                         ? AT_OP
+                         : ELSEWHERE;
+    }
     pthread_mutex_lock(&file->mount->inodes.lock);
-    return is_there;
+    replica_version_close(&shown);
+    return result;
 }
 
-/* A restore by 0.3 can give two files one id, and a new file may just have taken the id of another node's file at its path. */
-static struct mount_unpublished *find_file(struct node_mount *mount, const struct replica_op *op)
+/* A restore can give two files one id, and a new file may just have taken the id of another node's file at its path. Only the
+ * loop removes files from the list. */
+static struct mount_unpublished *find_file(struct node_mount *mount, struct replica_view *view,
+                                           const struct replica_op *op)
 {
     const uint64_t identity = mount_xattr_identity(&op->entry);
     struct mount_unpublished *found = NULL;
@@ -211,13 +220,13 @@ static struct mount_unpublished *find_file(struct node_mount *mount, const struc
         const struct mount_found *known = &file->inode->found;
         if (file->inode->standing == MOUNT_LINKED &&
             (known->identity != 0 ? known->identity : known->number) == identity &&
-            (found == NULL || is_target(file, op)))
+            compare_place(file, view, op) != ELSEWHERE)
             found = file;
     }
     REPLICA_LIST_EACH (struct mount_unpublished, file, &mount->shared.unpublished, link)
         if (found == NULL && op->target == REPLICA_TARGET_PATH && !replica_stamp_is_zero(&op->base) &&
             (file->inode->found.identity == 0 || replica_writes_has(&file->writes, REPLICA_WRITE_CREATE)) &&
-            is_target(file, op))
+            compare_place(file, view, op) == AT_OP)
             found = file;
     pthread_mutex_unlock(&mount->inodes.lock);
     return found;
@@ -229,7 +238,7 @@ static void take_writes(struct replica_view_writes_hook *hook, struct replica_vi
     const struct node_mounts *mounts =
         (struct node_mounts *)((char *)hook - offsetof(struct node_mounts, writes_hook));
     struct node_mount *mount = mounts_find_view(mounts, &replica_view_info(view)->options.id);
-    struct mount_unpublished *file = mount == NULL ? NULL : find_file(mount, op);
+    struct mount_unpublished *file = mount == NULL ? NULL : find_file(mount, view, op);
     if (file == NULL)
         return;
     pthread_mutex_lock(&file->writing);

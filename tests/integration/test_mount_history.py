@@ -22,13 +22,14 @@ class History(SharedMounts):
     def test_an_overwritten_file_is_restored_and_not_its_truncation(self):
         for data in b"good", b"bad":
             write(f"{self.a}/f", data)
-        self.assertIn(b"an empty version was skipped", self.cli("restore", "f").stderr)
+        self.assertNotIn(b"an empty version", self.cli("restore", "f").stderr)
         self.assertEqual(read(f"{self.b}/f"), b"good")
         for clear in os.unlink, lambda path: write(path, b""):
             clear(f"{self.a}/f")
             write(f"{self.a}/f", b"bad")
-            self.cli("restore", "f")
+            message = self.cli("restore", "f").stderr
             self.assertEqual(read(f"{self.b}/f"), b"good")
+        self.assertIn(b"an empty version was skipped", message)
 
     def test_a_file_that_another_node_had_emptied_is_restored_as_empty(self):
         write(f"{self.a}/f", b"good")

@@ -88,6 +88,8 @@ static int refuse_past(const struct past *past, const char *volume, const char *
         reason = "the only earlier versions with different data lost a conflict; --at restores one of them";
     else if (past->has_same)
         reason = "all earlier versions in the history have the same data";
+    else if (!past->is_unknown)
+        reason = "the history has no earlier version at this path; after a rename, use the old path";
     if (past->is_unknown && replica_tag_name_is_valid((struct replica_path){path, strlen(path)}))
         return cli_fail(CLI_FAILED, "%s: %s; if it is a version and not a path, write %s@%s", path, reason,
                         volume, path);

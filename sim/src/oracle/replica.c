@@ -96,6 +96,31 @@ static bool is_replaced_by_replay(const struct check_bytes *check, struct replic
     return false;
 }
 
+static int is_location_of(void *context, const struct replica_op *op)
+{
+    struct replica_pack_reader reader;
+    struct replica_location location;
+    replica_pack_reader_init(&reader, op->entry.blob.data, op->entry.blob.size);
+    return !op->tombstone && replica_catalog_read_location(&reader, &location) == 0 &&
+           replica_content_id_equal(&location.extent.content, context);
+}
+
+/* Nor may it show the location for which the voter has counted the data. */
+static bool is_located_by_replay(const struct check_bytes *check, struct replica_content_id content)
+{
+    const struct volume_watched *volume = &check->world->oracle->volumes[check->volume];
+    const struct replica_volume_state *state = replica_volume_state(check->replica);
+    for (size_t i = 0; i < volume->deltas_n; i++) {
+        const struct delta_seen *other = volume->deltas[i];
+        if (!other->lost && other->is_catalog && other->ops != NULL &&
+            replica_vector_covers_dot(&state->ordered, &other->dot) &&
+            !replica_vector_covers_dot(&state->applied, &other->dot) &&
+            replica_ops_each(other->ops, other->ops_size, is_location_of, &content) == 1)
+            return true;
+    }
+    return false;
+}
+
 /* The second dot of a commit promises nothing new, so a voter may hold it while it heals the data of the first. */
 static bool is_held_twice(const struct check_bytes *check)
 {
@@ -118,7 +143,8 @@ static int check_bytes(void *context, const struct replica_op *op)
     const struct disk *disk = &check->world->nodes[check->node].disk;
     if (replica_contents_state(disk->contents, content) >= REPLICA_CONTENTS_FILLED ||
         is_replaced(check, op) || is_replaced_by_replay(check, *op) ||
-        oracle_bucket_covers(check->replica, content))
+        oracle_bucket_covers(check->replica, content) ||
+        oracle_excuse(check->world, WORLD_EXCUSE_HELD_BEFORE_REPLAY, is_located_by_replay(check, *content)))
         return 0;
     /* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
     if (!oracle_excuse(check->world, WORLD_EXCUSE_HELD_TWICE,

@@ -28,6 +28,7 @@ ZSTD_isError
 _GLOBAL_OFFSET_TABLE_
 __assert_fail
 __memcpy_chk
+__memmove_chk
 __memset_chk
 __popcountdi2
 __snprintf_chk

@@ -38,6 +38,7 @@ struct world;
     X(BUCKET_DATA_LOST, 1, "a recovery point lacked data that all voters had lost")                          \
     X(BUCKET_HISTORY_GAP, 1, "a recovery point lacked a version that may have expired")                      \
     X(BUCKET_HISTORY_FREED, 1, "a recovery point lacked a freed version that all maps referenced again")     \
+    X(BUCKET_FORMER_VOTER, 1, "a voter of a fenced volume lacked data that its successor had deleted")       \
     X(BUCKET_VOTER_LOST, 4, "a bucket was not checked for garbage, because a voter was lost")                \
     X(BUCKET_AWAITED_LEASE, 4, "garbage stayed in a bucket until a proposal's lease ended")                  \
     X(PURGE_INTERRUPTED, 1, "a purge that did not run to its end left a copy in a tag")                      \

@@ -25,7 +25,7 @@ void bounds_look(struct world *world, size_t node)
 }
 
 /* A volume's only voter, to whom nobody could give it again, keeps a longer log. */
-const char *bounds_at_rest(const struct world *world, size_t node)
+const char *bounds_at_rest(struct world *world, size_t node)
 {
     const struct gossip_peer *peer = world->nodes[node].peer;
     const struct gossip_control *control = peer->control;
@@ -42,7 +42,8 @@ const char *bounds_at_rest(const struct world *world, size_t node)
         const bool alone =
             entry != NULL && entry->configuration.voters_n == 1 && oracle_is_voter(world, node, i);
         if (volume != NULL && entry != NULL && !entry->deleted && !alone &&
-            replica_volume_state(volume)->log_bytes > peer->replication.options.log_bytes)
+            replica_volume_state(volume)->log_bytes > peer->replication.options.log_bytes &&
+            !(oracle_is_voter(world, node, i) && rest_awaits_collected_data(world, node, i)))
             return "the log of a volume is longer than it may be";
     }
     return NULL;

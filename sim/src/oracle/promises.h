@@ -278,7 +278,7 @@ void oracle_tags_look(struct world *world, size_t node, const struct replica_vol
 /* bounds.c */
 void bounds_look(struct world *world, size_t node);
 /* What is longer than it may be when nothing is under way; NULL: nothing. */
-const char *bounds_at_rest(const struct world *world, size_t node);
+const char *bounds_at_rest(struct world *world, size_t node);
 void bounds_end(struct world *world);
 
 /* rest.c */
@@ -290,6 +290,8 @@ bool rest_counts_all(const struct world *world);
  * the only other one with the data has ended the proposal's lease before it heard of the dot. */
 bool rest_is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
                     const struct replica_dot *dot);
+/* A recovered volume repacks and deletes objects, so a voter of the former volume may be unable to catch up. */
+bool rest_awaits_collected_data(struct world *world, size_t node, size_t volume);
 /* Ends all faults of those who count, and runs until nothing is under way among them. ms: for each wait. What
  * does not come to rest is the world's failure. */
 void rest_reach(struct world *world, uint64_t ms);

@@ -3,6 +3,7 @@
  * failure. */
 #include "oracle/promises.h"
 
+#include "oracle/bucket.h"
 #include "peer/peer.h"
 #include "volume/quorum/group/quorum_group.h"
 #include "volume/quorum/quorum_purge.h"
@@ -123,6 +124,36 @@ static bool has_committed_all(const struct world *world, size_t volume,
     return state->committed.since >= state->stored.since;
 }
 
+struct collected {
+    struct place place;
+    const struct replica_volume *replica;
+    bool lacks_data;
+};
+
+static int note_collected_data(void *context, const struct replica_op *op)
+{
+    struct collected *collected = context;
+    const struct world *world = collected->place.world;
+    const struct replica_content_id *content = oracle_bucket_content_of(op);
+    collected->lacks_data |=
+        content != NULL && has_no_copy(world, content) &&
+        !oracle_bucket_is_located(world->options.bucket, place_watched(collected->place)->data.bucket.address,
+                                  collected->replica, content);
+    return 0;
+}
+
+bool rest_awaits_collected_data(struct world *world, size_t node, size_t volume)
+{
+    const struct volume_watched *watched = &world->oracle->volumes[volume];
+    struct collected collected = {.place = {world, volume}, .replica = oracle_replica(world, node, volume)};
+    for (size_t i = 0; watched->data.is_taken_over && i < watched->deltas_n; i++)
+        if (watched->deltas[i]->is_applied && !watched->deltas[i]->is_catalog &&
+            !replica_vector_covers_dot(&replica_volume_state(collected.replica)->held,
+                                       &watched->deltas[i]->dot))
+            ledger_each_op(watched->deltas[i], note_collected_data, &collected);
+    return oracle_excuse(world, WORLD_EXCUSE_BUCKET_FORMER_VOTER, collected.lacks_data);
+}
+
 /* What a node has of a volume that is not deleted, and the same everywhere. */
 static bool replica_is_quiet(struct quiet *quiet, size_t node, size_t volume)
 {
@@ -136,7 +167,8 @@ static bool replica_is_quiet(struct quiet *quiet, size_t node, size_t volume)
         return false;
     quiet->why = "a voter does not hold everything that is committed";
     if (oracle_is_voter(quiet->world, node, volume) &&
-        !replica_vector_covers(&state->held, &state->committed))
+        !replica_vector_covers(&state->held, &state->committed) &&
+        !rest_awaits_collected_data(quiet->world, node, volume))
         return false;
     quiet->why = "vectors differ";
     if (quiet->first[volume] == NULL)

@@ -11,6 +11,7 @@
 #include "replica/purge.h"
 #include "sim/purge.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,7 +29,8 @@ struct purged {
     struct world *world;
     size_t node, volume;
     const struct delta_seen *delta;
-    uint64_t hlc; /* of the newest purge */
+    uint64_t hlc;      /* of the newest purge */
+    uint64_t path_hlc; /* of the newest round that has purged the path */
     const struct world_call *put;
     const char *bucket_reason;
     /* What the ledger says about that put */
@@ -50,11 +52,27 @@ static void each_applied_op(struct purged *purged, int (*visit)(void *context, c
     }
 }
 
+/* The name of a record begins with the index of its call (purge_commit), unless a recovery has brought it from another world. */
+static bool purges_only_data(const struct world *world, struct replica_path record)
+{
+    char digits[2 * sizeof(uint64_t) + 1];
+    struct replica_path parent, name;
+    replica_path_split(record, &parent, &name);
+    snprintf(digits, sizeof digits, "%.*s", (int)name.size, name.text);
+    const uint64_t index = strtoull(digits, NULL, 16);
+    return index < world->calls_n && world->calls[index]->purges_only_data;
+}
+
 static int note_purge(void *context, const struct replica_op *op)
 {
     struct purged *purged = context;
-    if (replica_purge_has_path(op->path) && purged->delta->stamp.hlc > purged->hlc)
-        purged->hlc = purged->delta->stamp.hlc;
+    const uint64_t hlc = replica_purge_has_path(op->path) && op->entry.kind == REPLICA_KIND_FILE
+                             ? purged->delta->stamp.hlc
+                             : 0;
+    if (hlc > purged->hlc)
+        purged->hlc = hlc;
+    if (hlc > purged->path_hlc && !purges_only_data(purged->world, op->path))
+        purged->path_hlc = hlc;
     return 0;
 }
 
@@ -152,7 +170,9 @@ static bool is_purged_put(struct purged *purged, const struct world_call *put)
     purged->first = purged->copy = NULL;
     purged->is_written_again = false;
     each_applied_op(purged, note_version);
-    return purged->first != NULL && purged->first->stamp.hlc < purged->hlc;
+    return purged->first != NULL && purged->first->stamp.hlc < purged->hlc &&
+           !oracle_excuse(purged->world, WORLD_EXCUSE_PURGE_LATER_FILE,
+                          purged->first->stamp.hlc >= purged->path_hlc);
 }
 
 static bool has_put(const struct purged *purged, size_t node)

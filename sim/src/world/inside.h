@@ -273,6 +273,7 @@ struct world_call {
     uint64_t started_ms;
     size_t calls_before; /* how many calls had begun when it did */
     struct oracle_call oracle;
+    bool purges_only_data; /* It commits the third or a later round of a purge. */
 };
 
 /* view.c: makes a request about request->view, of a kind that the oracles follow. */

@@ -106,8 +106,10 @@ static void search_again(struct world *world, struct world_purge *purge)
     if (rv == 0)
         rv = purge_commit(world, purge->node, view, purge->plan, &call);
     purge->call = call;
-    if (call != NULL)
+    if (call != NULL) {
+        call->purges_only_data = purge->rounds > 0;
         oracle_mark(world, WORLD_MARK_PURGE_REPEATED);
+    }
     purge->phase = PURGE_COMMITTING;
     if (call == NULL || ++purge->rounds == REPLICA_PURGE_ROUNDS_MAX)
         end_command(world, purge, rv == 0 && call == NULL);

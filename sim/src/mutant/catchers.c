@@ -446,7 +446,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PURGE_SKIPS_FILLED] = "test_world_purge/data_that_is_not_synced_yet_goes_too",
     [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_saved_plans/damage-during-a-fetch.plan",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",
-    [REPLICA_MUTANT_FORGET_EARLIER_CUT] = "test_saved_plans/two-cuts-at-once.plan",
+    [REPLICA_MUTANT_FORGET_EARLIER_CUT] = "test_volume_end/an_earlier_cut_stays_stored",
 };
 
 const char *mutant_catchers_test(enum replica_mutant mutant)

@@ -96,6 +96,26 @@ static void beyond_the_cut_nothing_was(void **state)
     store_close(&store);
 }
 
+/* The store hears of two changes at once, and has all deltas of the first epoch only. */
+static void an_earlier_cut_stays_stored(void **state)
+{
+    struct gossip_configuration configuration = {.minting = 3};
+    const struct replica_actor first = support_actor(1, 1), second = support_actor(2, 2);
+    struct replica_buffer record;
+    struct store store;
+    (void)state;
+    store_open(&store);
+    replica_buffer_init(&record);
+    mint(&store, &first, 1, &record);
+    assert_int_equal(replica_vector_set(&configuration.cut, &first, 1), 0);
+    assert_int_equal(replica_vector_set(&configuration.cut, &second, 1), 0);
+    assert_int_equal(end(&store, &configuration), 0);
+    assert_true(replica_volume_has_stored(store.volume, &(struct replica_vector){.since = 2}));
+    assert_false(replica_volume_has_stored(store.volume, &(struct replica_vector){.since = 3}));
+    replica_buffer_close(&record);
+    store_close(&store);
+}
+
 /* Each epoch has voters of its own, who commit something. `late` sleeps through `asleep` changes at a time,
  * and then gets what it missed. */
 static void live(size_t asleep, bool catches_up)
@@ -161,6 +181,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(beyond_the_cut_nothing_was),
+        cmocka_unit_test(an_earlier_cut_stays_stored),
         cmocka_unit_test(vectors_stay_small),
         cmocka_unit_test(several_changes_can_be_missed),
     };

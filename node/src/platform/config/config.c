@@ -138,11 +138,13 @@ uint64_t node_config_free_space(const struct node_config *config)
     struct statvfs disk;
     char path[PATH_MAX];
     uint64_t part;
-    if (config->free_space != NODE_FREE_SPACE_DEFAULT)
+    if (config->free_space != NODE_FREE_SPACE_DEFAULT && config->free_percent == 0)
         return config->free_space;
     node_config_disk(config, path);
     if (statvfs(path, &disk) != 0)
         return FREE_SPACE_MOST;
+    if (config->free_percent != 0)
+        return (uint64_t)disk.f_blocks * disk.f_frsize / 100 * config->free_percent;
     part = (uint64_t)disk.f_blocks * disk.f_frsize / FREE_SPACE_PART;
     return part < FREE_SPACE_MOST ? part : FREE_SPACE_MOST;
 }
@@ -230,8 +232,9 @@ static const struct setting SETTINGS[] = {
     {"cache-group", LABEL, AT(cache_group), 0, GOSSIP_GROUP_MAX, "NAME",
      "nodes with the same name divide cached data among them, and read from each other before they ask a "
      "voter (default: none)"},
-    {"free-space", BYTES, AT(free_space), 0, 0, "SIZE",
-     "disk space to keep free; below it, writes fail with exit 5 (default: 1 GiB or 5% of the disk, "
+    {"free-space", FREE_SPACE, AT(free_space), 0, 99, "SIZE",
+     "disk space to keep free, such as 10G or 15%; below it, writes fail with exit 5 (default: 1 GiB or 5% "
+     "of the disk, "
      "whichever is smaller)"},
     {"scrub", BYTES, AT(scrub), 0, 0, "SIZE",
      "bytes per second that the scrub reads to detect corruption; 0 disables it (default 4M: three days per "

@@ -52,6 +52,7 @@ struct node_config {
     uint64_t capacity;   /* bytes that a voter keeps; 0: what the disk has */
     uint64_t cache_size; /* bytes that another node keeps, a voter on top of capacity; 0: what the disk has */
     uint64_t free_space; /* bytes to leave free; NODE_FREE_SPACE_DEFAULT: see node_config_free_space */
+    uint32_t free_percent;                 /* of the disk; it replaces free_space unless it is 0 */
     uint64_t upload_limit, download_limit; /* bytes of contents a second, to and from other nodes; 0: none */
     uint64_t scrub; /* bytes of contents read through in a second, to find damage; 0: never */
     uint32_t history_days, history_percent; /* that superseded versions are kept; 7, and 10 of the volume */
@@ -100,7 +101,7 @@ void node_config_guess(const char *name, const char *before, char *ret_text, siz
 
 /* Where to look at the disk that data lies on, or will lie on: there, or at its nearest ancestor that exists. */
 void node_config_disk(const struct node_config *config, char ret_path[PATH_MAX]);
-/* free_space, or if it was not given 1 GiB or 5 % of that disk, the smaller. */
+/* free_space or free_percent in bytes, or if neither was given 1 GiB or 5 % of that disk, the smaller. */
 uint64_t node_config_free_space(const struct node_config *config);
 /* The node's weight in its cache group: cache_size, or the size of the disk if that is smaller or no size was given. It does
  * not follow the free space, because each change would move data between the members. */

@@ -21,6 +21,7 @@ enum setting_type {
     JOIN,
     MOUNT,
     BYTES,
+    FREE_SPACE, /* bytes, or a percentage of the disk */
     NUMBER,
     PERCENT,
     MILLISECONDS, /* a duration whose default unit is the second */

@@ -203,7 +203,7 @@ static int set_number(uint32_t *field, const struct setting *setting, const char
     unsigned long number;
     errno = 0;
     number = strtoul(value, &end, 10);
-    if (setting->type == PERCENT && strcmp(end + strspn(end, " "), "%") == 0)
+    if ((setting->type == PERCENT || setting->type == FREE_SPACE) && strcmp(end + strspn(end, " "), "%") == 0)
         end += strlen(end);
     if (!isdigit((unsigned char)value[0]) || *end != '\0' || errno != 0 || number < setting->min ||
         number > setting->max)
@@ -211,6 +211,14 @@ static int set_number(uint32_t *field, const struct setting *setting, const char
                              setting->name, value, setting->min, setting->max);
     *field = (uint32_t)number;
     return 0;
+}
+
+static int set_free_space(struct node_config *config, const struct setting *setting, const char *value,
+                          char **ret_message)
+{
+    config->free_space = config->free_percent = 0;
+    return strchr(value, '%') != NULL ? set_number(&config->free_percent, setting, value, ret_message)
+                                      : set_bytes(&config->free_space, setting, value, ret_message);
 }
 
 static int set_duration(uint32_t *field, const struct setting *setting, const char *value, char **ret_message)
@@ -386,6 +394,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
         return add_mounts(config, setting->name, value, ret_message);
     case BYTES:
         return set_bytes(field, setting, value, ret_message);
+    case FREE_SPACE:
+        return set_free_space(config, setting, value, ret_message);
     case NUMBER:
     case PERCENT:
         return set_number(field, setting, value, ret_message);

@@ -127,15 +127,15 @@ class Driver(unittest.TestCase):
         listed = self.node.cli("volume", "list").stdout.decode().split()
         self.assertEqual(("pvc-1" in listed, self.volume in listed), (False, True))
 
-    def test_each_pod_has_its_own_view_unless_the_claim_is_for_many_writers(self):
-        first, second = self.publish(), self.publish()
+    def test_an_existing_volume_has_private_views_unless_it_is_for_many_writers(self):
+        first, second = self.publish(), self.publish(uid="7")
         write(first, "private")
         self.assertEqual(os.listdir(second), [])
-        first, second = self.publish(mode=MANY_WRITERS), self.publish(mode=MANY_WRITERS)
+        first, second = self.publish(mode=MANY_WRITERS), self.publish(mode=MANY_WRITERS, uid="7")
         write(first, "shared")
         self.assertEqual(read(second, "shared"), b"data")
-        self.assertFalse(self.described(self.publish(mode=MANY_WRITERS, shared="false"))["shared"])
-        self.assertTrue(self.described(self.publish(shared="true"))["shared"])
+        self.assertFalse(self.described(self.publish(mode=MANY_WRITERS, shared="false", uid="8"))["shared"])
+        self.assertTrue(self.described(self.publish(shared="true", uid="8"))["shared"])
         self.assertEqual(self.described(self.publish(mode=MANY_WRITERS, cacheTime="1s"))["cache_time_ms"], 1000)
 
     def test_attributes_choose_the_version_the_directory_and_the_owner(self):
@@ -249,7 +249,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(self.committed("/log"), b"still open")
 
     def test_unpublishing_fails_until_the_changes_are_committed_or_discarded(self):
-        kept, dropped, unchanged = self.publish(), self.publish(uid="7"), self.publish()
+        kept, dropped, unchanged = self.publish(), self.publish(uid="7"), self.publish(uid="8")
         write(kept, "kept")
         write(dropped, "dropped")
         with self.machine.impatient(), self.stalled(self.voter), self.node.api() as api:
@@ -266,7 +266,7 @@ class Driver(unittest.TestCase):
         self.assertEqual((self.voter.cli("ls", self.volume).stdout.split(), self.stranded()), ([b"kept"], 0))
 
     def test_the_changes_to_a_deleted_volume_can_be_discarded(self):
-        targets = self.publish(), self.publish()
+        targets = self.publish(), self.publish(uid="7")
         for target in targets:
             write(target, "f")
         for verb, target in zip(("delete", "create"), targets):  # The second time, another volume has its name.
@@ -309,7 +309,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(self.committed("/log"), b"abcbc")
 
     def test_a_dead_mount_is_replaced_or_removed_and_its_changes_are_committed(self):
-        again, ended = self.publish(), self.publish()
+        again, ended = self.publish(), self.publish(uid="7")
         write(again, "again")
         write(ended, "ended")
         self.machine.helper.stop()
@@ -321,7 +321,7 @@ class Driver(unittest.TestCase):
         self.assertEqual(sorted(os.listdir(self.publish(again))), ["again", "ended"])
 
     def test_a_stuck_call_delays_no_other_and_keeps_its_target_to_itself(self):
-        stuck, other = self.publish(), self.publish()
+        stuck, other = self.publish(), self.publish(uid="7")
         write(stuck, "f")
         with concurrent.futures.ThreadPoolExecutor() as pool, self.stalled(self.voter):
             call = pool.submit(self.machine.unpublish, stuck)
@@ -352,7 +352,7 @@ class Crowd(unittest.TestCase):
     def test_pods_come_and_go_and_leave_nothing_behind(self):
         """Half of them end while there is no quorum."""
         def start_pod(i):
-            target = machine.publish(volume="v", read_only=i % 5 == 0, commit="manual" if i % 3 == 0 else "auto")
+            target = machine.publish(volume="v", uid=str(i), read_only=i % 5 == 0, commit="manual" if i % 3 == 0 else "auto")
             if i % 5 != 0:
                 write(target, str(i))
             return target

@@ -189,7 +189,7 @@ class Mountd(unittest.TestCase):
         self.assertIn(f"up to {constant('MOUNTD_USERS_MAX')} times", listed["user"][2])
 
     def test_requests(self) -> None:
-        kinds = {"any": "HOLD DROP CLEAR UNREGISTER", "mount": "MOUNT", "unmount, or raise the read-ahead": "UNMOUNT TUNE",
+        kinds = {"any": "HOLD DROP CLEAR UNREGISTER", "mount": "MOUNT", "bind": "BIND", "unmount, or raise the read-ahead": "UNMOUNT TUNE",
                  "get mounts back": "HELLO GET", "run a notifier": "NOTIFIER", "register a file": "REGISTER"}
         listed = dict(table("mountd.md", "Security"))
         self.assertCountEqual(listed, kinds)

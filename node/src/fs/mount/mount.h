@@ -70,6 +70,8 @@ struct node_mount_options {
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool verifies;     /* Every read is checked against the file's hash. */
     bool shared;       /* It has close-to-open consistency with the volume's other shared mounts. */
+    bool group_writes; /* The group has the permissions of the owner (calls/attributes.c). */
+    bool allows_idmap; /* It matters only until INIT, so it is not saved. */
     bool no_links;     /* of a volume of version 1 */
     uint32_t uid, gid; /* that all files show; NODE_MOUNT_OWNER_ANY */
     uint64_t client;   /* the API connection that has lent the view; 0: it is not lent */
@@ -122,7 +124,7 @@ struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
     bool read_only, manual, verifies;
-    uint32_t read_timeout_ms, cache_time_ms;
+    uint32_t read_timeout_ms, cache_time_ms, uid, gid;
     bool is_warming; /* It fetches the files of a newer version, which has not stalled it before. */
     enum node_mount_follow follow;
     const char *follow_state;   /* as docs/reference/api.md lists them; "" unless it follows */

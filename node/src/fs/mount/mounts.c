@@ -179,6 +179,8 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .volume = mount->origin.volume,
                                              .read_timeout_ms = mounts_read_timeout_ms(mount),
                                              .cache_time_ms = mount->options.cache_time_ms,
+                                             .uid = mount->options.uid,
+                                             .gid = mount->options.gid,
                                              .read_only = mount->options.read_only,
                                              .verifies = mount->options.verifies,
                                              .manual = mount->options.manual};

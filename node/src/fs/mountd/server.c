@@ -28,7 +28,8 @@ void mountd_server_serve(const struct mountd_options *options, int socket)
         mountd_tenant_serve(options, socket, &request);
         return;
     }
-    if (!options->is_keeper && (kind == MOUNTD_MOUNT || kind == MOUNTD_UNMOUNT || kind == MOUNTD_TUNE))
+    if (!options->is_keeper &&
+        (kind == MOUNTD_MOUNT || kind == MOUNTD_BIND || kind == MOUNTD_UNMOUNT || kind == MOUNTD_TUNE))
         mountd_target_serve(options, socket, &request);
     else if (!options->is_keeper && kind == MOUNTD_NOTIFIER)
         mountd_spawn_notifier(socket);

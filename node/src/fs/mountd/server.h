@@ -36,7 +36,7 @@ void mountd_tenant_serve(const struct mountd_options *options, int socket, struc
 /* Answers NOTIFIER, and returns when the notifier has ended. */
 void mountd_spawn_notifier(int socket);
 
-/* Answers MOUNT, UNMOUNT or TUNE. */
+/* Answers MOUNT, BIND, UNMOUNT or TUNE. */
 void mountd_target_serve(const struct mountd_options *options, int socket,
                          const struct mountd_message *request);
 

@@ -1,4 +1,4 @@
-/* A user may mount on a directory that the user owns, and unmount what was mounted for the user.
+/* A user may mount on a directory that the user owns, and bind or unmount what was mounted for the user.
  *
  * The node may run in another mount namespace, so it sends a descriptor of the parent directory with the path. The target is
  * opened once, and both the checks and the system call use that descriptor: a rename or a symbolic link cannot redirect them. */
@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,11 +24,11 @@ struct target {
     uid_t user;
 };
 
-/* Opens the request's directory in this process's mount namespace, or returns -1. */
-static int open_target(const struct mountd_options *options, uid_t user, const struct mountd_message *request)
+/* Opens a directory in this process's mount namespace, or returns -1. */
+static int open_target(const struct mountd_options *options, uid_t user, const char *path, int sent_parent)
 {
-    const char *path = request->packet.text, *name = basename(path);
-    char above[sizeof request->packet.text];
+    const char *name = basename(path);
+    char above[PATH_MAX];
     int parent, fd = -1;
     if (path[0] != '/' || strcmp(name, ".") == 0 || strcmp(name, "..") == 0)
         return -1;
@@ -35,10 +36,10 @@ static int open_target(const struct mountd_options *options, uid_t user, const s
     if (options->pods == NULL)
         parent = mountd_kernel_open(AT_FDCWD, above, O_PATH | O_DIRECTORY, 0);
     else if (user != 0 || (parent = mountd_pods_open_csi(options->pods, path)) < 0)
-        parent = mountd_pods_open(options->pods, request->fds[0]);
+        parent = mountd_pods_open(options->pods, sent_parent);
     if (parent < 0)
         return -1;
-    if (mountd_kernel_is_same_file(parent, request->fds[0]))
+    if (mountd_kernel_is_same_file(parent, sent_parent))
         fd = mountd_kernel_open(parent, name, O_PATH | O_DIRECTORY, 0);
     close(parent);
     return fd;
@@ -117,23 +118,61 @@ static const char *describe_targets(const struct mountd_options *options, uid_t 
            "emptyDir remora-socket";
 }
 
+/* Returns false after a refusal. Otherwise the caller closes target->fd. */
+static bool resolve_target(const struct mountd_options *options, int socket, const char *path, int parent,
+                           struct target *target)
+{
+    const uid_t user = mountd_message_peer(socket);
+    *target = (struct target){.fd = open_target(options, user, path, parent), .user = user};
+    if (target->fd < 0) {
+        mountd_message_refuse(socket, ENOENT, describe_targets(options, user));
+        return false;
+    }
+    snprintf(target->path, sizeof target->path, "/proc/self/fd/%d", target->fd);
+    if (statx(target->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_UID | STATX_MNT_ID,
+              &target->status) != 0)
+        mountd_message_refuse(socket, errno, strerror(errno));
+    else if (!(target->status.stx_mask & STATX_MNT_ID))
+        mountd_message_refuse(socket, ENOSYS, "it needs Linux 5.8 or later");
+    else
+        return true;
+    close(target->fd);
+    return false;
+}
+
+/* A bind mount inherits nosuid, nodev and the read-only flag. */
+static void bind_target(const struct mountd_options *options, int socket, const struct target *target,
+                        const struct mountd_message *request)
+{
+    const size_t offset = strlen(request->packet.text) + 1;
+    const char *path = offset < sizeof request->packet.text ? request->packet.text + offset : "";
+    const char *problem = target->user == 0 ? check_mount_point(target) : "only root may bind a mount";
+    struct target source;
+    if (problem != NULL) {
+        mountd_message_refuse(socket, EACCES, problem);
+        return;
+    }
+    if (!resolve_target(options, socket, path, request->fds[1], &source))
+        return;
+    if (!is_own_mount(&source))
+        mountd_message_refuse(socket, EACCES, "no volume is mounted at the source for this user");
+    else if (mount(source.path, target->path, NULL, MS_BIND, NULL) != 0)
+        mountd_message_refuse(socket, errno, strerror(errno));
+    else
+        mountd_message_reply(socket, 0);
+    close(source.fd);
+}
+
 void mountd_target_serve(const struct mountd_options *options, int socket,
                          const struct mountd_message *request)
 {
-    const uid_t user = mountd_message_peer(socket);
-    struct target target = {.fd = open_target(options, user, request), .user = user};
-    if (target.fd < 0) {
-        mountd_message_refuse(socket, ENOENT, describe_targets(options, user));
+    struct target target;
+    if (!resolve_target(options, socket, request->packet.text, request->fds[0], &target))
         return;
-    }
-    snprintf(target.path, sizeof target.path, "/proc/self/fd/%d", target.fd);
-    if (statx(target.fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_UID | STATX_MNT_ID, &target.status) !=
-        0)
-        mountd_message_refuse(socket, errno, strerror(errno));
-    else if (!(target.status.stx_mask & STATX_MNT_ID))
-        mountd_message_refuse(socket, ENOSYS, "it needs Linux 5.8 or later");
-    else if (request->packet.kind == MOUNTD_MOUNT)
+    if (request->packet.kind == MOUNTD_MOUNT)
         mount_target(socket, &target, &request->packet);
+    else if (request->packet.kind == MOUNTD_BIND)
+        bind_target(options, socket, &target, request);
     else
         change_mount(socket, &target, &request->packet);
     close(target.fd);

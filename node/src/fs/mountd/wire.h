@@ -17,6 +17,10 @@
 #define WIRE_HAS_EXPIRE_ONLY (1u << 3)
 #define WIRE_PASSTHROUGH     (1u << 5)
 #define WIRE_HAS_RESEND      (1u << 7)
+#define WIRE_ALLOW_IDMAP     (1u << 8)
+
+/* With WIRE_ALLOW_IDMAP, this is the caller's uid and gid in each request that creates no inode. */
+#define WIRE_UNKNOWN_ID UINT32_MAX
 
 #define WIRE_WRITE_KILL_SUIDGID   (1u << 2)
 #define WIRE_SETATTR_KILL_SUIDGID (1u << 11)

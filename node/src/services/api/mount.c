@@ -1,6 +1,7 @@
 /* Mounts: volumes as directories of this machine. */
 #include "services/api/methods.h"
 
+#include "daemon/audit/audit.h"
 #include "fs/mount/mount.h"
 #include "gossip/partial.h"
 #include "replica/tag.h"
@@ -189,6 +190,18 @@ static int take_fd(struct api_call *call, bool required, int *ret_fd)
     return 0;
 }
 
+/* An idmapped mount hides the callers, whom an audit must record. 0, or the call is answered. */
+static int get_container_options(struct api_call *call, struct node_mount_options *options)
+{
+    const int code = API_PARAMS(call, API_BOOL("group_writes", &options->group_writes),
+                                API_BOOL("idmap", &options->allows_idmap));
+    if (code == 0 && (options->group_writes || options->allows_idmap) && !api_params_has(call, "fd"))
+        return api_call_fail(call, REPLICA_E_INVALID, "mount.create: `group_writes` and `idmap` need `fd`");
+    if (audit_volumes_has(node_get_audit(api_node(call->api)), &options->volume))
+        options->allows_idmap = false;
+    return code;
+}
+
 /* Mounts options at mounting->path; the fd is taken. */
 static void create(struct api_call *call, struct mounting *mounting, struct node_mount_options *options)
 {
@@ -242,7 +255,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
                    API_BOOL("verify", &options.verifies)) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owners(call, &options) != 0 ||
         get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0 ||
-        get_shared(call, &options) != 0)
+        get_shared(call, &options) != 0 || get_container_options(call, &options) != 0)
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
@@ -337,6 +350,11 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
                   view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");
     api_pack_uint(out, "read_timeout_ms", mount->read_timeout_ms);
     api_pack_uint(out, "cache_time_ms", mount->cache_time_ms);
+    if (mount->uid != NODE_MOUNT_OWNER_ANY)
+        api_pack_uint(out, "uid", mount->uid);
+    if (mount->gid != NODE_MOUNT_OWNER_ANY)
+        api_pack_uint(out, "gid", mount->gid);
+    api_pack_bool(out, "deleted", volume == NULL || volume->deleted);
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", view->dirty);

@@ -202,6 +202,30 @@ enum csi_status csi_attributes_check_class(struct csi_call *call, Csi__Pair *con
     return read_pairs(call, pairs, n, true, &attributes);
 }
 
+static bool is_reader(const Csi__Access *access)
+{
+    return access->mode->mode == MODE_ONE_READER || access->mode->mode == MODE_MANY_READERS;
+}
+
+size_t csi_attributes_default(struct csi_call *call, const Csi__CreateRequest *request, Csi__Pair **ret_pairs)
+{
+    static Csi__Pair shared = {PROTOBUF_C_MESSAGE_INIT(&csi__pair__descriptor), "shared", "true"};
+    static Csi__Pair cache_time = {PROTOBUF_C_MESSAGE_INIT(&csi__pair__descriptor), "cacheTime", "1s"};
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    struct csi_attributes chosen;
+    bool is_writable = false;
+    size_t n = 0;
+    for (size_t i = 0; i < request->n_accesses; i++)
+        is_writable |= !is_reader(request->accesses[i]);
+    (void)read_pairs(call, request->parameters, request->n_parameters, true, &chosen);
+    if (!is_writable || chosen.says_shared || check_sharing(&chosen, message) != 0)
+        return 0;
+    ret_pairs[n++] = &shared;
+    if (csi_attributes_find(request->parameters, request->n_parameters, cache_time.key) == NULL)
+        ret_pairs[n++] = &cache_time;
+    return n;
+}
+
 enum csi_status csi_attributes_check_access(struct csi_call *call, const Csi__Access *access)
 {
     if (access == NULL || access->mode == NULL || access->mode->mode < MODE_ONE_WRITER ||
@@ -223,17 +247,22 @@ static enum csi_status apply_access(struct csi_call *call, const Csi__PublishReq
 {
     const int32_t mode = request->access->mode->mode;
     const char *group = request->access->mount->group;
+    uint32_t gid;
     const bool is_version = attributes->word.version.kind != REPLICA_VIEW_LATEST;
     char message[MOUNT_WORDS_MESSAGE_MAX];
-    attributes->read_only =
-        request->read_only || mode == MODE_ONE_READER || mode == MODE_MANY_READERS || is_version;
+    attributes->read_only = request->read_only || is_reader(request->access) || is_version;
     if (!attributes->says_shared && check_sharing(attributes, message) == 0)
         attributes->shared = mode == MODE_MANY_WRITERS;
     if (mount_words_check_cache_time(attributes->cache_time_ms, attributes->shared, message) != 0)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "%s", message);
-    if (attributes->gid == CSI_OWNER_ANY && group[0] != '\0' && !read_id(group, &attributes->gid))
+    if (group[0] == '\0')
+        return CSI_OK;
+    if (!read_id(group, &gid))
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "fsGroup must be a numeric group id, not \"%.200s\"",
                              group);
+    if (attributes->gid == CSI_OWNER_ANY)
+        attributes->gid = gid;
+    attributes->group_writes = attributes->gid == gid && !attributes->read_only;
     return CSI_OK;
 }
 

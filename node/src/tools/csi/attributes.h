@@ -16,6 +16,7 @@ struct csi_attributes {
     enum node_mount_follow follow;
     bool read_only, manual, verifies, shared;
     bool says_shared;
+    bool group_writes;   /* gid is the fsGroup of the pod. */
     uint32_t uid, gid;   /* that all files show, or CSI_OWNER_ANY */
     uint32_t timeout_ms; /* of reads; 0: the default */
     uint32_t cache_time_ms;
@@ -32,5 +33,10 @@ enum csi_status csi_attributes_read(struct csi_call *call, const Csi__PublishReq
                                     struct csi_attributes *ret_attributes);
 /* Checks the parameters of a StorageClass, which are the attributes that do not choose the data. */
 enum csi_status csi_attributes_check_class(struct csi_call *call, Csi__Pair *const *pairs, size_t n);
+
+#define CSI_ATTRIBUTES_DEFAULTS_MAX 2
+/* Returns how many attributes a new claim gets besides the (valid) parameters of its class. The pairs are static. */
+size_t csi_attributes_default(struct csi_call *call, const Csi__CreateRequest *request,
+                              Csi__Pair **ret_pairs);
 
 #endif

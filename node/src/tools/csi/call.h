@@ -7,10 +7,11 @@
  *   usage               volume statistics
  *   attributes          what a pod, a PersistentVolume or a StorageClass may ask for
  *   grant               which volumes a pod may name
+ *   sharing             which pods use one mount
  *   target              the pod's mount point
  *
  * remora-mountd mounts, and the driver passes the FUSE descriptor to the node, which therefore needs no access to the kubelet's
- * directory. The driver has no state: it asks the node and the kernel's mount table, so it can be killed at any time.
+ * directory. The driver keeps no state in memory, so it can be killed at any time.
  *
  * call: one request, and its connection to the node. A function that returns a status has described a failure in the call. */
 #ifndef CSI_CALL_H

@@ -89,14 +89,15 @@ static enum csi_status prepare_root(struct csi_call *call, const char *name, int
 static enum csi_status respond_created(struct csi_call *call, const Csi__CreateRequest *request, char *name,
                                        int64_t capacity)
 {
-    Csi__Pair naming = CSI__PAIR__INIT, *attributes[1 + PARAMETERS_MAX] = {&naming};
+    Csi__Pair naming = CSI__PAIR__INIT,
+              *attributes[1 + CSI_ATTRIBUTES_DEFAULTS_MAX + PARAMETERS_MAX] = {&naming};
     Csi__Created response = CSI__CREATED__INIT;
     Csi__Volume volume = CSI__VOLUME__INIT;
     naming.key = CSI_ATTRIBUTES_VOLUME;
     naming.value = volume.id = name;
     volume.capacity = capacity;
     volume.attributes = attributes;
-    volume.n_attributes = 1;
+    volume.n_attributes = 1 + csi_attributes_default(call, request, attributes + 1);
     for (size_t i = 0; i < request->n_parameters; i++)
         if (!csi_attributes_is_reserved(request->parameters[i]->key))
             attributes[volume.n_attributes++] = request->parameters[i];

@@ -66,7 +66,7 @@ static bool is_granted(const struct csi_options *options, const char *namespace,
 }
 
 /* Without podInfoOnMount in the CSIDriver object, a pod could set that key itself. It cannot choose the id. */
-static bool is_inline(const Csi__PublishRequest *request)
+bool csi_grant_is_inline(const Csi__PublishRequest *request)
 {
     const char *flag =
         csi_attributes_find(request->attributes, request->n_attributes, "csi.storage.k8s.io/ephemeral");
@@ -100,7 +100,7 @@ enum csi_status csi_grant_check(struct csi_call *call, const Csi__PublishRequest
     const char *volume = attributes->word.volume;
     if (request->n_secrets > 0)
         return check_secret(call, request, attributes);
-    if (!is_inline(request) || is_granted(call->options, namespace, volume, attributes->read_only))
+    if (!csi_grant_is_inline(request) || is_granted(call->options, namespace, volume, attributes->read_only))
         return CSI_OK;
     if (is_granted(call->options, namespace, volume, true))
         return csi_call_fail(call, CSI_PERMISSION_DENIED,

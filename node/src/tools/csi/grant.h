@@ -8,6 +8,7 @@
 #include "tools/csi/attributes.h"
 
 bool csi_grant_is_valid(const char *grant);
+bool csi_grant_is_inline(const Csi__PublishRequest *request);
 /* Errors: PERMISSION_DENIED, and those of a call to the node. */
 enum csi_status csi_grant_check(struct csi_call *call, const Csi__PublishRequest *request,
                                 const struct csi_attributes *attributes);

@@ -15,4 +15,7 @@ enum csi_status csi_publish_volume(struct csi_call *call, const void *message);
 enum csi_status csi_unpublish_volume(struct csi_call *call, const void *message);
 enum csi_status csi_usage_report(struct csi_call *call, const void *message);
 
+/* Publishes the changes of the ended mount that the node knew by that path. Errors: UNAVAILABLE. */
+enum csi_status csi_unpublish_settle(struct csi_call *call, const char *origin);
+
 #endif

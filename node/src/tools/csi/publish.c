@@ -4,7 +4,7 @@
 #include "fs/mount/mount.h"
 #include "platform/process/log.h"
 #include "tools/csi/grant.h"
-#include "tools/csi/target.h"
+#include "tools/csi/sharing.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -24,6 +24,7 @@ static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
                field_bool("shared", attributes->shared), field_bool("verify", attributes->verifies),
                field_uint("read_timeout_ms", attributes->timeout_ms),
                field_uint("cache_time_ms", attributes->cache_time_ms),
+               field_bool("group_writes", attributes->group_writes), field_bool("idmap", true),
                field_if(attributes->uid != CSI_OWNER_ANY, field_uint("uid", attributes->uid)),
                field_if(attributes->gid != CSI_OWNER_ANY, field_uint("gid", attributes->gid))),
         fuse);
@@ -33,19 +34,33 @@ static enum csi_status mount_and_serve(struct csi_call *call, const struct csi_t
                                        const struct csi_attributes *attributes)
 {
     int fuse = -1;
+    csi_sharing_settle_ended(call, target, attributes->word.volume);
     enum csi_status status =
         csi_target_mount(call, target, attributes->word.volume, attributes->read_only, &fuse);
     if (status != CSI_OK)
         return status;
-    status = serve_descriptor(call, target->path, attributes, fuse);
+    status = serve_descriptor(call, target->origin, attributes, fuse);
     close(fuse);
     if (status == CSI_OK)
         (void)csi_target_tune(call, target);
     return status;
 }
 
-static enum csi_status make_mount(struct csi_call *call, const struct csi_target *target,
-                                  const struct csi_attributes *attributes)
+/* With a helper of 0.3, the pods of a claim take turns, because two private views would lose each other's writes. */
+static enum csi_status join_or_mount(struct csi_call *call, const Csi__PublishRequest *request,
+                                     const struct csi_target *target, const struct csi_attributes *attributes)
+{
+    bool is_joined;
+    const enum csi_status status = csi_sharing_join(call, target, attributes, &is_joined);
+    if (status == CSI_UNIMPLEMENTED && !attributes->shared && !csi_grant_is_inline(request))
+        return CSI_FAILED_PRECONDITION;
+    if (status == CSI_UNIMPLEMENTED || (status == CSI_OK && !is_joined))
+        return mount_and_serve(call, target, attributes);
+    return status;
+}
+
+static enum csi_status make_mount(struct csi_call *call, const Csi__PublishRequest *request,
+                                  const struct csi_target *target, const struct csi_attributes *attributes)
 {
     const bool is_made = mkdir(target->path, 0750) == 0;
     struct csi_call cleanup = {.options = call->options};
@@ -53,7 +68,7 @@ static enum csi_status make_mount(struct csi_call *call, const struct csi_target
     if (!is_made && errno != EEXIST)
         return csi_call_fail(call, CSI_FAILED_PRECONDITION, "cannot create %s: %s", target->path,
                              strerror(errno));
-    status = mount_and_serve(call, target, attributes);
+    status = join_or_mount(call, request, target, attributes);
     if (status == CSI_OK) {
         node_log(NODE_LOG_INFO, "csi_published", "path=\"%s\" volume=%s", target->path,
                  attributes->word.volume);
@@ -62,7 +77,7 @@ static enum csi_status make_mount(struct csi_call *call, const struct csi_target
     if (csi_target_unmount(&cleanup, target) != CSI_OK)
         return CSI_UNAVAILABLE; /* With this status, the kubelet does unpublish. */
     if (is_made)
-        (void)rmdir(target->path);
+        (void)csi_target_remove(&cleanup, target);
     return status;
 }
 
@@ -82,6 +97,28 @@ static enum csi_status compare_mount(struct csi_call *call, const struct cli_val
                          cli_value_text(mount, "volume"));
 }
 
+/* The other targets of a dead mount would count as users of the next mount with that origin. */
+static enum csi_status unmount_dead(struct csi_call *call, const struct csi_target *target)
+{
+    struct csi_target next = *target;
+    enum csi_status status = CSI_OK;
+    while (status == CSI_OK && next.path[0] != '\0') {
+        status = csi_target_unmount(call, &next);
+        if (status == CSI_OK)
+            status = csi_target_find_other(call, target, target->origin, &next);
+    }
+    return status;
+}
+
+static enum csi_status end_if_unused(struct csi_call *call, const struct csi_target *target)
+{
+    struct csi_target other;
+    const enum csi_status status = csi_target_find_other(call, target, target->origin, &other);
+    if (status != CSI_OK || other.path[0] != '\0')
+        return status;
+    return csi_call_node(call, "mount.remove", FIELDS(field_text("path", target->origin)));
+}
+
 /* If only the kernel or only the node has a mount, an earlier call was interrupted, or the mount has died. The new mount continues
  * with the uncommitted changes of the old one. A restarted kubelet repeats the call for running pods, whose credentials may have
  * expired since, so only a new mount needs a grant. */
@@ -91,7 +128,7 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
 {
     const struct cli_value *mount;
     enum csi_target_state state = CSI_TARGET_UNMOUNTED;
-    enum csi_status status = csi_call_find_mount(call, target->path, &mount);
+    enum csi_status status = csi_call_find_mount(call, target->origin, &mount);
     const bool is_served = mount != NULL;
     if (status == CSI_OK)
         status = csi_target_inspect(call, target, &state);
@@ -110,11 +147,8 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
     status = csi_grant_check(call, request, attributes);
     if (status != CSI_OK)
         return status;
-    if (is_served)
-        status = csi_call_node(call, "mount.remove", FIELDS(field_text("path", target->path)));
-    else if (state != CSI_TARGET_UNMOUNTED)
-        status = csi_target_unmount(call, target);
-    return status == CSI_OK ? make_mount(call, target, attributes) : status;
+    status = is_served ? end_if_unused(call, target) : unmount_dead(call, target);
+    return status == CSI_OK ? make_mount(call, request, target, attributes) : status;
 }
 
 enum csi_status csi_publish_volume(struct csi_call *call, const void *message)
@@ -135,7 +169,12 @@ enum csi_status csi_publish_volume(struct csi_call *call, const void *message)
         status = csi_target_lock(call, &target, request->target);
     if (status != CSI_OK)
         return status;
-    status = publish_locked(call, request, &target, &attributes);
+    struct csi_sharing_lock lock = {.key = csi_sharing_key(&attributes), .origin = target.origin};
+    status = csi_sharing_lock(call, &lock);
+    if (status == CSI_OK) {
+        status = publish_locked(call, request, &target, &attributes);
+        csi_sharing_unlock(&lock);
+    }
     csi_target_unlock(&target);
     return status;
 }

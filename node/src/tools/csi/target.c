@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #define TABLE_LINE_MAX (3 * PATH_MAX) /* getmntent_r cuts a longer line, which is not that of a target */
+#define LINK_SUFFIX    ".origin"
+#define LINK_SIZE      (NODE_MOUNT_PATH_MAX + sizeof LINK_SUFFIX)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct replica_list locked;
@@ -27,22 +29,68 @@ static bool is_canonical(const char *path)
            strcmp(canonical, path + 1) == 0;
 }
 
-enum csi_status csi_target_lock(struct csi_call *call, struct csi_target *target, const char *path)
+static const char *name_link(const struct csi_target *target, char ret_link[LINK_SIZE])
 {
-    bool is_taken = false;
-    if (!is_canonical(path))
+    snprintf(ret_link, LINK_SIZE, "%s" LINK_SUFFIX, target->path);
+    return ret_link;
+}
+
+static int open_parent(const struct csi_target *target)
+{
+    char parent[sizeof target->path];
+    strcpy(parent, target->path);
+    strrchr(parent, '/')[1] = '\0';
+    return open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+enum csi_status csi_target_init(struct csi_call *call, struct csi_target *target, const char *path)
+{
+    char link[LINK_SIZE];
+    *target = (struct csi_target){.path = ""};
+    if (strlen(path) > NODE_MOUNT_PATH_MAX || !is_canonical(path))
         return csi_call_fail(call, CSI_INVALID_ARGUMENT,
                              "the target path must be absolute and canonical, not \"%.300s\"", path);
-    *target = (struct csi_target){.path = path};
-    pthread_mutex_lock(&lock);
+    strcpy(target->path, path);
+    if (readlink(name_link(target, link), target->origin, NODE_MOUNT_PATH_MAX) <= 0)
+        strcpy(target->origin, path);
+    return CSI_OK;
+}
+
+static enum csi_status record_origin(struct csi_call *call, const struct csi_target *target,
+                                     const char *origin)
+{
+    char link[LINK_SIZE];
+    const int parent = open_parent(target);
+    enum csi_status status = CSI_OK;
+    (void)unlink(name_link(target, link));
+    if (parent < 0 || symlink(origin, link) != 0 || fsync(parent) != 0)
+        status = csi_call_fail(call, CSI_INTERNAL, "cannot create %s: %s", link, strerror(errno));
+    if (parent >= 0)
+        close(parent);
+    return status;
+}
+
+enum csi_status csi_target_remove(struct csi_call *call, const struct csi_target *target)
+{
+    char link[LINK_SIZE];
+    if ((unlink(name_link(target, link)) != 0 && errno != ENOENT) ||
+        (rmdir(target->path) != 0 && errno != ENOENT))
+        return csi_call_fail(call, CSI_INTERNAL, "cannot remove %s: %s", target->path, strerror(errno));
+    return CSI_OK;
+}
+
+enum csi_status csi_target_lock(struct csi_call *call, struct csi_target *target, const char *path)
+{
+    pthread_mutex_lock(&lock); /* The call that has the path may be changing its link. */
+    enum csi_status status = csi_target_init(call, target, path);
     REPLICA_LIST_EACH (const struct csi_target, other, &locked, link)
-        is_taken |= strcmp(other->path, path) == 0;
-    if (!is_taken)
+        if (strcmp(other->path, path) == 0)
+            status = csi_call_fail(call, CSI_ABORTED,
+                                   "an earlier call for this volume of the pod is still in progress");
+    if (status == CSI_OK)
         replica_list_append(&locked, &target->link);
     pthread_mutex_unlock(&lock);
-    return is_taken ? csi_call_fail(call, CSI_ABORTED,
-                                    "an earlier call for this volume of the pod is still in progress")
-                    : CSI_OK;
+    return status;
 }
 
 void csi_target_unlock(struct csi_target *target)
@@ -68,6 +116,36 @@ enum csi_status csi_target_inspect(struct csi_call *call, const struct csi_targe
     return CSI_OK;
 }
 
+/* The table also has the mounts of sidecars, beside which a pod can create links. Those belong to other users. */
+static bool is_other_target(const struct mntent *entry, const struct csi_target *target)
+{
+    char owner[32];
+    snprintf(owner, sizeof owner, ",user_id=%u,", (unsigned)geteuid());
+    return strcmp(entry->mnt_type, MOUNTD_KERNEL_TYPE) == 0 && strstr(entry->mnt_opts, owner) != NULL &&
+           strcmp(basename(entry->mnt_dir), basename(target->path)) == 0 &&
+           strcmp(entry->mnt_dir, target->path) != 0;
+}
+
+enum csi_status csi_target_find_other(struct csi_call *call, const struct csi_target *target,
+                                      const char *origin, struct csi_target *ret_other)
+{
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    char line[TABLE_LINE_MAX];
+    struct mntent entry;
+    bool is_found = false;
+    ret_other->path[0] = '\0';
+    if (table == NULL)
+        return csi_call_fail(call, CSI_INTERNAL, "cannot read the mount table: %s", strerror(errno));
+    while (!is_found && getmntent_r(table, &entry, line, sizeof line) != NULL)
+        is_found = is_other_target(&entry, target) &&
+                   csi_target_init(call, ret_other, entry.mnt_dir) == CSI_OK &&
+                   strcmp(ret_other->origin, origin) == 0;
+    endmntent(table);
+    if (!is_found)
+        ret_other->path[0] = '\0';
+    return CSI_OK;
+}
+
 /* Returns 0 or an errno. A helper that refuses the user replies without reading the request. */
 static int exchange_with_helper(const char *path, struct mountd_message *request,
                                 struct mountd_message *ret_reply)
@@ -89,19 +167,24 @@ static int exchange_with_helper(const char *path, struct mountd_message *request
     return error;
 }
 
-/* The descriptors of the reply are returned to the caller. */
+/* source: only for a bind. The descriptors of the reply are returned to the caller. */
 static enum csi_status ask_about_target(struct csi_call *call, const struct csi_target *target,
-                                        struct mountd_message *request, struct mountd_message *ret_reply)
+                                        const struct csi_target *source, struct mountd_message *request,
+                                        struct mountd_message *ret_reply)
 {
-    char parent[PATH_MAX];
+    const struct csi_target *named[] = {target, source, NULL};
+    char *text = request->packet.text;
     int error;
-    snprintf(parent, sizeof parent, "%.*s", (int)(strrchr(target->path, '/') + 1 - target->path),
-             target->path);
-    snprintf(request->packet.text, sizeof request->packet.text, "%s", target->path);
-    request->fds[0] = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (request->fds[0] < 0)
-        return csi_call_fail(call, CSI_FAILED_PRECONDITION, "%s: %s", parent, strerror(errno));
-    request->fds_n = 1;
+    for (size_t i = 0; named[i] != NULL; i++) {
+        text = stpcpy(text, named[i]->path) + 1;
+        request->fds[i] = open_parent(named[i]);
+        if (request->fds[i] < 0) {
+            error = errno;
+            mountd_message_close(request);
+            return csi_call_fail(call, CSI_FAILED_PRECONDITION, "%s: %s", named[i]->path, strerror(error));
+        }
+        request->fds_n++;
+    }
     error = exchange_with_helper(call->options->mountd, request, ret_reply);
     mountd_message_close(request);
     if (error != 0)
@@ -109,6 +192,11 @@ static enum csi_status ask_about_target(struct csi_call *call, const struct csi_
             call, CSI_UNAVAILABLE,
             "remora-mountd does not answer at %s (%s); check that its pod runs on %s, with --user=0",
             call->options->mountd, strerror(error), call->options->machine);
+    if (ret_reply->packet.value == -EPROTO)
+        return csi_call_fail(call, CSI_UNIMPLEMENTED,
+                             "another pod uses this volume on %s, and the helper there is too old to share "
+                             "its mount; delete the pod of remora-mountd to upgrade it",
+                             call->options->machine);
     if (ret_reply->packet.value < 0)
         return csi_call_fail(call, CSI_FAILED_PRECONDITION,
                              "remora-mountd refuses the driver's request: %.300s", ret_reply->packet.text);
@@ -122,7 +210,7 @@ enum csi_status csi_target_mount(struct csi_call *call, const struct csi_target 
                           reply = {.fds_n = 0};
     enum csi_status status;
     snprintf(request.packet.volume, sizeof request.packet.volume, "%s", volume);
-    status = ask_about_target(call, target, &request, &reply);
+    status = ask_about_target(call, target, NULL, &request, &reply);
     if (status == CSI_OK && reply.fds_n == 1) {
         *ret_fuse = reply.fds[0];
         return CSI_OK;
@@ -133,11 +221,25 @@ enum csi_status csi_target_mount(struct csi_call *call, const struct csi_target 
                : csi_call_fail(call, CSI_INTERNAL, "remora-mountd has returned no FUSE descriptor");
 }
 
+enum csi_status csi_target_bind(struct csi_call *call, const struct csi_target *target,
+                                const struct csi_target *source)
+{
+    struct mountd_message request = {.packet.kind = MOUNTD_BIND}, reply = {.fds_n = 0};
+    enum csi_status status = record_origin(call, target, source->origin);
+    if (status == CSI_OK)
+        status = ask_about_target(call, target, source, &request, &reply);
+    mountd_message_close(&reply);
+    /* Without a reply, the target may be bound. */
+    if (reply.packet.value < 0 && record_origin(call, target, target->origin) != CSI_OK)
+        return CSI_INTERNAL;
+    return status;
+}
+
 static enum csi_status change_target(struct csi_call *call, const struct csi_target *target,
                                      enum mountd_kind kind, int32_t value)
 {
     struct mountd_message request = {.packet = {.kind = kind, .value = value}}, reply = {.fds_n = 0};
-    const enum csi_status status = ask_about_target(call, target, &request, &reply);
+    const enum csi_status status = ask_about_target(call, target, NULL, &request, &reply);
     mountd_message_close(&reply);
     return status;
 }
@@ -149,8 +251,12 @@ enum csi_status csi_target_tune(struct csi_call *call, const struct csi_target *
 
 enum csi_status csi_target_unmount(struct csi_call *call, const struct csi_target *target)
 {
+    struct csi_target current, other;
     enum csi_target_state state;
-    const enum csi_status status = csi_target_inspect(call, target, &state);
-    return status != CSI_OK || state == CSI_TARGET_UNMOUNTED ? status
-                                                             : change_target(call, target, MOUNTD_UNMOUNT, 1);
+    enum csi_status status = csi_target_inspect(call, target, &state);
+    if (status != CSI_OK || state == CSI_TARGET_UNMOUNTED)
+        return status;
+    (void)csi_target_init(call, &current, target->path); /* This call may have bound it. */
+    status = csi_target_find_other(call, target, current.origin, &other);
+    return status == CSI_OK ? change_target(call, target, MOUNTD_UNMOUNT, other.path[0] == '\0') : status;
 }

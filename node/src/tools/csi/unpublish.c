@@ -7,7 +7,7 @@
 #include "platform/config/version_word.h"
 #include "platform/process/log.h"
 #include "remora/remora.h"
-#include "tools/csi/target.h"
+#include "tools/csi/sharing.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -94,12 +94,17 @@ static enum csi_status settle_views(struct csi_call *call, const char *path, con
     return csi_call_fail(call, CSI_UNAVAILABLE, "the pod's view still has changes after its commit");
 }
 
-static enum csi_status remove_directory(struct csi_call *call, const char *path)
+enum csi_status csi_unpublish_settle(struct csi_call *call, const char *origin)
 {
-    if (rmdir(path) != 0 && errno != ENOENT)
-        return csi_call_fail(call, CSI_INTERNAL, "cannot remove %s: %s", path, strerror(errno));
-    node_log(NODE_LOG_INFO, "csi_unpublished", "path=\"%s\"", path);
-    return CSI_OK;
+    return settle_views(call, origin, "");
+}
+
+static enum csi_status remove_directory(struct csi_call *call, const struct csi_target *target)
+{
+    const enum csi_status status = csi_target_remove(call, target);
+    if (status == CSI_OK)
+        node_log(NODE_LOG_INFO, "csi_unpublished", "path=\"%s\"", target->path);
+    return status;
 }
 
 /* The pod can end without the node if it cannot have written anything, or if an earlier call has finished. */
@@ -112,7 +117,7 @@ static enum csi_status unpublish_without_node(struct csi_call *call, const struc
         lstat(target->path, &status) != 0 && errno == ENOENT)
         return CSI_OK;
     if (state == CSI_TARGET_READ_ONLY && csi_target_unmount(&helper, target) == CSI_OK)
-        return remove_directory(call, target->path);
+        return remove_directory(call, target);
     return csi_call_fail(call, CSI_UNAVAILABLE, "the pod may have uncommitted changes, because %s",
                          call->text);
 }
@@ -131,21 +136,64 @@ static enum csi_status end_session(struct csi_call *call, const char *path, char
     return mount == NULL ? status : csi_call_fail(call, CSI_UNAVAILABLE, "%s", failure);
 }
 
-static enum csi_status unpublish_locked(struct csi_call *call, const struct csi_target *target)
+static enum csi_status end_mount(struct csi_call *call, const struct csi_target *target)
 {
     char failure[CSI_TEXT_MAX] = "";
-    enum csi_status status;
-    if (csi_call_node(call, "node.info", NULL) != CSI_OK)
-        return unpublish_without_node(call, target);
-    status = end_session(call, target->path, failure);
+    enum csi_status status = end_session(call, target->origin, failure);
     if (status == CSI_OK)
         status = csi_target_unmount(call, target);
     if (status == CSI_OK)
-        status = settle_views(call, target->path, failure);
+        status = settle_views(call, target->origin, failure);
     if (status == CSI_OK &&
         failure[0] != '\0') /* for example a refused write to a mapped file, which is reported once */
         status = csi_call_fail(call, CSI_INTERNAL, "%s", failure);
-    return status == CSI_OK ? remove_directory(call, target->path) : status;
+    return status;
+}
+
+/* *ret_kept is the mount if other pods still use it, and otherwise NULL. It is borrowed from call->answer. */
+static enum csi_status release_mount(struct csi_call *call, const struct csi_target *target,
+                                     const struct cli_value **ret_kept)
+{
+    struct csi_target other;
+    enum csi_status status = csi_target_find_other(call, target, target->origin, &other);
+    *ret_kept = NULL;
+    if (status == CSI_OK && other.path[0] != '\0')
+        status = csi_call_find_mount(call, target->origin, ret_kept);
+    if (status != CSI_OK)
+        return status;
+    return *ret_kept != NULL ? csi_target_unmount(call, target) : end_mount(call, target);
+}
+
+/* A shared mount commits the files of the pod as they are closed. A held view waits for its last pod. */
+static enum csi_status commit_kept(struct csi_call *call, const struct cli_value *mount)
+{
+    const struct replica_id view = cli_value_id(mount, "view");
+    if (cli_value_bool(mount, "shared") || cli_value_bool(mount, "held") ||
+        cli_value_number(mount, "dirty") + cli_value_number(mount, "committing") == 0 ||
+        csi_call_node(call, "view.commit",
+                      FIELDS(field_id("view", view.bytes), field_bool("automatic", true))) == CSI_OK ||
+        call->error == REMORA_E_NOTFOUND)
+        return CSI_OK;
+    return csi_call_fail(call, CSI_UNAVAILABLE,
+                         "the pod's changes are not committed, and exist only on %s: %s. The kubelet keeps "
+                         "retrying, and other pods still use the mount",
+                         call->options->machine, call->text);
+}
+
+static enum csi_status unpublish_locked(struct csi_call *call, const struct csi_target *target)
+{
+    const struct cli_value *mount;
+    if (csi_call_find_mount(call, target->origin, &mount) != CSI_OK)
+        return unpublish_without_node(call, target);
+    struct csi_sharing_lock lock = {.key = csi_sharing_key_of_mount(mount), .origin = target->origin};
+    enum csi_status status = csi_sharing_lock(call, &lock);
+    if (status != CSI_OK)
+        return status;
+    status = release_mount(call, target, &mount);
+    csi_sharing_unlock(&lock);
+    if (status == CSI_OK && mount != NULL)
+        status = commit_kept(call, mount);
+    return status == CSI_OK ? remove_directory(call, target) : status;
 }
 
 enum csi_status csi_unpublish_volume(struct csi_call *call, const void *message)

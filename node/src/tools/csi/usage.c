@@ -2,6 +2,7 @@
 #include "tools/csi/methods.h"
 
 #include "csi.pb-c.h"
+#include "tools/csi/target.h"
 
 #define UNLIMITED                                                                                            \
     (INT64_C(1) << 50) /* Alerts divide by the total, so a volume without a limit needs a large one. */
@@ -44,10 +45,13 @@ enum csi_status csi_usage_report(struct csi_call *call, const void *message)
 {
     const Csi__TargetRequest *request = message;
     const struct cli_value *mount;
+    struct csi_target target;
     enum csi_status status;
     if (request->id[0] == '\0' || request->target[0] == '\0')
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request needs a volume id and a path");
-    status = csi_call_find_mount(call, request->target, &mount);
+    if (csi_target_init(call, &target, request->target) != CSI_OK)
+        return CSI_NOT_FOUND;
+    status = csi_call_find_mount(call, target.origin, &mount);
     if (status != CSI_OK)
         return status;
     return mount != NULL ? report_mount(call, mount)

@@ -202,6 +202,12 @@ static blkcnt_t count_blocks(const struct mount_found *found)
     return (blkcnt_t)(data < all ? data : all - 1);
 }
 
+/* A mode that excludes other readers stays as it is, because ssh, Jupyter and PostgreSQL refuse to run with a wider one. */
+static mode_t shown_mode(const struct node_mount *mount, mode_t mode)
+{
+    return mount->options.group_writes && mode & S_IROTH ? mode | (mode & S_IRWXU) >> 3 : mode;
+}
+
 void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, struct stat *ret_status)
 {
     const struct node_mount_options *options = &mount->options;
@@ -238,7 +244,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
     }
     *ret_status = (struct stat){
         .st_ino = inode->number,
-        .st_mode = TYPES[found.kind] | found.mode,
+        .st_mode = TYPES[found.kind] | shown_mode(mount, found.mode),
         .st_nlink = found.links, /* of a directory 1: as on btrfs, nothing is to be concluded from it */
         .st_uid = options->uid != NODE_MOUNT_OWNER_ANY ? options->uid : found.uid,
         .st_gid = options->gid != NODE_MOUNT_OWNER_ANY ? options->gid : found.gid,

@@ -15,7 +15,7 @@ static bool begin_record(fuse_req_t req, const char *event, struct audit_record 
     *ret_record = (struct audit_record){.route = AUDIT_ROUTE_MOUNT,
                                         .event = event,
                                         .volume = &mount->origin.volume,
-                                        .has_user = true,
+                                        .has_user = caller->uid != WIRE_UNKNOWN_ID,
                                         .uid = caller->uid,
                                         .pid = (uint32_t)caller->pid};
     audit_record_begin(node_get_audit(mount->node), ret_record);

@@ -54,7 +54,7 @@ static void describe(struct mount_edit *edit, mode_t mode)
     parent = edit->parent->found;
     pthread_mutex_unlock(&edit->mount->inodes.lock);
     if (!S_ISLNK(mode) && !parent.gives_acl)
-        mode &= ~caller->umask;
+        mode &= ~caller->umask | (edit->mount->options.group_writes ? S_IRWXG : 0u);
     edit->takes_acl = !S_ISLNK(mode) && parent.gives_acl;
     edit->entry = (struct replica_entry){.kind = kind_of(mode),
                                          .mode = mode & 07777,

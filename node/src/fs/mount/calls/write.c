@@ -194,10 +194,13 @@ void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, stru
     mount_wait_begin(&syncing->wait, req, start_sync);
 }
 
-/* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. */
+/* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. If another process has
+ * mounted the volume, any directory may be the root that a container sees, and the kernel does not say which. */
 void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
 {
+    const struct node_mount *mount = fuse_req_userdata(req);
+    const bool is_foreign = mount->options.fd >= 0 && !mount->is_lent && !mount->is_displaced;
     (void)data_only;
     (void)info;
-    mount_flush_directory(req, number == MOUNT_ROOT);
+    mount_flush_directory(req, number == MOUNT_ROOT || is_foreign);
 }

@@ -14,6 +14,8 @@ void mount_writers_note(struct mount_writers *writers, uint32_t uid)
 {
     const uint64_t writer = (uint64_t)uid + 1;
     uint64_t seen = atomic_load(&writers->recent);
+    if (uid == WIRE_UNKNOWN_ID)
+        return;
     while (join_writers(seen, writer) != seen &&
            !atomic_compare_exchange_weak(&writers->recent, &seen, join_writers(seen, writer)))
         ;

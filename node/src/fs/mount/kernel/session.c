@@ -173,6 +173,11 @@ static void amend_init(struct node_mount *mount, const struct iovec *body)
     mount->init = 0;
     if (body->iov_len >= sizeof *answer)
         passthrough_accept(mount, answer);
+    if (body->iov_len >= sizeof *answer && mount->options.allows_idmap &&
+        wire_offers(&mount->saved.init.body, WIRE_ALLOW_IDMAP)) {
+        answer->flags |= WIRE_INIT_EXT;
+        answer->flags2 |= WIRE_ALLOW_IDMAP;
+    }
     if (body->iov_len >= offsetof(struct wire_init_reply, max_background))
         answer->flags |= FUSE_PARALLEL_DIROPS | WIRE_HANDLE_KILLPRIV_V2;
 }

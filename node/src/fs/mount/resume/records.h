@@ -39,11 +39,16 @@ enum mount_record_kind {
     RECORD_PUBLISHED = 61, /* uint64 inode, which has no uncommitted writes any more */
 };
 
+enum record_foreign_flag {
+    RECORD_IS_FOREIGN = 1,   /* Another process has mounted it, and unmounts it. */
+    RECORD_GROUP_WRITES = 2, /* Release 0.3 ignores it. */
+};
+
 struct record_mount {
     uint64_t client, setting;
     uint32_t uid, gid, user;
     uint8_t follow, is_read_only, is_manual, has_no_links, is_lent;
-    uint8_t is_foreign; /* Another process has mounted it, and unmounts it. */
+    uint8_t foreign; /* enum record_foreign_flag; 0 if the node has mounted it */
     uint8_t verifies;
     uint8_t is_shared;
     uint32_t read_timeout_ms; /* Release 0.2 has left these bytes zero. */

@@ -50,7 +50,9 @@
 static void save_mount(struct node_mount *mount)
 {
     const struct node_mount_options *options = &mount->options;
-    struct record_mount record = {.is_foreign = options->fd >= 0 && !mount->is_displaced};
+    struct record_mount record = {0};
+    if (options->fd >= 0 && !mount->is_displaced)
+        record.foreign = options->group_writes ? RECORD_IS_FOREIGN | RECORD_GROUP_WRITES : RECORD_IS_FOREIGN;
     MOUNT_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
@@ -246,7 +248,8 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
         return REPLICA_E_CORRUPT;
     MOUNT_FIELDS(RECORD_RESTORE)
     mount->origin.timeout_ms = options->read_timeout_ms;
-    mount->saved.is_foreign = record.is_foreign;
+    mount->saved.is_foreign = record.foreign & RECORD_IS_FOREIGN;
+    options->group_writes = record.foreign & RECORD_GROUP_WRITES;
     return 0;
 }
 

@@ -1,0 +1,220 @@
+"""A claim behaves like a disk or an NFS export: its default mode, the pods of one machine, subPath, fsGroup and user namespaces."""
+import concurrent.futures
+import contextlib
+import ctypes
+import fcntl
+import os
+import re
+import sqlite3
+import struct
+import subprocess
+import unittest
+
+from csi import MANY_READERS, MANY_WRITERS, ONE_WRITER, Failure, Machine, capability, decode, pairs
+from mountd import mounts_below
+from remora import wait_for
+from test_csi import NAMES, NEEDS, read, write
+
+DEFAULT = {"shared": "true", "cacheTime": "1s"}
+OPEN_TREE, MOUNT_SETATTR, AT_EMPTY_PATH, MOUNT_ATTR_IDMAP = 428, 442, 0x1000, 0x100000
+
+
+def as_member(user, target, script, group=2000):
+    """Returns the errors of a script that has failed."""
+    done = subprocess.run(["setpriv", f"--reuid={user}", f"--regid={user}", f"--groups={group}", "sh", "-ec", script], cwd=target,
+                          capture_output=True, text=True, check=False)
+    return f"{done.returncode}: {done.stderr}" if done.returncode else ""
+
+
+@contextlib.contextmanager
+def idmapped(target, first):
+    """Yields the path of a mount for a pod whose root is the machine's user `first`, as a container runtime makes it."""
+    def call(*arguments):
+        result = ctypes.CDLL(None, use_errno=True).syscall(*(ctypes.c_long(one) if isinstance(one, int) else one for one in arguments))
+        if result < 0:
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        return result
+
+    os.listdir(target)  # It waits for INIT.
+    with contextlib.ExitStack() as stack:
+        pod = stack.enter_context(subprocess.Popen(["unshare", "--user", "sh", "-c", "echo; cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        pod.stdout.readline()
+        for name in "uid_map", "gid_map":
+            write(f"/proc/{pod.pid}", name, b"0 %d 65536" % first)
+        users = stack.enter_context(open(f"/proc/{pod.pid}/ns/user", "rb"))
+        tree = call(OPEN_TREE, -1, target.encode(), 1 | os.O_CLOEXEC)
+        stack.callback(os.close, tree)
+        call(MOUNT_SETATTR, tree, b"", AT_EMPTY_PATH, struct.pack("4Q", MOUNT_ATTR_IDMAP, 0, 0, users.fileno()), 32)
+        yield f"/proc/{os.getpid()}/fd/{tree}"
+
+
+@NEEDS
+class Claims(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.machine = cls.enterClassContext(Machine())
+        cls.voter, cls.node = cls.machine.voter, cls.machine.node
+
+    def setUp(self):
+        self.volume = f"pvc-{next(NAMES)}"
+        self.create()
+
+    def tearDown(self):
+        for target in mounts_below(self.machine.pods):
+            self.machine.unpublish(target)
+        self.machine.wait_clean()
+
+    def create(self, mode=ONE_WRITER, **parameters):
+        created = decode(self.machine.call("Controller/CreateVolume", {1: self.volume, 3: capability(mode), 4: pairs(parameters)})[1][0])
+        return {pair[1][0].decode(): pair[2][0].decode() for pair in map(decode, created[3]) if pair[1] != [b"volume"]}
+
+    def publish(self, *target, **options):
+        return self.machine.publish(*target, volume=self.volume, **options)
+
+    def committed(self, name):
+        return self.voter.cli("cat", self.volume, name).stdout
+
+    def crash(self, reboots):
+        self.machine.helper.stop()
+        self.node.kill()
+        for target in mounts_below(self.machine.pods) if reboots else ():
+            subprocess.run(["umount", "--lazy", "--no-canonicalize", target], check=True)
+        self.machine.helper.start()
+        self.machine.start_node()
+
+    def test_a_new_writable_claim_is_shared_unless_its_class_chooses(self):
+        self.assertEqual([self.create(mode) for mode in (ONE_WRITER, MANY_WRITERS, MANY_READERS)], [DEFAULT, DEFAULT, {}])
+        for chosen in {"shared": "false"}, {"shared": "true"}, {"commit": "manual"}, {"follow": "warm"}:
+            self.assertEqual(self.create(**chosen), chosen)
+        for other in {"cacheTime": "0"}, {"uid": "7"}:
+            self.assertEqual(self.create(**other), {**DEFAULT, **other})
+        with open(f"{self.publish(**self.create())}/log", "wb", buffering=0) as log:
+            log.write(b"synced")
+            os.fsync(log)
+            self.assertEqual(self.committed("/log"), b"synced")
+
+    def test_overlapping_pods_share_a_database_and_locks(self):
+        def connect(target):
+            return contextlib.closing(sqlite3.connect(f"{target}/db{i}", isolation_level=None))
+
+        for i, attributes in enumerate(({}, DEFAULT, {"commit": "manual"})):
+            old, new = self.publish(**attributes), self.publish(**attributes)
+            with open(f"{old}/lock", "wb") as held, open(f"{new}/lock", "wb") as wanted:
+                fcntl.flock(held, fcntl.LOCK_EX)
+                self.assertRaises(BlockingIOError, fcntl.flock, wanted, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            with connect(new) as second:
+                with connect(old) as first:
+                    first.executescript("pragma journal_mode=wal; create table t(n)")
+                    for pod in first, second, first:
+                        pod.execute("insert into t values(1)")
+                self.machine.unpublish(old)
+                second.execute("insert into t values(1)")
+            self.machine.unpublish(new)
+            with connect(later := self.publish(**attributes)) as third:
+                self.assertEqual(third.execute("select count(*) from t").fetchall(), [(4,)])
+            self.machine.unpublish(later)
+
+    def test_a_mount_outlives_its_first_pod_and_restarts(self):
+        first, second = self.publish(), self.publish()
+        write(first, "first")
+        self.machine.unpublish(first)
+        self.assertEqual(self.committed("/first"), b"data")
+        self.node.kill()
+        self.machine.start_node()
+        self.machine.stop_driver()
+        self.machine.start_driver()
+        write(second, "second")
+        self.machine.unpublish(first)
+        self.publish(second)
+        self.machine.call("Node/NodeGetVolumeStats", {1: "handle", 2: second})
+        write(second, "uncommitted")
+        self.voter.cli("put", self.volume, "-", "/remote", input=b"")
+        for target in self.publish(), self.publish(first):
+            self.assertCountEqual(os.listdir(target), ["first", "second", "uncommitted", "remote"])
+
+    def test_only_equal_and_granted_pods_join(self):
+        choices = {}, {"uid": "0"}, {"group": "0"}, {"subPath": "d"}, {"verify": "true"}, {"timeout": "1m"}, DEFAULT, {**DEFAULT, "read_only": True}
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            targets = list(pool.map(lambda one: self.publish(**one), [one for one in choices for _ in range(2)]))
+            devices = [os.stat(target).st_dev for target in targets]
+            self.assertEqual((devices[::2], len(set(devices))), (devices[1::2], len(choices)))
+            self.assertRaisesRegex(OSError, "Read-only", write, targets[-1], "f")
+            self.assertRaisesRegex(Failure, "PERMISSION_DENIED", self.publish, inline="other")
+            list(pool.map(self.machine.unpublish, targets))
+
+    def test_a_new_reader_does_not_change_the_snapshot_of_another(self):
+        old = self.publish(mode=MANY_READERS)
+        self.voter.cli("put", self.volume, "-", "/f", input=b"")
+        self.assertEqual((os.listdir(self.publish(mode=MANY_READERS)), os.listdir(old)), (["f"], []))
+
+    def test_no_pod_joins_a_deleted_volume_of_the_same_name(self):
+        self.publish()
+        self.node.cli("volume", "delete", self.volume, "--yes")
+        self.create()
+        write(new := self.publish(), "f")
+        self.machine.unpublish(new)
+        self.assertEqual(self.committed("/f"), b"data")
+
+    def test_without_a_quorum_no_pod_ends_and_the_next_one_gets_their_changes(self):
+        targets = self.publish(), self.publish()
+        write(targets[0], "f")
+        with self.machine.impatient():
+            self.voter.pause()
+            try:
+                for target in targets * 2:
+                    self.assertRaises(Failure, self.machine.unpublish, target)
+            finally:
+                self.voter.resume()
+        self.assertEqual(read(self.publish(), "f"), b"data")
+        for target in targets:
+            wait_for("the pod does not end", lambda: self.machine.unpublish(target))
+
+    def test_the_changes_of_a_joined_pod_are_found_after_a_reboot(self):
+        first, second = self.publish(commit="manual"), self.publish(commit="manual")
+        self.machine.unpublish(first)
+        write(second, "f")
+        self.crash(reboots=True)
+        self.machine.unpublish(second)
+        self.assertEqual(self.committed("/f"), b"data")
+
+    def test_the_pods_of_a_dead_mount_share_its_replacement(self):
+        first, second = self.publish(), self.publish()
+        write(first, "before")
+        self.crash(reboots=False)
+        write(self.publish(second), "after")
+        for target in self.publish(), self.publish(first):
+            self.assertCountEqual(os.listdir(target), ["before", "after"])
+
+    def test_sync_commits_under_a_sub_path(self):
+        os.makedirs(directory := f"{self.publish()}/a/b")
+        write(directory, "f")
+        subprocess.run(["sync", directory], check=True)
+        self.assertEqual(self.committed("/a/b/f"), b"data")
+
+    def test_the_members_of_an_fs_group_can_write_also_after_a_restart(self):
+        self.voter.cli("put", self.volume, "-", "/old/f", input=b"")
+        target = self.publish(group="2000", **DEFAULT)
+        self.node.kill()
+        self.machine.start_node()
+        self.assertEqual(as_member(1000, target, "umask 077; mkdir new; touch new/f key; chmod 600 key"), "")
+        self.assertEqual(as_member(1001, target, "for d in old new; do echo >> $d/f; mv $d/f $d/g; done"), "")
+        self.assertIn("denied", as_member(1001, target, "cat key"))
+        self.assertIn("denied", as_member(1001, target, "echo >> old/g", group=2001))
+        self.assertIn("denied", as_member(1001, self.publish(gid="2000"), "echo >> old/g"))
+
+    @unittest.skipIf(tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 12), "needs Linux 6.12")
+    def test_pods_with_user_namespaces_see_the_same_owners(self):
+        for first, attributes in (100_000, DEFAULT), (200_000, {}):
+            with idmapped(target := self.publish(**attributes), first) as path:
+                self.assertEqual(as_member(first + 1000, path, "umask 077; mkdir -p d; echo x >> d/f; mv d/f d/g; cp d/g d/f; sync d"), "")
+            self.assertEqual(os.stat(f"{target}/d/f").st_uid, 1000)
+        self.assertEqual(self.committed("/d/f"), b"x\nx\n")
+
+    def test_an_audited_volume_cannot_be_idmapped(self):
+        self.node.cli("volume", "create", "audited", "--audit")
+        with self.assertRaises(OSError), idmapped(self.machine.publish(volume="audited"), 100_000):
+            pass
+
+
+if __name__ == "__main__":
+    unittest.main()

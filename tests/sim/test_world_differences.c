@@ -201,7 +201,7 @@ static void only_the_chunks_whose_differences_failed_travel_whole(void **state)
 static uint64_t ask(struct replica_content_id content, struct replica_content_id base)
 {
     const struct swarm_ask element = {
-        .common = {.volume = t.volume, .content = content, .bases = {1, {base}}},
+        .common = {.volume = t.volume, .content = content, .bases = {.n = 1, .ids = {base}}},
         .has_runs = true,
         .runs_n = 1,
         .runs = {{.kind = REPLICA_PIECE_CHUNK}}};

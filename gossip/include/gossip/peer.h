@@ -93,6 +93,7 @@ struct gossip_peer_event {
     bool is_buffered;   /* The piece waited in memory before it was written, as on the data channel. */
     uint64_t bytes;
     uint64_t saved_bytes; /* The part of `bytes` that differences kept off the network. */
+    bool is_link_faster;  /* UPLOADED: differences would have been slower than whole chunks. */
     int code;
     const char *const *endpoints;
     size_t endpoints_n;

@@ -92,6 +92,8 @@ struct gossip_committed {
     uint64_t ops, bytes; /* ops is 0 if nothing was to be committed. */
     uint64_t lost_n;
     uint64_t saved_bytes; /* that this node did not have to send, because it sent differences */
+    uint32_t whole_files; /* that were sent whole although they had a likely base */
+    enum replica_whole_reason whole_reason; /* of most of them */
 };
 
 /* The changed paths follow, as MessagePack strings. */

@@ -95,6 +95,8 @@ struct gossip_swarm_directory {
      * node requests no differences. */
     bool (*bases)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
                   struct replica_bases *ret_bases);
+    /* Two newer versions of the content are here or coming, so no difference needs it. It is set if `bases` is. */
+    void (*superseded)(void *context, const struct replica_content_id *content);
     /* Lists the large files in the directory of `content`, in the order of their names, and returns their number. NULL: no
      * other files are prefetched. */
     size_t (*siblings)(void *context, const struct replica_id *volume,
@@ -147,6 +149,7 @@ struct gossip_swarm_event {
     int code;
     uint64_t bytes;
     uint64_t saved_bytes; /* PIECE, UPLOADED: the part of `bytes` that differences kept off the network */
+    bool is_link_faster;  /* UPLOADED: differences would have been slower than whole chunks. */
     uint64_t token;
 };
 /* A WANT without a token ends with NOTE_HAVE; it is tried with back-off until UNWANT, or until the content is
@@ -179,6 +182,7 @@ struct gossip_swarm_status {
     size_t uploads;
     uint64_t received_bytes, sent_bytes, bad_pieces, duplicate_bytes;
     uint64_t saved_received_bytes, saved_sent_bytes, failed_differences;
+    uint64_t whole_bytes[REPLICA_WHOLE_REASONS]; /* sent although they had a likely base */
     struct gossip_swarm_group_status group;
 };
 void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_status *ret_status);

@@ -260,6 +260,9 @@ void retention_usage_write(struct gossip_retention *retention, const struct repl
 /* The range is to be kept like reused data, whether it is stored yet or not. */
 void retention_usage_warm(struct gossip_retention *retention, const struct replica_id *volume,
                           const struct replica_content_id *content, struct replica_range range);
+/* The content is kept like reused data if the next difference will need it as a base, and otherwise evicted first. */
+void retention_usage_rank_base(struct gossip_retention *retention, const struct replica_content_id *content,
+                               bool is_needed);
 /* Chunks of the range were evicted or removed. */
 void retention_usage_forget(struct gossip_retention *retention, const struct replica_content_id *content,
                             struct replica_range range);

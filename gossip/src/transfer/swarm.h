@@ -97,8 +97,10 @@ enum swarm_message {
 #define SWARM_FEATURE_TURNS     4u /* 1 is reserved. */
 #define SWARM_FEATURE_FETCHES   2u /* the sender takes part in fetching the content: swarm_fetch_takes_part */
 #define SWARM_FEATURE_IMPORTS   8u /* the sender reads from the bucket what no peer has: swarm_import.h */
-#define SWARM_FEATURE_SEEKS     16u /* The sender knows no path of the content, and asks for bases. */
-#define SWARM_FEATURE_INHERITED 32  /* CONNECT: the chunks in its bitmap were sent early */
+#define SWARM_FEATURE_SEEKS     16u  /* The sender knows no path of the content, and asks for bases. */
+#define SWARM_FEATURE_INHERITED 32   /* CONNECT: the chunks in its bitmap were sent early */
+#define SWARM_FEATURE_SKETCHES  64u  /* CONNECT: the sender asks for the content's sketch. */
+#define SWARM_FEATURE_REFERS    128u /* MAP: the sender lacks the base, and names a store that has it. */
 /* Large contents of which chunks are wished from one peer at once; the others wait. Their readers do not, so that a holder
  * has places for some more, and for wishes that have come true and that it was not told of yet. */
 #define SWARM_WISHES_MAX 64
@@ -230,7 +232,8 @@ struct swarm_holder {
     bool reads_through;   /* it is the owner, and fetches what it lacks */
     bool imports;         /* It reads the content from the bucket. */
     bool may_read;        /* It is known to have access to the volume of the fetch. */
-    bool is_lessee;       /* The tracker has referred this node to it. */
+    bool has_base, refers; /* Its MAP had a matched base, or SWARM_FEATURE_REFERS. */
+    bool is_lessee;        /* The tracker has referred this node to it. */
     uint64_t zone;
     uint64_t wished_ms;
     uint64_t heard_ms;  /* when it last told what it has */
@@ -335,6 +338,7 @@ struct swarm_large {
     int refusal;             /* why there was no space for the whole content; 0: there was */
     bool has_lost;           /* Chunks were evicted during this fetch. */
     uint32_t lost_n;         /* those of them that others were not told of */
+    bool may_match;          /* No sketch has arrived yet, and other large files of the volume are known. */
     bool gets_differences;   /* The last chunks that arrived were small differences. */
     bool has_got_differences, has_got_whole;     /* at any time of this fetch */
     uint32_t failed[SWARM_FAILED_MAX], failed_n; /* chunks whose differences have failed */
@@ -360,6 +364,8 @@ struct swarm_differences {
     uint32_t searches; /* for short contents, in this period and since the last difference */
     uint64_t period_end_ms;
     uint64_t saved_received_bytes, saved_sent_bytes, failures;
+    uint64_t whole_bytes[REPLICA_WHOLE_REASONS];
+    struct swarm_recent *recent; /* NULL: this node uses no sketches. */
 };
 
 struct swarm_tally; /* of a fetch: who sent what of it (swarm_report.c) */

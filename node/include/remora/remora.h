@@ -73,7 +73,9 @@ struct remora_commit {
     char **lost; /* paths */
     size_t unseen_n;
     char **unseen; /* renamed or removed directories that still hold files which the view had not seen */
-    uint64_t saved_bytes; /* that the node did not have to send, because it sent differences */
+    uint64_t saved_bytes;  /* that the node did not have to send, because it sent differences */
+    uint64_t whole_files;  /* that the node sent whole although they had a likely base */
+    char whole_reason[32]; /* of most of them (docs/guides/weights.md); empty if there are none */
 };
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */

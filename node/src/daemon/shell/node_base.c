@@ -25,8 +25,8 @@ bool node_base_is_among(struct replica_contents *contents, const struct replica_
         struct replica_difference_match match = {0};
         const uint8_t *encoded;
         size_t size;
-        is_good = replica_difference_encode(coder, &chunk, &(struct replica_bases){1, {bases[i]}}, &match,
-                                            &encoded, &size) == 0 &&
+        is_good = replica_difference_encode(coder, &chunk, &(struct replica_bases){.n = 1, .ids = {bases[i]}},
+                                            &match, &encoded, &size) == 0 &&
                   size <= n / GOOD_SHARE;
     }
     difference_readers_close(&readers);

@@ -429,7 +429,8 @@ struct store_incoming {
     const struct replica_hash *ids; /* of its chunks */
     uint64_t checksum;              /* 0: unknown */
     uint64_t length;
-    const void *data; /* its bytes, if they go into a pack */
+    const struct replica_sketcher *sketcher; /* It has seen all chunks. It may be NULL. */
+    const void *data;                        /* its bytes, if they go into a pack */
     bool is_new;      /* Otherwise the packed bytes replace a file that is about to be removed. */
     const char *path; /* its file, which gets a second name */
     bool is_exposed;  /* Others may have that file open. */

@@ -657,7 +657,7 @@ static struct gossip_upload share_base(bool is_permitted)
     struct gossip_upload order = {target.store.id, content, piece(REPLICA_PIECE_CHUNK, 0), .following = 1};
     open_shells(NO_CHUNK);
     ingest(source.store.contents, data + 8, 2 * MIB);
-    order.bases = (struct replica_bases){1, {ingest(target.store.contents, data + 8, 2 * MIB)}};
+    order.bases = (struct replica_bases){.n = 1, .ids = {ingest(target.store.contents, data + 8, 2 * MIB)}};
     struct gossip_permit permit = {source.store.id, content, order.bases};
     node_differences_permit(target.node.differences,
                             &(struct gossip_update){.permits = &permit, .permits_n = is_permitted});

@@ -84,7 +84,7 @@ static struct replica_difference_chunk chunk_at(uint32_t index)
 /* Returns the bytes that travel for the new file, and checks each rebuilt chunk. The first candidate is wrong. */
 static size_t transfer(void)
 {
-    const struct replica_bases bases = {2, {t.ids[UNRELATED], t.ids[OLD]}};
+    const struct replica_bases bases = {.n = 2, .ids = {t.ids[UNRELATED], t.ids[OLD]}};
     struct replica_difference_match match = {0};
     size_t total = 0;
     for (uint32_t i = replica_merkle_chunks(t.ids[NEW].length); i > 0; i--) {
@@ -144,7 +144,8 @@ static void dense_changes_are_refused_after_few_reads(void **state)
     train(3000);
     const struct replica_difference_chunk chunk = chunk_at(0);
     for (int i = 0; i < 1000; i++)
-        assert_int_equal(replica_difference_encode(t.coder, &chunk, &(struct replica_bases){1, {t.ids[OLD]}},
+        assert_int_equal(replica_difference_encode(t.coder, &chunk,
+                                                   &(struct replica_bases){.n = 1, .ids = {t.ids[OLD]}},
                                                    &match, &data, &n),
                          REPLICA_E_REFUSED);
     assert_in_range(t.read_bytes, 1, 4 * MIB);

@@ -9,7 +9,7 @@ import unittest
 
 from remora import Cluster, full
 from restarts import Service
-from shared_mounts import CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
+from shared_mounts import CACHE_TIME, CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
 from test_mount import FUSE, mounted
 
 APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND
@@ -150,6 +150,14 @@ class Identity(SharedMounts):
         os.unlink(f"{self.a}/h")
         self.assertIn(errno.ESTALE, (errno_of(os.write, held, b"3"), errno_of(os.fsync, held)))
         self.assertEqual((files(self.b), files(self.c)), ({}, {}))
+
+    @unittest.skipIf(CACHE_TIME, "fstat may be as old as the cache time")
+    def test_fstat_is_current_after_a_call_that_has_ended_at_its_lookup(self):
+        write(f"{self.a}/f", b"old")
+        fd = self.open(f"{self.b}/f", os.O_RDONLY)
+        self.assertEqual(errno_of(os.mkdir, f"{self.b}/f"), errno.EEXIST)
+        write(f"{self.a}/f", b"er", "ab")
+        self.assertEqual(os.fstat(fd).st_size, 5)
 
     @full("a thousand commits")
     def test_an_idle_mount_follows_more_commits_than_it_reads(self):

@@ -138,12 +138,14 @@ static void continue_getattr(struct call *call)
     start_getattr(&call->wait);
 }
 
-/* The stat or open of a path has had its refresh in the directory, which fstat(2) has not. The kernel also asks when a read
- * reaches the end of the file, and such a read must not depend on a quorum. */
+/* The stat or open of a path has had its refresh in the directory, which fstat(2) has not. A lookup proves that only
+ * for a closed file, because its call may have ended long before an fstat. The kernel also asks when a read reaches the end of
+ * the file, and such a read must not depend on a quorum. */
 static bool needs_refresh(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    const bool is_looked_up = mount_shared_recent_take_lookup(req, inode);
+    const bool is_looked_up =
+        mount_shared_recent_take_lookup(req, inode) && !mount_file_is_open(mount, inode);
     bool is_directory;
     pthread_mutex_lock(&mount->inodes.lock);
     is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;

@@ -1,9 +1,11 @@
 """Shared mounts with a cache time. It is an hour here, so no test passes because a name has expired."""
 import errno
 import fcntl
+import glob
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -195,6 +197,26 @@ class Caching(Cached):
         self.cluster[1].pause()
         self.addCleanup(self.cluster[1].resume)
         self.assertEqual([os.stat(f"{self.c}/a/b/{name}").st_size for name in ("known", "unknown")], [3, 3])
+
+    def test_an_open_that_waits_in_a_renamed_directory_gets_the_new_file(self):
+        self.cached("first/f", "run/f")
+        self.replace_directory("first")
+        notifier, = wait_for("no notifier starts", lambda: b" ".join(map(read, glob.glob(f"/proc/{self.cluster[3].process.pid}/task/*/children"))).split())
+        self.open(f"{self.c}/run", os.O_RDONLY)
+        with ThreadPoolExecutor(2) as pool:
+            os.kill(int(notifier), signal.SIGSTOP)
+            try:
+                self.replace_directory("run")
+                os.listdir(self.c)
+                result = pool.submit(read, f"{self.c}/run/f")
+                time.sleep(0.1)
+                pool.submit(self.open, f"{self.c}/run.old", os.O_PATH)
+                for _ in range(5):  # That lookup ends the old name, and these refreshes let the node notice it.
+                    time.sleep(0.1)
+                    os.listdir(self.c)
+            finally:
+                os.kill(int(notifier), signal.SIGCONT)
+            self.assertEqual(result.result(), b"new")
 
     def test_nothing_is_cached_for_longer(self):
         top = self.mount(self.cluster[3], f"{self.volume}-brief", "--cache-time", "200ms", "--timeout", "2")

@@ -9,7 +9,7 @@ import unittest
 
 from remora import Cluster, full
 from restarts import Service
-from shared_mounts import CACHE_TIME, CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
+from shared_mounts import CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
 from test_mount import FUSE, mounted
 
 APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND

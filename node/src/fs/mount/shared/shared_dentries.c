@@ -11,10 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TRANSIT_US  100000  /* from the kernel's use of a dentry until it has sent the request */
-#define PROBE_US    50000   /* from the reading of a request until it has been traced */
-#define QUEUED_IDS  8192    /* A queue that is never empty has turned over after so many ids. */
-#define VOLATILE_US 5000000 /* much longer than the kernel takes to repeat a call */
+#define TRANSIT_US  100000   /* from the kernel's use of a dentry until it has sent the request */
+#define PROBE_US    50000    /* from the reading of a request until it has been traced */
+#define QUEUED_IDS  8192     /* A queue that is never empty has turned over after so many ids. */
+#define WALKER_US   10000000 /* A request may wait for the notifier for half as long. */
+#define VOLATILE_US 5000000  /* much longer than the kernel takes to repeat a call */
 
 /* Hashes of attributes. Only the permissions of a directory matter to a walk. */
 struct digest {
@@ -35,6 +36,8 @@ struct mount_dentry {
     uint64_t parent, inode;
     char *name;
     uint64_t live_until;
+    struct replica_buffer walkers; /* of pid_t: threads for which it stays live until walked_until */
+    uint64_t walked_until;
     uint64_t picture; /* the last one that is known to have it */
     uint64_t outdated_us;
     enum { EXPIRY_DUE, EXPIRY_SENT, EXPIRY_DONE } expiry;
@@ -78,6 +81,7 @@ static void release_dentry(struct mount_dentry *dentry)
 {
     if (dentry == NULL || --dentry->users > 0)
         return;
+    replica_buffer_close(&dentry->walkers);
     free(dentry->name);
     free(dentry);
 }
@@ -85,6 +89,28 @@ static void release_dentry(struct mount_dentry *dentry)
 static bool is_live(const struct mount_dentries *all, const struct mount_dentry *dentry)
 {
     return dentry->live_until > all->drained_us;
+}
+
+static pid_t *find_walker(const struct mount_dentries *all, const struct mount_dentry *dentry, pid_t thread)
+{
+    pid_t *walkers = (void *)dentry->walkers.data;
+    if (thread == 0 || dentry->walked_until <= all->drained_us)
+        return NULL;
+    for (size_t i = 0; i < dentry->walkers.size / sizeof *walkers; i++)
+        if (walkers[i] == thread)
+            return &walkers[i];
+    return NULL;
+}
+
+/* Returns false if the thread has no id, or there is no memory. */
+static bool add_walker(const struct mount_dentries *all, struct mount_dentry *dentry, pid_t thread)
+{
+    if (find_walker(all, dentry, thread) != NULL)
+        return true;
+    if (dentry->walked_until <= all->drained_us)
+        replica_buffer_clear(&dentry->walkers);
+    dentry->walked_until = node_now_us() + WALKER_US;
+    return thread != 0 && replica_buffer_append(&dentry->walkers, &thread, sizeof thread) == 0;
 }
 
 static void shorten_life(struct mount_dentry *dentry, uint64_t left_us)
@@ -205,7 +231,8 @@ static struct mount_dentry *add_dentry(struct mount_dentries *all, struct cached
         return dentry;
     unhash_dentry(all, dentry, TRANSIT_US);
     REPLICA_LIST_EACH (struct mount_dentry, other, &cached->dentries, of_inode)
-        if (!other->is_hashed && !is_live(all, other))
+        if (!other->is_hashed && !is_live(all, other) && other->users == 1 &&
+            other->walked_until <= all->drained_us)
             remove_dentry(all, cached, other);
         else if (name->inode->found.kind == REPLICA_KIND_DIRECTORY) /* The kernel moves its only dentry. */
             unhash_dentry(all, other, TRANSIT_US);
@@ -409,7 +436,8 @@ static void trace_inode(const struct mount_dentries *all, struct mount_walk *wal
     if (replica_buffer_append(&walk->inodes, &walked, sizeof walked) != 0)
         return;
     REPLICA_LIST_EACH (struct mount_dentry, dentry, &cached->dentries, of_inode)
-        if (is_live(all, dentry) && replica_buffer_append(&walk->dentries, &dentry, sizeof(void *)) == 0)
+        if ((is_live(all, dentry) || find_walker(all, dentry, walk->thread) != NULL) &&
+            replica_buffer_append(&walk->dentries, &dentry, sizeof(void *)) == 0)
             dentry->users++;
 }
 
@@ -524,7 +552,7 @@ unsigned mount_shared_dentries_check(struct node_mount *mount, const struct moun
     pthread_mutex_lock(&mount->inodes.lock);
     for (size_t i = 0; (dentry = dentry_at(walk, i)) != NULL; i++)
         if (is_name_outdated(mount, dentry)) {
-            parts |= MOUNT_WALK_PATH;
+            parts |= MOUNT_WALK_PATH | (dentry->is_hashed ? 0 : MOUNT_WALK_DROPPED);
             list_outdated(mount->shared.dentries, dentry);
         }
     for (size_t i = 0; i < 2; i++)
@@ -536,16 +564,30 @@ unsigned mount_shared_dentries_check(struct node_mount *mount, const struct moun
     return parts;
 }
 
-/* A loop of fstat must not keep a dentry live forever, so a request without a name prolongs it only once. */
+/* A thread without an id prolongs a dentry for all threads. Its loop of fstat must not keep the dentry live forever, so a
+ * request without a name does that only once. */
 void mount_shared_dentries_prolong(struct node_mount *mount, const struct mount_walk *walk)
 {
     struct mount_dentry *dentry;
     pthread_mutex_lock(&mount->inodes.lock);
     for (size_t i = 0; (dentry = dentry_at(walk, i)) != NULL; i++) {
         const uint64_t before = dentry->live_until;
+        if (add_walker(mount->shared.dentries, dentry, walk->thread))
+            continue;
         if (replica_list_is_linked(&dentry->of_inode) && (!dentry->is_prolonged || walk->last[0] != NULL))
             extend_life(dentry, 0);
         dentry->is_prolonged |= dentry->live_until != before;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_shared_dentries_end_walk(struct node_mount *mount, const struct mount_walk *walk)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    for (size_t i = 0; dentry_at(walk, i) != NULL; i++) {
+        pid_t *walker = find_walker(mount->shared.dentries, dentry_at(walk, i), walk->thread);
+        if (walker != NULL)
+            *walker = 0;
     }
     pthread_mutex_unlock(&mount->inodes.lock);
 }

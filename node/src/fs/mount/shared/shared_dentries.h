@@ -58,8 +58,9 @@ enum mount_caching {
 /* Describes `name` in a directory, or the inode's attributes if name is NULL. */
 enum mount_caching mount_shared_dentries_caching(struct node_mount *mount, uint64_t number, const char *name);
 
-/* It begins zeroed. */
+/* It begins zeroed, except for `thread`. */
 struct mount_walk {
+    pid_t thread; /* 0: it is outside the mount's PID namespace */
     struct replica_buffer inodes, dentries;
     struct mount_dentry *last[2]; /* the names in the request itself, if the kernel has them */
 };
@@ -69,11 +70,19 @@ int mount_shared_dentries_trace(struct node_mount *mount, struct mount_walk *wal
                                 const char *name, bool is_changing);
 void mount_shared_dentries_release(struct node_mount *mount, struct mount_walk *walk);
 
-enum { MOUNT_WALK_PATH = 1, MOUNT_WALK_LAST = 2, MOUNT_WALK_PERMISSIONS = 4, MOUNT_WALK_DATA = 8 };
+enum {
+    MOUNT_WALK_PATH = 1,
+    MOUNT_WALK_LAST = 2,
+    MOUNT_WALK_PERMISSIONS = 4,
+    MOUNT_WALK_DATA = 8,
+    MOUNT_WALK_DROPPED = 16, /* The kernel has already dropped an outdated name of the path. */
+};
 /* Returns the parts of the walk that differ from the picture, and makes the kernel ask for outdated attributes again. */
 unsigned mount_shared_dentries_check(struct node_mount *mount, const struct mount_walk *walk);
 /* The system call continues on an outdated path, so its next request must still find the walk. */
 void mount_shared_dentries_prolong(struct node_mount *mount, const struct mount_walk *walk);
+/* The system call fails instead, so its thread leaves that path. */
+void mount_shared_dentries_end_walk(struct node_mount *mount, const struct mount_walk *walk);
 /* The kernel is about to drop the name of a lookup. */
 void mount_shared_dentries_drop_last(struct node_mount *mount, const struct mount_walk *walk);
 

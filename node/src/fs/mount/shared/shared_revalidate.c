@@ -92,7 +92,7 @@ static bool may_use_descriptor(struct node_mount *mount, const struct arguments 
     return is_open;
 }
 
-enum verdict { PASS, FAIL, FAIL_LATER };
+enum verdict { PASS, FAIL, FAIL_LATER, ANSWERED };
 
 /* If the kernel has the name of a lookup, it answers any error with a second lookup (fuse_dentry_revalidate). New
  * permissions fail a GETATTR, because its reply may have crossed their expiry. */
@@ -108,8 +108,10 @@ static enum verdict judge_walk(struct node_mount *mount, const struct arguments 
                    : PASS;
     if (!(parts & MOUNT_WALK_PATH))
         return parts != 0 && of->kind >= OPEN && of->kind <= RENAME ? FAIL : PASS;
-    if (!is_relookup && !may_use_descriptor(mount, of))
+    if (!is_relookup && !may_use_descriptor(mount, of)) {
+        mount_shared_dentries_end_walk(mount, walk);
         return FAIL_LATER;
+    }
     mount_shared_dentries_prolong(mount, walk);
     return is_relookup ? FAIL : PASS;
 }
@@ -121,6 +123,18 @@ static void fail_stale(struct revalidation *call)
 }
 
 static void begin_revalidation(fuse_req_t req, const struct arguments *of, bool needs_refresh);
+static bool reply_cacheable(fuse_req_t req, fuse_ino_t number, const char *name);
+
+/* With a directory's name, the kernel drops the unused names below it (d_invalidate). It is then unknown whether an error would
+ * cause a second lookup or use up the call's only repetition, so the lookup succeeds, and the call's next request fails. */
+static bool reply_below_dropped(struct revalidation *call, unsigned parts)
+{
+    const struct arguments *of = &call->arguments;
+    if (of->kind != LOOKUP || call->walk.last[0] == NULL || !(parts & MOUNT_WALK_DROPPED))
+        return false;
+    mount_shared_dentries_prolong(call->wait.mount, &call->walk);
+    return reply_cacheable(call->req, of->number, of->name);
+}
 
 /* A session that is closed has ended, or the next node answers the request. */
 static void run_check(struct node_job *job)
@@ -135,14 +149,15 @@ static void run_check(struct node_job *job)
     mount_takes_privileges = call->takes_privileges;
     mount_is_resent = call->is_resent;
     const unsigned parts = mount_shared_dentries_check(mount, &call->walk);
-    const enum verdict verdict = judge_walk(mount, &call->arguments, &call->walk, parts);
+    const enum verdict verdict =
+        reply_below_dropped(call, parts) ? ANSWERED : judge_walk(mount, &call->arguments, &call->walk, parts);
     if (verdict == PASS && parts != 0 && !call->needs_refresh) /* The inode has become volatile. */
         begin_revalidation(call->req, &call->arguments, true);
     else if (verdict == PASS)
         call_handler(call->req, &call->arguments);
     else if (verdict == FAIL)
         fail_stale(call);
-    else
+    else if (verdict == FAIL_LATER)
         call->found_us = node_now_us();
     mount_session_leave(mount);
 }
@@ -230,7 +245,7 @@ static void begin_revalidation(fuse_req_t req, const struct arguments *of, bool 
     const size_t name_n = of->name == NULL ? 0 : strlen(of->name) + 1;
     const size_t other_n = of->other == NULL ? 0 : strlen(of->other) + 1;
     struct revalidation *call = NULL;
-    struct mount_walk walk = {0};
+    struct mount_walk walk = {.thread = fuse_req_ctx(req)->pid};
     if (mount_shared_dentries_trace(mount, &walk, of->number, of->name, of->kind != LOOKUP) != 0 ||
         (of->kind == RENAME && mount_shared_dentries_trace(mount, &walk, of->target, of->other, true) != 0) ||
         (call = malloc(sizeof *call + name_n + other_n + of->value_n)) == NULL) {

@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 . ./node/packages.sh
-install_packages containerd containernetworking-plugins debootstrap iproute2 openssl podman runc
+install_packages containerd containernetworking-plugins debootstrap g++ iproute2 openssl podman runc
 if ! command -v micromamba >/dev/null; then
     echo "$0: micromamba is missing; https://mamba.readthedocs.io tells how to install it" >&2
     exit 1
@@ -16,7 +16,7 @@ others=$PWD/build/ecosystem
         pytorch-cpu transformers datasets safetensors etcd kubernetes-client kubernetes-node kubernetes-server llama.cpp gguf
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
-"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint
+"$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint triton
 
 # The CSI conformance tests and the provisioner are published only as Go modules and images.
 build_go() { # PROGRAM MODULE@VERSION

@@ -5,7 +5,7 @@
 #include "replica/error.h"
 #include "replica/kv_memory.h"
 #include "replica/layer.h"
-#include "replica/partial.h"
+#include "replica/patch.h"
 #include "replica/transaction.h"
 
 #include <assert.h>
@@ -145,6 +145,25 @@ static void build_layer(const uint8_t *part, size_t n)
     erase_layer();
 }
 
+/* The slice, as a part of a patch for the layer. */
+static void try_patch(const struct replica_partial *base, struct replica_slice *slice)
+{
+    struct replica_patch patch = {0};
+    struct replica_buffer part = {0}, records = {0};
+    replica_pack_array(&part, 2);
+    replica_pack_bin(&part, base->snapshot.tree.bytes, REPLICA_ID_SIZE);
+    REPLICA_ENCODE(&part, replica_slice_code, slice);
+    int rv = replica_patch_take(&patch, &base->snapshot.tree, part.data, part.size);
+    while (rv == 0 && !replica_patch_needs_part(&patch)) {
+        replica_buffer_clear(&records);
+        rv = replica_patch_rebuild(&patch, log_kv, base, &VIEW, &records, &(size_t){0}, slice);
+    }
+    assert(rv == 0 || rv == REPLICA_E_MALFORMED);
+    replica_patch_close(&patch);
+    replica_buffer_close(&part);
+    replica_buffer_close(&records);
+}
+
 static void try_slice(const uint8_t *data, size_t n)
 {
     struct replica_pack_reader reader = {.data = data, .size = n};
@@ -153,6 +172,7 @@ static void try_slice(const uint8_t *data, size_t n)
     if (REPLICA_READ(&reader, replica_slice_code_snapshot, &layer.snapshot) != 0 ||
         REPLICA_READ(&reader, replica_slice_code, &slice) != 0)
         return;
+    struct replica_slice received = slice;
     struct replica_partial_kv kv = {0};
     const struct replica_map map = replica_partial_kv_map(&kv, log_kv, &VIEW, &VOLUME);
     struct replica_buffer records = {0};
@@ -165,6 +185,7 @@ static void try_slice(const uint8_t *data, size_t n)
     flush();
     assert(replica_map_list(&map, (struct replica_path){"", 0}, (struct replica_path){"", 0}, 0, 100, &reads,
                             &(bool){false}, visit_name, NULL) != REPLICA_E_CORRUPT);
+    try_patch(&layer, &received);
     replica_buffer_close(&records);
     erase_layer();
 }

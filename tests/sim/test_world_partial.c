@@ -292,6 +292,44 @@ static void a_late_slice_does_not_undo_a_purge(void **state)
     end_scene(&scene);
 }
 
+static void follow_tag(struct scene *scene, uint64_t slices_max)
+{
+    assert_int_equal(world_view_reload(scene->world, READER, &scene->view), 0);
+    assert_in_range(layer_of(scene)->slices, 1, slices_max);
+    assert_int_equal(await_path(scene, NULL), 0);
+}
+
+/* There are more moves than a node has places for bundles. The first one finds the shown layer incomplete. */
+static void a_moved_tag_comes_as_a_patch(void **state)
+{
+    struct scene scene = {0};
+    (void)state;
+    begin(&scene);
+    change_files(&scene, 0);
+    open_on_layer(&scene, "t");
+    for (size_t i = 0; i < 40; i++) {
+        test_publish(&scene.three, 0, "a", i % 2 == 0 ? "even" : "odd");
+        assert_int_equal(test_tag_change(&scene.three, 0, REPLICA_TAG_MOVE), 0);
+        follow_tag(&scene, 2 /* the counts, and the rebuilt names */);
+    }
+    end_scene(&scene);
+}
+
+static void a_patch_does_not_undo_a_purge(void **state)
+{
+    struct scene scene = {0};
+    (void)state;
+    begin(&scene);
+    open_on_layer(&scene, "t");
+    assert_int_equal(await_path(&scene, NULL), 0);
+    assert_int_equal(test_tag_change(&scene.three, 0, REPLICA_TAG_MOVE), 0);
+    purge_secret(&scene);
+    follow_tag(&scene, 20);
+    world_run_for(scene.world, SETTLE_MS);
+    assert_false(world_purge_finds(scene.world, READER, SECRET, strlen(SECRET)));
+    end_scene(&scene);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +342,8 @@ int main(void)
         cmocka_unit_test(an_open_file_outlives_its_tag),
         cmocka_unit_test(the_reader_of_a_tag_notices_a_purge),
         cmocka_unit_test(a_late_slice_does_not_undo_a_purge),
+        cmocka_unit_test(a_moved_tag_comes_as_a_patch),
+        cmocka_unit_test(a_patch_does_not_undo_a_purge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -400,6 +400,7 @@
     X(SLICE_OF_NEWEST_STATE, "all slices of a layer belong to one snapshot")                                 \
     X(SLICE_WITHOUT_HISTORY, "a replica gives no slice whose history it lacks")                              \
     X(SETTLE_ON_LATER_STATE, "a view leaves its layer only for the same vector")                             \
+    X(PATCH_WITHOUT_REMOVALS, "a patch removes the names that only its base has")                            \
     X(TAKE_UNPURGED_SLICE, "a node that knows of a purge takes no slice from before it")                     \
     X(SETTLE_BEFORE_WRITE, "views leave a partial layer only after the map is written")                      \
     X(DORMANT_THROUGH_PURGE, "a node that reads only tags follows the volume after a purge")

@@ -384,6 +384,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SLICE_OF_NEWEST_STATE] = "test_world_partial/another_voter_continues_the_snapshot",
     [REPLICA_MUTANT_SLICE_WITHOUT_HISTORY] = "test_world_partial/an_expired_snapshot_fails_until_the_reload",
     [REPLICA_MUTANT_SETTLE_ON_LATER_STATE] = "test_world_partial/an_expired_snapshot_fails_until_the_reload",
+    [REPLICA_MUTANT_PATCH_WITHOUT_REMOVALS] = "test_world_partial/a_moved_tag_comes_as_a_patch",
     [REPLICA_MUTANT_TAKE_UNPURGED_SLICE] = "test_world_partial/a_late_slice_does_not_undo_a_purge",
     [REPLICA_MUTANT_DORMANT_THROUGH_PURGE] = "test_world_partial/the_reader_of_a_tag_notices_a_purge",
     [REPLICA_MUTANT_PURGE_ONLY_ONCE] = "test_world_purge/a_commit_with_an_earlier_stamp_arrives_late",

@@ -6,6 +6,9 @@
 #include <stdlib.h>
 
 #define ENTRY_BYTES 128 /* about the least that an entry takes in a part */
+/* Each deploy makes a patch. So in a table of more than CROWDED_N bundles, patches get a shorter lease. */
+#define CROWDED_N        4
+#define CROWDED_LEASE_MS 2000
 
 bool bundle_is_worthwhile(const struct gossip_replication *replication, uint64_t entries)
 {
@@ -39,6 +42,7 @@ void bundle_free(struct gossip_replication *replication, struct bundle *bundle)
     replica_buffer_close(&bundle->give.position);
     replica_buffer_close(&bundle->give.pending);
     replica_buffer_close(&bundle->fetch.chunk);
+    replica_patch_close(&bundle->patch);
     free(bundle->manifest.segments);
     free(bundle);
 }
@@ -50,6 +54,7 @@ void bundle_release(struct bundle **bundle)
     if ((*bundle)->phase != BUNDLE_READY)
         (*bundle)->phase = BUNDLE_DROPPED;
     replica_buffer_close(&(*bundle)->fetch.chunk);
+    replica_patch_close(&(*bundle)->patch);
     (*bundle)->is_held = false;
     *bundle = NULL;
 }
@@ -96,9 +101,11 @@ int bundle_tick(struct gossip_replication *replication, uint64_t now_ms, struct 
     int rv = 0;
     REPLICA_LIST_EACH (struct bundle, bundle, &replication->bundles, link) {
         struct attached_volume *attached = attached_volume_find(replication->table, &bundle->volume);
+        const bool is_crowded = bundle_is_patch(&bundle->subject) && replication->bundles.n > CROWDED_N;
         if (bundle->is_held)
             bundle->used_ms = now_ms;
-        if (attached == NULL || now_ms >= bundle->used_ms + BUNDLE_LEASE_MS ||
+        if (attached == NULL ||
+            now_ms >= bundle->used_ms + (is_crowded ? CROWDED_LEASE_MS : BUNDLE_LEASE_MS) ||
             bundle_predates_purge(bundle, attached))
             bundle_drop(bundle, update);
         else if (now_ms < bundle->due_ms)

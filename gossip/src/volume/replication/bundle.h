@@ -13,7 +13,7 @@
 
 #include "gossip/rpc.h"
 #include "replica/image.h"
-#include "replica/slice.h"
+#include "replica/patch.h"
 #include "volume/replication/replication.h"
 
 #define BUNDLES_MAX          32     /* on one node; further requests are refused */
@@ -31,7 +31,13 @@ struct bundle_subject {
     enum { BUNDLE_IMAGE, BUNDLE_LEAN_IMAGE, BUNDLE_TREE } kind;
     struct replica_id tree;             /* zero for an image */
     char tag[REPLICA_TAG_NAME_MAX + 1]; /* one that names the tree */
+    struct replica_id base; /* Not zero: the parts are a patch for this tree, unless the voter is of 0.3. */
 };
+
+static inline bool bundle_is_patch(const struct bundle_subject *subject)
+{
+    return !replica_id_is_zero(&subject->base);
+}
 
 struct bundle_manifest {
     struct replica_image image; /* the state that was serialized */
@@ -50,6 +56,7 @@ struct bundle {
     struct bundle_subject subject;
     enum bundle_phase phase;
     struct bundle_manifest manifest;
+    struct replica_patch patch;
     bool is_held;         /* by the caller of bundle_fetch */
     uint64_t bytes;       /* built or fetched so far */
     uint64_t progress_ms; /* when `bytes` last grew */

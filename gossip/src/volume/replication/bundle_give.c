@@ -89,19 +89,24 @@ int bundle_give_build(struct gossip_replication *replication, struct attached_vo
     return rv == REPLICA_E_CORRUPT ? rv : 0;
 }
 
-static struct bundle *begin_build(struct gossip_replication *replication,
-                                  const struct attached_volume *attached,
-                                  const struct bundle_subject *subject, struct gossip_update *update)
+static bool may_build(const struct gossip_replication *replication, const struct attached_volume *attached)
 {
     size_t builds = 0, of_volume = 0;
     REPLICA_LIST_EACH (const struct bundle, other, &replication->bundles, link) {
         builds += other->phase == BUNDLE_BUILDING;
         of_volume += replica_id_equal(&other->volume, &attached->id);
     }
-    struct bundle *bundle = builds < BUILDS_MAX && of_volume < OF_VOLUME_MAX &&
-                                    replication->rpc->now_ms >= replication->bundles_rest_ms
-                                ? bundle_add(replication, &attached->id, subject, &replication->self)
-                                : NULL;
+    return builds < BUILDS_MAX && of_volume < OF_VOLUME_MAX && replication->bundles.n < BUNDLES_MAX;
+}
+
+static struct bundle *begin_build(struct gossip_replication *replication,
+                                  const struct attached_volume *attached,
+                                  const struct bundle_subject *subject, struct gossip_update *update)
+{
+    struct bundle *bundle =
+        may_build(replication, attached) && replication->rpc->now_ms >= replication->bundles_rest_ms
+            ? bundle_add(replication, &attached->id, subject, &replication->self)
+            : NULL;
     if (bundle == NULL)
         return NULL;
     if (bundle_parts_begin(replication, attached->volume, bundle) != 0) {
@@ -125,10 +130,11 @@ static bool is_usable(const struct gossip_replication *replication, const struct
            replica_id_equal(&bundle->volume, &attached->id) &&
            bundle->subject.kind == question->subject.kind &&
            replica_id_equal(&bundle->subject.tree, &question->subject.tree) &&
+           replica_id_equal(&bundle->subject.base, &question->subject.base) &&
            bundle->give.epoch == replication_configuration(replication, attached)->epoch &&
            (bundle->subject.kind == BUNDLE_TREE ||
-            image->apply_seq >= replica_volume_state(attached->volume)->base_seq) &&
-           replica_vector_covers(&image->applied, &question->at_least);
+            (image->apply_seq >= replica_volume_state(attached->volume)->base_seq &&
+             replica_vector_covers(&image->applied, &question->at_least)));
 }
 
 /* A newer bundle pays off once the deltas after this one have cost the voter as much as sending it again. */
@@ -201,6 +207,18 @@ static void choose_sources(struct gossip_replication *replication, struct bundle
     bundle->give.receivers_n += at == bundle->give.receivers_n;
 }
 
+/* A refusal would cost the whole tree. So a patch waits until this voter has the tag's move, and for the place of another patch. */
+static bool is_postponed(const struct gossip_replication *replication, const struct attached_volume *attached,
+                         const struct bundle_question *question)
+{
+    if (!bundle_is_patch(&question->subject) || question->awaited.length > 0)
+        return false;
+    REPLICA_LIST_EACH (const struct bundle, other, &replication->bundles, link)
+        if (bundle_is_patch(&other->subject) && !may_build(replication, attached))
+            return true;
+    return !replica_vector_covers(&replica_volume_state(attached->volume)->applied, &question->at_least);
+}
+
 static struct bundle_answer answer_question(struct gossip_replication *replication,
                                             const struct replica_id *to,
                                             const struct attached_volume *attached,
@@ -211,7 +229,9 @@ static struct bundle_answer answer_question(struct gossip_replication *replicati
                                 ? find_awaited(replication, &attached->id, &question->awaited, update)
                                 : choose_bundle(replication, attached, question, update);
     if (bundle == NULL)
-        return (struct bundle_answer){.id = question->id};
+        return (struct bundle_answer){
+            .id = question->id,
+            .phase = is_postponed(replication, attached, question) ? BUNDLE_BUILDING : BUNDLE_DROPPED};
     struct bundle_answer answer = {.id = question->id, .phase = bundle->phase, .bytes = bundle->bytes};
     bundle->used_ms = replication->rpc->now_ms;
     if (bundle->phase == BUNDLE_READY && question->awaited.length == 0) {

@@ -16,6 +16,10 @@ static int describe_tree(const struct gossip_replication *replication, const str
     const struct replica_target_name name = {.path = replica_tag_path_of(&path)};
     struct replica_version pointer = {0};
     int rv = replica_slice_describe(volume, subject->tag, &bundle->give.snapshot);
+    if (bundle_is_patch(subject)) { /* It is worth more than slices at any size, and after further moves. */
+        bundle->give.snapshot.tree = subject->tree;
+        return rv != 0 ? rv : replica_patch_check(volume, &bundle->give.snapshot, &subject->base);
+    }
     if (rv == 0)
         rv = replica_map_get(replica_volume_map(volume), &name, bundle->manifest.image.apply_seq, &pointer);
     if (rv == 0 && (!replica_id_equal(&bundle->give.snapshot.tree, &subject->tree) ||
@@ -60,14 +64,18 @@ static int give_tree_part(const struct replica_volume *volume, struct bundle *bu
                           struct replica_buffer *part, size_t *reads)
 {
     struct replica_buffer *position = &bundle->give.position, records = {0};
-    struct replica_slice slice = {.from = {1, {REPLICA_SLICE_COUNTS}}};
+    const bool is_patch = bundle_is_patch(&bundle->subject);
+    struct replica_slice slice = {.from = {1, {is_patch ? REPLICA_SLICE_NAMES : REPLICA_SLICE_COUNTS}}};
     if (position->size > 0) {
         slice.from.size = position->size;
         memcpy(slice.from.bytes, position->data, position->size);
     }
-    const int rv =
-        replica_slice_give(volume, &bundle->give.snapshot, REPLICA_SLICE_SIZE_MAX, &slice, &records, reads);
-    if (rv == 0)
+    slice.to = slice.from;
+    const int rv = is_patch ? replica_patch_give(&bundle->patch, volume, &bundle->give.snapshot,
+                                                 &bundle->subject.base, &slice.to, part, reads)
+                            : replica_slice_give(volume, &bundle->give.snapshot, REPLICA_SLICE_SIZE_MAX,
+                                                 &slice, &records, reads);
+    if (rv == 0 && !is_patch)
         REPLICA_ENCODE(part, replica_slice_code, &slice);
     replica_buffer_close(&records);
     replica_buffer_clear(position);

@@ -11,6 +11,9 @@ void bundle_wire_question(struct replica_codec *c, struct bundle_question *quest
     replica_codec_vector(c, &question->at_least);
     if (replica_codec_has_value(c, question->awaited.length > 0))
         replica_codec_content_id(c, &question->awaited);
+    if (question->subject.kind == BUNDLE_TREE &&
+        replica_codec_has_more(c, bundle_is_patch(&question->subject)))
+        replica_codec_id(c, &question->subject.base);
 }
 
 static void code_manifest(struct replica_codec *c, struct bundle_manifest *manifest)

@@ -51,6 +51,10 @@ int slice_source_correct_count(struct slice_source *source, struct replica_path 
 int slice_source_read_object(struct slice_source *source, const struct replica_id *object,
                              struct replica_version *ret_version, uint32_t *ret_links);
 
+/* slice_give.c: replica_slice_give for an open source, apart from the number of purges. */
+int slice_give_from(const struct slice_source *source, size_t size, struct replica_slice *slice,
+                    struct replica_buffer *records, size_t *reads);
+
 /* partial.c */
 struct partial_range {
     struct replica_slice_key from, to;

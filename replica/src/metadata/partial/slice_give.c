@@ -198,20 +198,16 @@ static int count_obeyed_purges(const struct slice_source *source, uint64_t *ret_
     return rv != 0 || is_due ? rv : replica_slice_count_purges(source->volume, ret_n);
 }
 
-int replica_slice_give(const struct replica_volume *volume, const struct replica_slice_snapshot *snapshot,
-                       size_t size, struct replica_slice *slice, struct replica_buffer *records,
-                       size_t *reads)
+int slice_give_from(const struct slice_source *source, size_t size, struct replica_slice *slice,
+                    struct replica_buffer *records, size_t *reads)
 {
-    struct giving giving = {
-        .source = {.volume = volume, .snapshot = snapshot}, .slice = slice, .records = records, .size = size};
+    struct giving giving = {.source = *source, .slice = slice, .records = records, .size = size};
     const uint8_t section = slice->from.bytes[0];
     struct partial_range spans[2];
-    const size_t spans_n = find_spans(snapshot, section, spans);
-    int rv = slice_source_open(&giving.source, section);
+    const size_t spans_n = find_spans(source->snapshot, section, spans);
+    int rv = 0;
     slice_key_set(&slice->from, section, slice->from.bytes + 1, slice->from.size - 1);
     slice->to = slice->from;
-    if (rv == 0)
-        rv = count_obeyed_purges(&giving.source, &slice->purges_n);
     if (spans_n == 0)
         give_count_of_trees(&giving);
     for (size_t i = 0; rv == 0 && giving.source.seq > 0 && i < spans_n; i++)
@@ -226,4 +222,18 @@ int replica_slice_give(const struct replica_volume *volume, const struct replica
     replica_version_close(&giving.version);
     replica_version_close(&giving.object);
     return records->failed ? REPLICA_E_NOMEM : rv;
+}
+
+int replica_slice_give(const struct replica_volume *volume, const struct replica_slice_snapshot *snapshot,
+                       size_t size, struct replica_slice *slice, struct replica_buffer *records,
+                       size_t *reads)
+{
+    struct slice_source source = {.volume = volume, .snapshot = snapshot};
+    int rv = slice_source_open(&source, slice->from.bytes[0]);
+    if (rv == 0)
+        rv = count_obeyed_purges(&source, &slice->purges_n);
+    if (rv == 0)
+        return slice_give_from(&source, size, slice, records, reads);
+    *reads += source.seeks;
+    return rv;
 }

@@ -6,7 +6,7 @@
  *   quorum_partial_wait.c    requests that wait for slices
  *   quorum_partial_data.c    what fetches of file data read in layers
  *   quorum_partial_ask.c     questions to voters
- *   quorum_partial_bundle.c  completes a large tag through the swarm
+ *   quorum_partial_bundle.c  completes a tag through the swarm: a large one, or one that has moved
  *   quorum_partial_serve.c   their answers, and the encoding of both
  *
  * Invariant: a view shows the same tree until it is reloaded, whether that comes from its layer or from the map. */
@@ -63,7 +63,8 @@ struct partial_layer {
     struct replica_id voter; /* that has last answered */
     size_t asks_n;
     struct bundle *bundle; /* that completes it; the table of bundles owns it */
-    bool has_tried_bundle;
+    bool has_tried_patch, has_tried_bundle;
+    struct replica_id base;                  /* the layer to which the patch applies */
     struct replica_vector checked;           /* The voters had no further purge at this vector. */
     struct replica_partial_kv tree, catalog; /* quorum_partial_data.c */
     struct replica_slice_key missed;         /* by them */

@@ -259,9 +259,10 @@ static int reload_from_voter(const struct reloading *r, struct replica_view *vie
                                                                      : await_replica(r);
 }
 
-/* A mount compares the two trees before it switches, so the new layer has to be complete. */
+/* A mount compares the two trees before it switches, so both layers have to be complete. The one that is shown comes first,
+ * because the other is then a patch away. */
 static int follow_moved_tag(const struct reloading *r, const struct replica_view_options *view,
-                            const struct partial_layer *shown)
+                            struct partial_layer *shown)
 {
     struct partial_reload *partial = r->reload->partial;
     struct replica_slice_snapshot snapshot;
@@ -272,6 +273,12 @@ static int follow_moved_tag(const struct reloading *r, const struct replica_view
         return rv == REPLICA_E_NOTFOUND ? ORDINARY : rv;
     if (quorum_partial_is_same(&snapshot, &shown->stored.snapshot))
         return ORDINARY;
+    if (!shown->is_complete && r->quorum->time.now_ms >= shown->expired_ms &&
+        shown == quorum_partial_newest(r->quorum, &r->attached->id, snapshot.tag)) {
+        partial->layer = shown;
+        quorum_partial_hurry(r->quorum, shown, r->update);
+        return await_layer(r);
+    }
     if (partial->layer == NULL || !quorum_partial_is_same(&snapshot, &partial->layer->stored.snapshot))
         partial->layer = quorum_partial_open(r->quorum, r->attached, &snapshot, r->update);
     if (partial->layer == NULL)
@@ -300,7 +307,7 @@ static int continue_reloading(const struct reloading *r)
 {
     struct reload *reload = r->reload;
     struct replica_view *view = replica_view_find(r->quorum->views, &reload->view);
-    const struct partial_layer *layer = quorum_partial_of_view(r->quorum, view);
+    struct partial_layer *layer = quorum_partial_of_view(r->quorum, view);
     if (layer == NULL)
         return use_map(r);
     const struct replica_view_options *options = &replica_view_info(view)->options;

@@ -71,7 +71,7 @@ class Alone(remora.AloneTest):
         node.cli("restore", "v", "a", odd)
         node.cli("restore", f"v@{first}")
         self.assertEqual(messages(node)[:4], [f"restore / from @{first}", "restore /a and 1 more", "", "restore /odd"])
-        self.assertEqual(json.loads(node.cli("volume", "info", "v", "--json").stdout)["features"], [])
+        self.assertEqual(json.loads(node.cli("volume", "info", "v", "--json").stdout)["features"], ["versions", "shared-tags"])
 
     def test_a_message_stays_text_and_a_bad_one_changes_nothing(self):
         message = "größer \x1b[2J\n\nsecond\rline"

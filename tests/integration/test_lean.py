@@ -6,7 +6,7 @@ import remora
 
 
 def write_files(node: remora.Node, n: int) -> None:
-    node.cli("volume", "create", "v")
+    node.cli("volume", "create", "v", "--shared-tags=off")
     with node.api() as api:
         view = api.view("v")
         for first in range(0, n, 500):

@@ -39,6 +39,8 @@ class Refusal(unittest.TestCase):
             self.expect_refused(voter, old.start())
             self.assertNotEqual(old.cli("cat", "v", "/f", "--timeout", "1", check=None).returncode, 0)
             self.assertNotIn(b"old", voter.cli("cluster", "members").stdout)
+            voter.cli("volume", "create", "w")
+            self.assertRegex(voter.cli("volume", "info", "w").stdout, rb"tag sharing +off")
             restart(old, remora.REMORA)
             self.assertEqual(old.cli("cat", "v", "/f").stdout, data)
             self.assertNotIn("too old", doctor(voter))

@@ -1,4 +1,4 @@
-"""Shared tags (docs/guides/versions.md), and the tests of other features again with such tags."""
+"""Shared tags (docs/guides/versions.md), and the tests of other features again with copied tags."""
 import concurrent.futures
 import pathlib
 import unittest
@@ -25,7 +25,7 @@ def inodes(node: remora.Node) -> int:
 class OneNode(remora.AloneTest):
     def test_an_existing_volume_keeps_its_tags_and_writes_only_differences(self) -> None:
         node = self.node
-        fill(node)
+        fill(node, "--shared-tags=off")
         first = tree(node, "v")
         node.cli("tag", "v", "copied")
         enable(node)
@@ -50,6 +50,7 @@ class OneNode(remora.AloneTest):
         node.cli("volume", "clone", "v@copied", "clone")
         node.cli("restore", "v@copied")
         self.assertEqual((tree(node, "clone"), tree(node, "v")), (first, first))
+        self.assertTrue(answer(node, "volume", "info", "clone")["shared_tags"])
         self.assertTrue(answer(node, "volume", "fsck", "v")["fits"])
 
     def test_a_path_that_is_too_long_for_the_store_makes_a_copy(self) -> None:
@@ -126,14 +127,14 @@ class ManyNodes(unittest.TestCase):
             self.assertEqual(inodes(cluster[1]), len(cluster.nodes) + 2)  # The store keeps two entries.
 
 
-class WithSharedTags(unittest.TestSuite):
-    """Runs tests as if `volume create` always had --shared-tags."""
+class WithCopiedTags(unittest.TestSuite):
+    """Runs tests as if `volume create` always had --shared-tags=off."""
 
     def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
         plain = remora.run
 
         def run(*words: str, **options: Any) -> Any:
-            return plain(*words, *(["--shared-tags"] if words[:2] == ("volume", "create") else []), **options)
+            return plain(*words, *(["--shared-tags=off"] if words[:2] == ("volume", "create") else []), **options)
 
         with unittest.mock.patch.object(remora, "run", run):
             return super().run(result, debug)
@@ -173,7 +174,7 @@ REPEATED = [
 
 def load_tests(loader: unittest.TestLoader, tests: unittest.TestSuite, _: object) -> unittest.TestSuite:
     if remora.LONG:
-        tests.addTest(WithSharedTags(loader.loadTestsFromNames(REPEATED)))
+        tests.addTest(WithCopiedTags(loader.loadTestsFromNames(REPEATED)))
     return tests
 
 

@@ -46,8 +46,8 @@ def tree(node, version):
     return found
 
 
-def fill(node):
-    node.cli("volume", "create", "v")
+def fill(node, *options):
+    node.cli("volume", "create", "v", *options)
     with node.api() as api:
         view = api.view("v")
         api.write(view, "model/weights", data_of("one"))
@@ -69,9 +69,12 @@ def change(node):
 
 
 class OneNode(remora.AloneTest):
+    # These count the entries and commits of copied trees.
+    WITH_COPIES = ("test_a_tag_is_moved_copied_listed_and_deleted", "test_a_tag_that_fails_after_its_first_commit_leaves_nothing_behind")
+
     def setUp(self):
         super().setUp()
-        fill(self.node)
+        fill(self.node, *(["--shared-tags=off"] if self.id().endswith(self.WITH_COPIES) else []))
         self.first = tree(self.node, "v")
         self.node.cli("tag", "v", "stable")
         change(self.node)
@@ -284,7 +287,7 @@ class OneNode(remora.AloneTest):
 class ManyNodes(unittest.TestCase):
     def test_of_concurrent_creations_one_succeeds_and_moves_never_mix_trees(self):
         with remora.Cluster(3) as cluster, concurrent.futures.ThreadPoolExecutor(3) as pool:
-            cluster[1].cli("volume", "create", "v")
+            cluster[1].cli("volume", "create", "v", "--shared-tags=off")
             for node in cluster.nodes:
                 put(node, f"/{node.name}", data_of(node.name))
                 node.cli("tag", "v", node.name)
@@ -374,7 +377,7 @@ class ManyNodes(unittest.TestCase):
     def test_a_tree_larger_than_one_commit_is_tagged_and_deleted(self):
         n = 1_000_000
         with remora.Alone() as node, node.api() as api:
-            node.cli("volume", "create", "v")
+            node.cli("volume", "create", "v", "--shared-tags=off")
             view = api.view("v")
             for first in range(0, n, 1000):
                 entries = [{"path": f"d{first}/file{i}", "kind": "file", "data": b"%d" % i} for i in range(first, first + 1000)]

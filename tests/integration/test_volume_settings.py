@@ -8,6 +8,7 @@ import remora
 
 # The program of a release without features, such as commit 72f448f0.
 DAY_MS = 86_400_000
+FEATURES = ["versions", "shared-tags"]  # of a new volume
 
 
 def volume(node, name):
@@ -41,17 +42,17 @@ class Alone(remora.AloneTest):
     def test_settings_change_one_by_one_and_survive_a_restart(self):
         node = self.node
         node.cli("volume", "create", "v")
-        self.assertEqual(settings(node, "v"), ([], None, True))
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default: 1d; 7d while the history is within 10% of the size\nfree history +on\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +none\n")
+        self.assertEqual(settings(node, "v"), (FEATURES, None, True))
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +default: 1d; 7d while the history is within 10% of the size\nfree history +on\nencryption +optional\naudit +off\ntag sharing +on\nfeatures +versions,shared-tags\n")
         self.assertIn(b"keeps history for 36 hours", node.cli("volume", "set", "v", "--history", "36h").stderr)
-        self.assertEqual(settings(node, "v"), (["versions"], DAY_MS * 3 // 2, True))
+        self.assertEqual(settings(node, "v"), (FEATURES, DAY_MS * 3 // 2, True))
         node.cli("volume", "set", "v", "--free-history", "off")
         node.kill()
         node.start().wait_cluster()
-        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nencryption +optional\naudit +off\ntag sharing +off\nfeatures +versions\n")
+        self.assertRegex(node.cli("volume", "info", "v").stdout.decode(), "retention +1d12h\nfree history +off\nencryption +optional\naudit +off\ntag sharing +on\nfeatures +versions,shared-tags\n")
         for text, history_ms in (("0", 0), ("2", 2 * DAY_MS), ("36500d", 36500 * DAY_MS), ("default", None)):
             node.cli("volume", "set", "v", "--history", text)
-            self.assertEqual(settings(node, "v"), (["versions"], history_ms, False))
+            self.assertEqual(settings(node, "v"), (FEATURES, history_ms, False))
         self.assertIn(b"features=versions", node.cli("cluster", "members").stdout)
 
     @unittest.skipIf(remora.SLOW > 1, "libfaketime cannot be loaded before a sanitizer")
@@ -83,15 +84,15 @@ class Alone(remora.AloneTest):
     def test_settings_at_creation_apply_only_to_a_new_volume(self):
         self.node.cli("volume", "create", "v", "--history", "1d", "--free-history", "off")
         self.node.cli("volume", "create", "v", "--history", "2d", "--if-missing")
-        self.assertEqual(settings(self.node, "v"), (["versions"], DAY_MS, False))
+        self.assertEqual(settings(self.node, "v"), (FEATURES, DAY_MS, False))
         self.node.cli("volume", "create", "plain", "--history", "default", "--free-history", "off")
-        self.assertEqual(settings(self.node, "plain"), ([], None, False))
+        self.assertEqual(settings(self.node, "plain"), (FEATURES, None, False))
 
     def test_a_safeguard_changes_only_when_it_is_named(self):
         node = self.node
         node.cli("volume", "create", "v", "--audit")
         node.cli("volume", "set", "v", "--history", "1d", "--require-encryption=off")
-        self.assertEqual([volume(node, "v")[key] for key in ("features", "audit", "require_encryption")], [["versions", "safeguards"], True, False])
+        self.assertEqual([volume(node, "v")[key] for key in ("features", "audit", "require_encryption")], [["versions", "safeguards", "shared-tags"], True, False])
         node.cli("volume", "set", "v", "--audit=off")
         self.assertRegex(node.cli("volume", "info", "v").stdout, rb"\naudit +off\n")
         self.assertIn(b"volume set", node.cli("volume", "create", "v", "--if-missing", "--audit", check=2).stderr)
@@ -108,7 +109,7 @@ class Alone(remora.AloneTest):
                 with self.assertRaises(remora.ApiError) as caught:
                     api.call("volume.set", name="v", **params)
                 self.assertEqual(caught.exception.symbol, "INVALID")
-        self.assertEqual(settings(self.node, "v"), ([], None, True))
+        self.assertEqual(settings(self.node, "v"), (FEATURES, None, True))
         self.assertEqual(volume(self.node, "w"), {})
 
 

@@ -70,7 +70,7 @@ def test_settings_are_given_at_creation_and_changed_later(node):
     day = datetime.timedelta(days=1)
     remora.Volume.objects.create("configured", history=day)
     volume = remora.Volume.from_name("configured")
-    assert (volume.info().history, volume.info().free_history, volume.info().features) == (day, True, ["versions"])
+    assert (volume.info().history, volume.info().free_history, volume.info().features) == (day, True, ["versions", "shared-tags"])
     for bad in ({}, {"history": 7}, {"history": -day}, {"history": "1d"}, {"free_history": "off"}):
         with pytest.raises(remora.Invalid):
             volume.configure(**bad)

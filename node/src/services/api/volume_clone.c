@@ -3,6 +3,7 @@
  * The ops come first, so that a tree that exceeds one commit is refused before the volume exists. The view owns the
  * volume (REPLICA_VIEW_OWNS): if the client or this node dies before the view is closed, the node deletes the volume.
  * If the clone gets a bucket, that is probed just before the volume is created. */
+#include "services/api/feature.h"
 #include "services/api/fs.h"
 #include "services/api/tree.h"
 #include "services/api/volume_bucket.h"
@@ -190,6 +191,7 @@ static void create(struct api_call *call)
     *creation = (struct creation){.node = api_node(call->api), .call = call};
     memcpy(creation->name, cloning->name, sizeof creation->name);
     request.control.name = creation->name;
+    request.control.features = api_feature_defaults(call);
     if (source != NULL)
         place_like(source, &request.control);
     cloning->creation = creation;

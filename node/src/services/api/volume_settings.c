@@ -71,9 +71,10 @@ static int read_shared_tags(struct api_call *call, uint32_t enabled, struct goss
     if (API_PARAMS(call, API_BOOL("shared_tags", &is_on)) != 0)
         return REPLICA_E_INVALID;
     if (!is_on && (enabled & GOSSIP_FEATURE_SHARED_TAGS) != 0)
-        return api_call_fail(call, REPLICA_E_REFUSED,
-                             "shared tags cannot be turned off; a clone of volume %s starts without them",
-                             call->volume_name);
+        return api_call_fail(
+            call, REPLICA_E_REFUSED,
+            "shared tags cannot be turned off; copy volume %s to one that was created with --shared-tags=off",
+            call->volume_name);
     request->features |= GOSSIP_FEATURE_VERSIONS | (is_on ? GOSSIP_FEATURE_SHARED_TAGS : 0);
     return 0;
 }
@@ -91,6 +92,8 @@ int api_volume_settings_read_new(struct api_call *call, struct gossip_control_re
         request->features = GOSSIP_FEATURE_VERSIONS;
     if (!settings->has_frees_history)
         settings->has_frees_history = settings->frees_history = true;
+    if (!api_params_find(call, "shared_tags", &(struct replica_pack_reader){0}))
+        request->features |= api_feature_defaults(call);
     return read_shared_tags(call, 0, request);
 }
 

@@ -2,7 +2,6 @@
 #include "fs/mount/snapshot/grow.h"
 
 #include "fs/mount/snapshot/partial.h"
-#include "gossip/partial.h"
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
@@ -165,17 +164,25 @@ static bool check_tag(struct node_mount *mount, const struct replica_volume *vol
     return false;
 }
 
-static void warm_and_reload(struct node_mount *mount, bool can_compare)
+static void fix_target(struct node_mount *mount)
 {
     const struct replica_volume_state *state = replica_volume_state(volume_of(mount));
-    if (mount->options.follow != NODE_MOUNT_FOLLOW_WARM || !can_compare) {
-        reload(mount, NULL);
+    mount->follow.target =
+        (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};
+}
+
+/* A mount that has lost its snapshot cannot be read, so it does not wait. */
+static void warm_and_reload(struct node_mount *mount)
+{
+    if (mount->options.follow != NODE_MOUNT_FOLLOW_WARM || mount_reload_is_needed(mount)) {
+        if (mount_partial_view(mount) == NULL)
+            reload(mount, NULL);
+        else
+            on_warmed(mount, 0, NULL);
         return;
     }
     mount->follow.phase = FOLLOW_WARMING;
-    mount->follow.target =
-        (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied};
-    if (mount_follow_warm_begin(mount, state->applied_seq, on_warmed) != 0)
+    if (mount_follow_warm_begin(mount, mount->follow.target.apply_seq, on_warmed) != 0)
         stall(mount, replica_error_text(REPLICA_E_NOMEM));
 }
 
@@ -205,17 +212,19 @@ static void on_next_layer(void *context, int code, const uint8_t *result, size_t
 {
     struct node_mount *mount = context;
     if (final && resume_round(mount, code, result, n) && !is_held(mount))
-        warm_and_reload(mount, gossip_partial_has_names(
-                                   node_get_peer(mount->node),
-                                   replica_view_find(mounts_views(mount->mounts), &mount->origin.view)));
+        warm_and_reload(mount);
 }
 
+/* The tag may move again meanwhile, to a tree that this node cannot read yet. */
 static void await_next_layer(struct node_mount *mount)
 {
-    await_layer(
-        mount,
-        (struct gossip_peer_request){.kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_LOCAL, .stays = true},
-        on_next_layer);
+    fix_target(mount);
+    await_layer(mount,
+                (struct gossip_peer_request){.kind = GOSSIP_PEER_RELOAD,
+                                             .mode = GOSSIP_RELOAD_LOCAL,
+                                             .stays = true,
+                                             .up_to = &mount->follow.target},
+                on_next_layer);
 }
 
 /* A layer that has expired must not keep the mount from moving on. */
@@ -230,8 +239,9 @@ static void begin_round(struct node_mount *mount, const struct replica_volume *v
 {
     if (!check_tag(mount, volume))
         return;
+    fix_target(mount);
     if (mount_partial_view(mount) == NULL)
-        warm_and_reload(mount, !mount_reload_is_needed(mount));
+        warm_and_reload(mount);
     else if (mount->options.follow == NODE_MOUNT_FOLLOW_WARM)
         await_layer(mount, (struct gossip_peer_request){.kind = GOSSIP_PEER_NAMES, .needs_whole = true},
                     on_shown_layer);

@@ -27,7 +27,7 @@ void mount_follow_stop(struct node_mount *mount);
 void mount_follow_describe(const struct node_mount *mount, struct node_mount_info *info);
 
 /* follow_warm.c */
-/* Fetches the files that the snapshot `target` has and the mount's snapshot lacks, and protects them from eviction until
+/* Fetches the files that a move to the snapshot `target` makes visible, and protects them from eviction until
  * mount_follow_warm_end. `done` is called once, never from within this call; its reason is borrowed. Errors: NOMEM. */
 typedef void (*mount_follow_warm_fn)(struct node_mount *mount, int code, const char *reason);
 int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_follow_warm_fn done);

@@ -1,10 +1,13 @@
 /* One round of `--follow=warm`. A worker compares the mount's snapshot with the target, and holds the contents of the files
- * that are new. The loop then fetches those that are not local. */
+ * that are new, or to which a new symbolic link leads. The loop then fetches those that are not local. */
 #include "fs/mount/snapshot/follow.h"
 
 #include "fs/files/fetch_queue.h"
+#include "gossip/partial.h"
 #include "replica/contents_store.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
+#include "replica/resolve.h"
 #include "replica/tree.h"
 
 #include <stdio.h>
@@ -28,6 +31,12 @@ struct mount_warming {
     struct replica_contents *contents;
     struct replica_view_picture *before, *after;
     bool is_searching;
+    bool
+        knows_before; /* Otherwise this node never got all names of that snapshot, and every file counts as new. */
+    struct replica_path root;    /* of the comparison in progress */
+    struct replica_buffer links; /* the paths of new symbolic links, NUL-terminated */
+    size_t links_n;
+    struct replica_set searched; /* the hashes of the paths of directories whose files all count as new */
     atomic_bool is_ended;
     int code; /* of the search */
     struct new_file *files;
@@ -45,6 +54,8 @@ static void free_warming(struct mount_warming *warming)
     replica_view_picture_destroy(&warming->before);
     replica_view_picture_destroy(&warming->after);
     replica_buffer_close(&warming->paths);
+    replica_buffer_close(&warming->links);
+    replica_set_close(&warming->searched);
     free(warming->files);
     free(warming);
 }
@@ -59,12 +70,16 @@ static const struct replica_content_id *content_of(const struct replica_version 
                : NULL;
 }
 
-static int add_file(void *context, const struct replica_tree_change *change)
+static int append_path(struct replica_buffer *paths, struct replica_path path)
 {
-    struct mount_warming *warming = context;
+    const int rv = replica_buffer_append(paths, path.text, path.size);
+    return rv != 0 ? rv : replica_buffer_append(paths, "", 1);
+}
+
+static int add_file(struct mount_warming *warming, const struct replica_tree_change *change,
+                    struct replica_path path)
+{
     const struct replica_content_id *before = content_of(change->before), *after = content_of(change->after);
-    if (change->after == NULL)
-        return REPLICA_TREE_SKIP;
     if (after == NULL || after->length == 0 || (before != NULL && replica_content_id_equal(before, after)))
         return 0;
     if (warming->n == FILES_MAX)
@@ -72,29 +87,88 @@ static int add_file(void *context, const struct replica_tree_change *change)
     if (replica_grow(&warming->files, warming->n, &warming->capacity, sizeof *warming->files) != 0)
         return REPLICA_E_NOMEM;
     warming->files[warming->n++] = (struct new_file){.content = *after, .path_at = warming->paths.size};
-    (void)replica_buffer_append(&warming->paths, change->path.text, change->path.size);
-    return replica_buffer_append(&warming->paths, "", 1);
+    return append_path(&warming->paths, path);
+}
+
+static int add_link(struct mount_warming *warming, const struct replica_tree_change *change,
+                    struct replica_path path)
+{
+    const struct replica_entry *before = change->before == NULL ? NULL : &change->before->entry,
+                               *after = &change->after->entry;
+    if (before != NULL && before->kind == REPLICA_KIND_SYMLINK &&
+        replica_bytes_compare(before->target, before->target_size, after->target, after->target_size) == 0)
+        return 0;
+    return ++warming->links_n > FILES_MAX ? REPLICA_E_TOOBIG : append_path(&warming->links, path);
+}
+
+/* Links may form cycles. */
+static int enter_once(struct mount_warming *warming, struct replica_path path)
+{
+    struct replica_hash hash;
+    replica_merkle_hash_bytes(path.text, path.size, &hash);
+    if (replica_set_find(&warming->searched, &hash) != NULL)
+        return REPLICA_TREE_SKIP;
+    if (warming->searched.n == FILES_MAX)
+        return REPLICA_E_TOOBIG;
+    return REPLICA_SET_ADD(&warming->searched, struct replica_hash, &hash) == NULL ? REPLICA_E_NOMEM : 0;
+}
+
+static int visit_change(void *context, const struct replica_tree_change *change)
+{
+    struct mount_warming *warming = context;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    if (change->after == NULL || replica_path_join(warming->root, change->path, text, &path) != 0)
+        return REPLICA_TREE_SKIP;
+    if (change->after->entry.kind == REPLICA_KIND_DIRECTORY)
+        return change->before == NULL ? enter_once(warming, path) : 0;
+    return (change->after->entry.kind == REPLICA_KIND_SYMLINK ? add_link : add_file)(warming, change, path);
 }
 
 /* The view's own changes are the same in both pictures, so the trees are read from the volume alone. */
-static struct replica_tree tree_of(struct replica_view *reader)
+static struct replica_tree tree_of(struct replica_view *reader, struct replica_path root)
 {
-    return (struct replica_tree){
-        .view = reader, .path = {"", 0}, .apply_seq = replica_view_info(reader)->options.snapshot};
+    return (struct replica_tree){.view = reader,
+                                 .path = root,
+                                 .apply_seq =
+                                     reader == NULL ? 0 : replica_view_info(reader)->options.snapshot};
 }
 
+/* before may be NULL. */
 static int compare_readers(struct mount_warming *warming, struct replica_view *before,
-                           struct replica_view *after)
+                           struct replica_view *after, struct replica_path root)
 {
-    const struct replica_tree trees[2] = {tree_of(before), tree_of(after)};
+    const struct replica_tree trees[2] = {tree_of(before, root), tree_of(after, root)};
     struct replica_tree_compare *compare;
     int rv = replica_tree_compare_new(&trees[0], &trees[1], (struct replica_path){"", 0}, &compare);
     if (rv != 0)
         return rv;
+    warming->root = root;
     do
-        rv = replica_tree_compare_step(compare, NAMES_PER_STEP, add_file, warming);
+        rv = replica_tree_compare_step(compare, NAMES_PER_STEP, visit_change, warming);
     while (rv == REPLICA_E_AGAIN && !atomic_load(&warming->is_ended));
+    warming->root = (struct replica_path){0};
     replica_tree_compare_destroy(&compare);
+    return rv;
+}
+
+/* Each search may add links. A link that dangles or leaves the mount shows none of its files. */
+static int search_links(struct mount_warming *warming, struct replica_view *after)
+{
+    struct replica_version version = {0};
+    struct replica_resolved target;
+    int rv = 0;
+    for (size_t at = 0; rv == 0 && at < warming->links.size && !atomic_load(&warming->is_ended);) {
+        const char *link = (const char *)warming->links.data + at;
+        at += strlen(link) + 1;
+        rv = replica_resolve_in_view(after, (struct replica_path){link, strlen(link)}, &target, &version);
+        if (rv == 0)
+            rv = compare_readers(warming, NULL, after, target.path);
+        else if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR || rv == REPLICA_E_INVALID ||
+                 rv == REPLICA_E_TOOBIG)
+            rv = 0;
+    }
+    replica_version_close(&version);
     return rv;
 }
 
@@ -138,7 +212,10 @@ static void run_search(struct node_job *job)
     if (rv == 0)
         rv = replica_view_reader_new(warming->after, &after);
     if (rv == 0)
-        rv = compare_readers(warming, before, after);
+        rv = compare_readers(warming, warming->knows_before ? before : NULL, after,
+                             (struct replica_path){"", 0});
+    if (rv == 0)
+        rv = search_links(warming, after);
     replica_view_reader_destroy(&before);
     replica_view_reader_destroy(&after);
     warming->code = rv != 0 ? rv : hold_files(warming);
@@ -241,6 +318,7 @@ int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_fol
     warming->mount = mount;
     warming->done = done;
     warming->contents = node_get_contents(mount->node);
+    warming->knows_before = gossip_partial_has_names(node_get_peer(mount->node), view);
     warming->is_searching = true;
     mount->follow.warming = warming;
     node_workers_submit(node_get_workers(mount->node), &warming->job);

@@ -76,6 +76,27 @@ class Deploys(ServiceTest):
         weights.close()
         wait_for("the version stays after its last use", lambda: not os.path.exists(f"{used}/model/a"))
 
+    def test_an_unchanged_file_keeps_only_the_version_in_which_it_was_opened(self):
+        self.begin_with("--deploy-grace", "0")
+        with open(f"{self.top}/same", "wb") as file:
+            file.write(b"s" * 100_000)
+        self.deploy(2)
+        first = self.resolve()
+        with open(f"{first}/same", "rb") as old:
+            self.deploy(3)
+            unused = self.resolve()
+            self.deploy(4)
+            self.assertTrue(os.path.samestat(os.fstat(old.fileno()), os.stat(f"{self.resolve()}/same")))
+            since = time.monotonic()
+            wait_for("the unused version stays", lambda: os.path.basename(unused) in self.released())
+            wait_for("the first lookup is recent", lambda: time.monotonic() > since + 2)
+            self.assertEqual(self.load(first), [2, 2])
+            new = open(f"{self.resolve()}/same", "rb")
+        with new:
+            wait_for("the first version stays", lambda: not os.path.exists(first))
+            self.assertEqual((os.fstat(new.fileno()).st_nlink, len(new.read())), (1, 100_000))
+            self.assertTrue(os.path.samestat(os.fstat(new.fileno()), os.stat(f"{self.resolve()}/same")))
+
     def test_versions_are_kept_only_for_a_mount_whose_link_was_used(self):
         self.begin_with()
         self.deploy(2)

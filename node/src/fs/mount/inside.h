@@ -24,6 +24,7 @@
 #include "fs/mountd/wire.h"
 #include "platform/process/loop.h"
 #include "replica/list.h"
+#include "replica/set.h"
 #include "replica/table.h"
 #include "replica/view_reader.h"
 #include "replica/view_writes.h"
@@ -103,6 +104,14 @@ struct mount_shared {
 struct mount_versions {
     atomic_bool is_used;        /* A program has looked up one of its paths. */
     struct replica_buffer kept; /* when each earlier tree was last used; under the lock of inodes */
+};
+
+/* The state of changes.c. The first two fields are for the loop only, and the others are under the mount's lock. */
+struct mount_changes {
+    struct replica_id tree;              /* that the picture shows */
+    struct mount_comparison *comparison; /* for the next move */
+    struct replica_set times;            /* of the paths that have changed */
+    int64_t others_ns;                   /* the ctime of all other paths; 0: the time of each one's version */
 };
 
 /* A rename by an app, during its step (edited.c). The directories are held. */
@@ -211,6 +220,7 @@ struct node_mount {
     bool is_edited;            /* by an app, in the step in hand; loop only */
     struct mount_renaming renaming;
     struct mount_follow follow;
+    struct mount_changes changes;
     struct mount_shared shared;
     struct mount_versions versions;
     struct replica_list tails;               /* grow.c; under the lock of inodes */

@@ -11,6 +11,7 @@
 #include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared_dentries.h"
 #include "fs/mount/shared/shared_pages.h"
+#include "fs/mount/snapshot/changes.h"
 #include "fs/mount/snapshot/follow.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
@@ -66,6 +67,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_requests_free_all(mount);
     mount_open_drafts_close(mount);
     mount_grow_close(mount);
+    mount_changes_close(mount);
     mount_shared_files_close(mount);
     mount_shared_pages_close(mount);
     mount_shared_dentries_close(mount);
@@ -431,7 +433,8 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
     const struct gossip_reloaded reloaded = GOSSIP_ANSWER(struct gossip_reloaded, answer, n);
     struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_reloaded, answer, n);
     struct replica_path path;
-    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING || mount->options.shared)
+    if (mount == NULL || mount->picture == NULL || mount->state == MOUNT_OPENING || mount->options.shared ||
+        mount->options.version.kind == REPLICA_VIEW_TAG /* changes.h */)
         return;
     struct replica_view *shown = replica_view_find(mounts_views(mounts), view);
     while (replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0) {

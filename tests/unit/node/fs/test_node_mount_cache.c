@@ -11,7 +11,7 @@
 static void a_linked_inode_is_invalidated_once_per_change(void **state)
 {
     struct node_mount *mount = calloc(1, sizeof *mount);
-    struct mount_inode inode = {.found = {.object = 1, .draft = true}};
+    struct mount_inode inode = {.found = {.object = 1, .object_id = {{1}}, .draft = true}};
     (void)state;
     pthread_mutex_init(&mount->inodes.lock, NULL);
     for (int change = 0; change < 2; change++) {

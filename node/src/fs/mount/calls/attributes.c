@@ -1,6 +1,9 @@
 /* What the kernel is told of an inode, and the errors that programs see. */
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/snapshot/changes.h"
 #include "fs/mount/snapshot/shown.h"
+#include "fs/mount/snapshot/twins.h"
+#include "fs/mount/snapshot/versions.h"
 
 #include "platform/process/descriptors.h"
 #include "replica/error.h"
@@ -153,7 +156,17 @@ static uint64_t hash_xattrs(const struct replica_id *volume, const struct replic
     return hash | 1;
 }
 
-void mount_attributes_of_version(const struct node_mount *mount, struct replica_path path,
+static void adapt_to_tag(struct node_mount *mount, struct replica_path path,
+                         const struct replica_version *version, struct mount_found *found)
+{
+    const struct replica_path within = mount_versions_strip(mount, path);
+    found->apply_seq = MOUNT_SEQ_OF_TAG;
+    found->ctime_ns = mount_changes_ctime(mount, within, found, version->time_ms);
+    if (within.size < path.size && mount_twins_accepts(&version->entry))
+        mount_twins_make(mount, number_of(mount, within, version, found->bytes), found);
+}
+
+void mount_attributes_of_version(struct node_mount *mount, struct replica_path path,
                                  const struct replica_version *version, struct mount_found *ret_found)
 {
     struct replica_entry entry = version->entry;
@@ -180,15 +193,15 @@ void mount_attributes_of_version(const struct node_mount *mount, struct replica_
         .identity = identity,
         .xattrs = hash_xattrs(&mount->origin.volume, &entry),
         .object_id = version->object,
-        .apply_seq = version->apply_seq == 0 && mount->options.version.kind == REPLICA_VIEW_TAG
-                         ? MOUNT_SEQ_OF_LAYER
-                         : version->apply_seq,
+        .apply_seq = version->apply_seq,
         .commit_ms = version->time_ms,
         .has_acl = mount_xattr_has_acl(&entry),
         .gives_acl = entry.kind == REPLICA_KIND_DIRECTORY && mount_xattr_gives_acl(&entry),
         .object = mount_attributes_hash_object(&mount->origin.volume, &version->object),
         .draft = is_draft,
     };
+    if (mount->options.version.kind == REPLICA_VIEW_TAG)
+        adapt_to_tag(mount, path, version, ret_found);
 }
 
 /* Not every hole is known here, and cp and tar look for holes only in a file that has fewer blocks than its size needs.

@@ -124,7 +124,7 @@ static int find_listing(struct node_mount *mount, uint64_t id, struct listing **
 /* Pages */
 
 struct page {
-    const struct node_mount *mount;
+    struct node_mount *mount;
     struct listing *listing;
     struct replica_path dir;
 };

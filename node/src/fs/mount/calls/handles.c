@@ -6,7 +6,7 @@
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
-#include "fs/mount/snapshot/versions.h"
+#include "fs/mount/snapshot/twins.h"
 
 #include "fs/files/file_source.h"
 #include "platform/process/log.h"
@@ -137,8 +137,12 @@ static int add_handle(struct node_mount *mount, uint64_t id, struct mount_inode 
         free(handle);
         return REPLICA_E_NOMEM;
     }
-    *handle = (struct mount_handle){
-        .slot = handle->slot, .id = id, .inode = inode, .is_directory = is_directory, .is_writer = is_writer};
+    *handle = (struct mount_handle){.slot = handle->slot,
+                                    .id = id,
+                                    .inode = inode,
+                                    .is_directory = is_directory,
+                                    .is_writer = is_writer,
+                                    .looked_up_s = inode->names == NULL ? 0 : inode->names->looked_up_s};
     save_handle(mount, handle);
     if (!is_directory && inode->source->handles == 1)
         mount_handles_read_source(mount, inode);
@@ -176,7 +180,8 @@ int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode
     pthread_mutex_lock(&mount->inodes.lock);
     unused.is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     rv = add_handle(mount, id, inode, is_writer);
-    mount_versions_note_use(mount, inode);
+    if (rv == 0)
+        mount_twins_note_use(mount, find_handle(mount, id));
     pthread_mutex_unlock(&mount->inodes.lock);
     if (rv != 0)
         release_inode(mount, &unused);

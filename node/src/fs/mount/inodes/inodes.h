@@ -45,12 +45,21 @@ struct mount_found {
     uint64_t identity;  /* NODE_MOUNT_INODE_XATTR in a shared mount, or 0 */
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
     uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
-    uint64_t commit_ms; /* the writer's wall clock at that commit */
+    union {
+        uint64_t commit_ms; /* the writer's wall clock at that commit */
+        int64_t ctime_ns;   /* with MOUNT_SEQ_OF_TAG */
+    };
     bool has_acl;
     bool gives_acl; /* a directory, to what is made in it */
     bool draft;     /* the bytes are being written here, and will have another name once they are committed */
     uint64_t seen;  /* the number of the picture that shows it */
 };
+
+/* Whether several trees of a tag may share the inode (twins.h). */
+static inline bool mount_found_is_twin(const struct mount_found *found)
+{
+    return found->object != 0 && replica_id_is_zero(&found->object_id);
+}
 
 /* What has become of the names of an inode. */
 enum mount_standing {
@@ -66,7 +75,8 @@ struct mount_name {
     struct mount_name *next; /* in its bucket */
     struct mount_name *next_of_inode;
     struct mount_inode *parent, *inode;
-    size_t size;
+    uint32_t size;
+    uint32_t looked_up_s; /* of a twin, by the monotonic clock; 0: before a restart */
     char text[];
 };
 
@@ -145,8 +155,8 @@ struct mount_inode {
 #define MOUNT_RETAINED_MAX 4096 /* inodes, of some 300 bytes each */
 #define MOUNT_RELOADS_MAX  256  /* whose times are remembered; older ones are merged */
 
-/* The apply_seq of a version in the partial layer of a tag. It counts as written by the latest reload. */
-#define MOUNT_SEQ_OF_LAYER UINT64_MAX
+/* The apply_seq of a version in a tag, whose ctime comes from changes.h. */
+#define MOUNT_SEQ_OF_TAG UINT64_MAX
 
 /* Commits up to apply_seq became visible in the mount at that time, or before. */
 struct mount_reloaded {

@@ -1,6 +1,7 @@
 /* What was looked up becomes an inode, or is one that the kernel knows already. */
 #include "fs/mount/inodes/inodes_internal.h"
 
+#include "platform/process/loop.h"
 #include "replica/error.h"
 
 #include <assert.h>
@@ -226,7 +227,7 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         inode = make(inodes, found, number);
     rv = inode == NULL ? REPLICA_E_NOMEM : inodes_add_name(inodes, parent, text, n, inode);
     parent->users--;
-    if (rv == 0)
+    if (rv == 0 && found->apply_seq != MOUNT_SEQ_OF_TAG)
         mount_inodes_ctime_relink(inodes, inode);
     if (rv == 0 && old != NULL)
         inodes_lineage_replace(inodes, old, inode);
@@ -238,6 +239,20 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         inodes_free_if_unused(inodes, inode);
     *ret_inode = inode;
     return rv;
+}
+
+/* A twin may outlive any number of trees, so it gives up its names in those that have expired. */
+static void note_twin_lookup(struct mount_inodes *inodes, struct mount_name *used)
+{
+    used->looked_up_s = (uint32_t)(node_now_ms() / 1000);
+    for (struct mount_name *name = used->inode->names, *next; name != NULL; name = next) {
+        const struct mount_inode *top = name->parent;
+        next = name->next_of_inode;
+        while (top->names != NULL)
+            top = top->names->parent;
+        if (name != used && top != &inodes->root)
+            inodes_drop_name(inodes, name);
+    }
 }
 
 int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, const char *name,
@@ -252,6 +267,8 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
     if (rv == 0) {
         if (found->seen >= inode->found.seen && found->kind == inode->found.kind)
             refresh(inodes, inode, found);
+        if (mount_found_is_twin(found))
+            note_twin_lookup(inodes, inodes_tables_find_name(inodes, parent, name, name_n));
         inode->lookups++;
         inodes_saved_lookups(inodes, inode);
         *ret_inode = inode;

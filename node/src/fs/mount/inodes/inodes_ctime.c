@@ -22,12 +22,17 @@ void inodes_ctime_add_reload(struct mount_inodes *inodes, const struct mount_rel
     inodes_saved_reload(inodes, reload);
 }
 
+static int64_t last_reload_ns(const struct mount_inodes *inodes)
+{
+    return inodes->reloads_n == 0 ? 0 : inodes->reloads[inodes->reloads_n - 1].at_ns;
+}
+
 void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree)
 {
     pthread_mutex_lock(&inodes->lock);
     inodes_ctime_add_reload(inodes, &(struct mount_reloaded){.apply_seq = apply_seq,
                                                              .at_ns = inodes->reloads_n == 0 || is_same_tree
-                                                                          ? 0
+                                                                          ? last_reload_ns(inodes)
                                                                           : mount_inodes_now_ns()});
     pthread_mutex_unlock(&inodes->lock);
 }
@@ -61,11 +66,6 @@ void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *i
     atomic_store(&inode->told, 0);
 }
 
-static int64_t last_reload_ns(const struct mount_inodes *inodes)
-{
-    return inodes->reloads_n == 0 ? 0 : inodes->reloads[inodes->reloads_n - 1].at_ns;
-}
-
 static void advance(struct mount_inode *inode, int64_t ctime_ns)
 {
     if (atomic_load(&inode->ctime_ns) < ctime_ns)
@@ -81,7 +81,9 @@ void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_i
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
 {
     const int64_t edited_ns = atomic_load(&inodes->edited_ns);
-    int64_t reloaded_ns = found->apply_seq == MOUNT_SEQ_OF_LAYER ? last_reload_ns(inodes) : 0, now_ns;
+    int64_t reloaded_ns = 0, now_ns;
+    if (found->apply_seq == MOUNT_SEQ_OF_TAG)
+        return found->ctime_ns;
     /* Directories and files with hard links also change without getting a new version. */
     if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
         return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);
@@ -107,7 +109,8 @@ void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode 
                           const struct mount_found *found)
 {
     if (inodes_ctime_is_changed(inode, found))
-        advance(inode, inodes_ctime_first(inodes, found));
+        advance(inode, found->apply_seq == MOUNT_SEQ_OF_TAG ? last_reload_ns(inodes)
+                                                            : inodes_ctime_first(inodes, found));
     if (found->mtime_ns != inode->found.mtime_ns)
         inode->mtime_move = inodes->move;
     inode->is_mtime_moving = found->draft;

@@ -32,7 +32,8 @@ double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct 
     const double valid_s = is_timed ? mount_shared_dentries_grant_name(mount, inode, name) : VALID_S;
     bool is_cached;
     pthread_mutex_lock(&mount->inodes.lock);
-    is_cached = is_current(mount, term) && (is_timed || inode->uncached_replies == 0);
+    is_cached = is_current(mount, term) && (is_timed || inode->uncached_replies == 0) &&
+                !mount_found_is_twin(&inode->found);
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_cached && strstr(name, ".remora-") == NULL ? valid_s : 0;
 }
@@ -64,7 +65,7 @@ double mount_cache_attributes_s(struct node_mount *mount, uint64_t term, struct 
         inode->uncached_replies--;
         is_cached = false;
     }
-    if (is_cached && inode->found.object != 0)
+    if (is_cached && inode->found.object != 0 && !mount_found_is_twin(&inode->found))
         is_cached = inode->found.draft && add_linked(&mount->cache.linked, inode->number);
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_cached ? VALID_S : 0;

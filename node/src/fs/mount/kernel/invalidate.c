@@ -68,7 +68,7 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     is_looked_up = inode->lookups > 0;
     has_writers = inode->writers > 0;
     growth = inode->growth;
-    if (!invalidation->is_ahead)
+    if (!invalidation->is_ahead && mount->options.version.kind != REPLICA_VIEW_TAG)
         mount_inodes_ctime_relink(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_buffer_clear(&invalidation->names);

@@ -2,6 +2,7 @@
  * one meanwhile keeps it. Readers take some time to make, so each picture has those that were used and may be used again. */
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/shared/shared_follow.h"
+#include "fs/mount/snapshot/changes.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
@@ -34,8 +35,9 @@ static void let_go(struct mount_picture *picture)
 }
 
 static void exchange(struct node_mount *mount, struct mount_picture *picture, struct mount_picture *ahead,
-                     uint64_t snapshot)
+                     const struct replica_view_options *view)
 {
+    const uint64_t snapshot = picture != NULL ? view->snapshot : mount->snapshot;
     struct mount_picture *old, *old_ahead;
     pthread_mutex_lock(&mount->lock);
     old = mount->picture;
@@ -44,7 +46,9 @@ static void exchange(struct node_mount *mount, struct mount_picture *picture, st
     mount->ahead = ahead;
     if (picture != NULL) {
         mount_inodes_published(&mount->inodes, picture->number);
-        if (mount->inodes.reloads_n == 0 || snapshot != mount->snapshot)
+        if (mount->options.version.kind == REPLICA_VIEW_TAG)
+            mount_changes_show(mount, view);
+        else if (mount->inodes.reloads_n == 0 || snapshot != mount->snapshot)
             mount_inodes_ctime_snapshot(&mount->inodes, snapshot, mount_partial_has_settled(mount));
         if (snapshot != mount->snapshot)
             mount_grow_show(mount, snapshot);
@@ -99,13 +103,13 @@ int mount_picture_publish(struct node_mount *mount)
         ahead = new_picture(mount, view, mount->pictures);
     if (ahead != NULL)
         mount_reload_advance(mount, ahead->of);
-    exchange(mount, picture, ahead, replica_view_info(view)->options.snapshot);
+    exchange(mount, picture, ahead, &replica_view_info(view)->options);
     return 0;
 }
 
 void mount_picture_withdraw(struct node_mount *mount)
 {
-    exchange(mount, NULL, NULL, mount->snapshot);
+    exchange(mount, NULL, NULL, NULL);
 }
 
 int mount_picture_read_at(struct node_mount *mount, const struct mount_inode *inode, const char *name,

@@ -5,14 +5,15 @@
  *   CATCHING_UP  The peer applies what the voters have. The view stays as it is.
  *   QUEUED       One reload of a mount goes on at a time. The target is the volume's state when its turn comes.
  *   PREPARING    Programs still see the old snapshot, but nothing may be cached any more, and the kernel drops the names
- *                and attributes that differ in the target. Before that, a following mount finds the open files that
- *                grow (grow.h).
+ *                and attributes that differ in the target. Before that, the mount of a tag compares the trees (changes.h),
+ *                and a following mount finds the open files that grow (grow.h).
  *   MOVING       The view moves to the target.
  *
  * Invariant: when the snapshot moves, the kernel has cached nothing that the move changes. Every program therefore sees
  * all of the reload at the same instant. A second invalidation follows the move, because local edits during PREPARING may
  * have changed what differs. */
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/snapshot/changes.h"
 #include "fs/mount/snapshot/follow.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
@@ -305,6 +306,14 @@ static void invalidate_ahead(void *context)
         keep_and_move(reload);
 }
 
+static void grow_and_invalidate(void *context)
+{
+    struct mount_reload *reload = context;
+    if (!mount_grow_prepare(reload->mount, reload->target.apply_seq, &reload->numbers, invalidate_ahead,
+                            reload))
+        invalidate_ahead(reload);
+}
+
 /* If another reload has passed the given target, the view stays where it is. */
 static void choose_target(struct mount_reload *reload, const struct replica_volume *volume)
 {
@@ -336,8 +345,9 @@ static void prepare(struct mount_reload *reload)
     }
     if (volume == NULL || mount->picture == NULL || mount_picture_publish(mount) != 0)
         move_view(reload);
-    else if (!mount_grow_prepare(mount, reload->target.apply_seq, &reload->numbers, invalidate_ahead, reload))
-        invalidate_ahead(reload);
+    else if (mount->options.version.kind != REPLICA_VIEW_TAG || !reload->is_everything ||
+             !mount_changes_find(mount, grow_and_invalidate, reload))
+        grow_and_invalidate(reload);
 }
 
 static void enqueue(struct mount_reload *reload)

@@ -35,7 +35,7 @@ uint64_t mount_attributes_hash_object(const struct replica_id *volume, const str
 uint64_t mount_attributes_new_identity(const struct node_mount *mount, uint64_t request);
 int mount_attributes_errno(int code);
 /* What was looked up at path, below the mount's root. */
-void mount_attributes_of_version(const struct node_mount *mount, struct replica_path path,
+void mount_attributes_of_version(struct node_mount *mount, struct replica_path path,
                                  const struct replica_version *version, struct mount_found *ret_found);
 /* Of an inode, as fstat(2) and stat(2) show it. */
 void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, struct stat *ret_status);

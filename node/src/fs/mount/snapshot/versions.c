@@ -2,6 +2,7 @@
 
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/snapshot/twins.h"
 
 #include "platform/config/config.h"
 #include "platform/process/lock.h"
@@ -139,7 +140,7 @@ static void separate_object(const struct replica_view *view, struct replica_vers
     if (replica_id_is_zero(&version->object))
         return;
     const struct replica_id tree = tree_of(view);
-    if (replica_tag_store_generation(&tree) != 0)
+    if (replica_tag_store_generation(&tree) != 0 && !mount_twins_accepts(&version->entry))
         version->object = replica_tag_object(&tree, &version->object);
     version->object.bytes[0] ^= 1;
 }
@@ -384,7 +385,7 @@ static void note_open_handles(struct node_mount *mount)
     pthread_mutex_lock(&mount->inodes.lock);
     if (mount->versions.kept.size > 0)
         REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
-            mount_versions_note_use(mount, handle->inode);
+            mount_twins_note_use(mount, handle);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 

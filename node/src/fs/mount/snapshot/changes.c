@@ -1,0 +1,243 @@
+#include "fs/mount/snapshot/changes.h"
+
+#include "fs/mount/snapshot/shown.h"
+#include "replica/error.h"
+#include "replica/tag_store.h"
+#include "replica/tree.h"
+
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PATHS_MAX            100000 /* whose times a mount remembers; they take about 4 MiB */
+#define DIRECTORIES_SIZE_MAX ((size_t)16 << 20)
+#define NAMES_PER_STEP       1000 /* between checks whether the mount has ended */
+
+/* The key is the hash of a path. For a file with hard links, the hash of its data is a key too, because a change of one name changes
+ * the ctime of all. */
+struct changed_key {
+    uint64_t key;
+    int64_t at_ns;
+};
+
+struct mount_comparison {
+    struct node_job job;
+    struct node_mount *mount; /* kept by the reload */
+    void (*done)(void *context);
+    void *context;
+    struct replica_id from, to;  /* the trees; zero: the comparison has failed */
+    uint64_t from_ms;            /* when the root of the first was written */
+    struct replica_buffer keys;  /* It stops growing beyond PATHS_MAX. */
+    struct replica_set parents;  /* the keys of the directories whose names change … */
+    struct replica_buffer names; /* … and one such path for each, with a NUL */
+};
+
+static uint64_t key_of_path(const struct node_mount *mount, struct replica_path path)
+{
+    uint64_t key;
+    crypto_shorthash((uint8_t *)&key, (const uint8_t *)path.text, path.size, mount->origin.view.bytes);
+    return key;
+}
+
+static struct replica_id tree_in(const struct replica_view_options *view)
+{
+    struct replica_id tree = {{0}};
+    (void)replica_tag_of_tree(view->sub, &tree, &(struct replica_path){0});
+    return tree;
+}
+
+/* The writer's clock may be ahead. */
+static int64_t past_ns(uint64_t time_ms)
+{
+    const int64_t now_ns = mount_inodes_now_ns();
+    return time_ms < (uint64_t)now_ns / 1000000 ? (int64_t)time_ms * 1000000 : now_ns;
+}
+
+static void forget_comparison(struct node_mount *mount)
+{
+    struct mount_comparison *comparison = mount->changes.comparison;
+    if (comparison == NULL)
+        return;
+    replica_buffer_close(&comparison->keys);
+    replica_set_close(&comparison->parents);
+    replica_buffer_close(&comparison->names);
+    free(comparison);
+    mount->changes.comparison = NULL;
+}
+
+void mount_changes_close(struct node_mount *mount)
+{
+    forget_comparison(mount);
+    replica_set_close(&mount->changes.times);
+}
+
+/* Comparing, on a worker */
+
+static void add_key(struct mount_comparison *comparison, uint64_t key)
+{
+    if (comparison->keys.size / sizeof key <= PATHS_MAX)
+        (void)replica_buffer_append(&comparison->keys, &key, sizeof key);
+}
+
+static int add_parent(struct mount_comparison *comparison, struct replica_path path)
+{
+    struct replica_path parent, name;
+    replica_path_split(path, &parent, &name);
+    const uint64_t key = key_of_path(comparison->mount, parent);
+    if (replica_set_find(&comparison->parents, &key) != NULL)
+        return 0;
+    if (comparison->names.size > DIRECTORIES_SIZE_MAX ||
+        REPLICA_SET_ADD(&comparison->parents, uint64_t, &key) == NULL)
+        return REPLICA_E_NOMEM;
+    add_key(comparison, key);
+    (void)replica_buffer_append(&comparison->names, path.text, path.size);
+    return replica_buffer_append(&comparison->names, "", 1);
+}
+
+static int add_change(void *context, const struct replica_tree_change *change)
+{
+    struct mount_comparison *comparison = context;
+    const struct replica_version *sides[] = {change->before, change->after};
+    size_t directories = 0;
+    for (size_t i = 0; i < 2; i++) {
+        const enum replica_kind kind = sides[i] == NULL ? 0 : sides[i]->entry.kind;
+        directories += kind == REPLICA_KIND_DIRECTORY;
+        if (kind == REPLICA_KIND_FILE && !replica_id_is_zero(&sides[i]->object))
+            add_key(comparison,
+                    mount_attributes_hash_blob(&comparison->mount->origin.volume, &sides[i]->entry.blob));
+    }
+    if (change->after != NULL)
+        add_key(comparison, key_of_path(comparison->mount, change->path));
+    return change->path.size == 0 || directories == 2 ? 0 : add_parent(comparison, change->path);
+}
+
+static void compare_trees(struct mount_comparison *comparison, struct replica_view *before,
+                          struct replica_view *after)
+{
+    const struct replica_path root = {"", 0};
+    const struct replica_tree trees[] = {{.view = before, .path = root}, {.view = after, .path = root}};
+    struct replica_tree_compare *compare;
+    struct replica_version version = {0};
+    int rv = replica_tree_compare_new(&trees[0], &trees[1], root, &compare);
+    if (rv != 0)
+        return;
+    add_key(comparison,
+            key_of_path(comparison->mount, (struct replica_path){"@current", strlen("@current")}));
+    do
+        rv = replica_tree_compare_step(compare, NAMES_PER_STEP, add_change, comparison);
+    while (rv == REPLICA_E_AGAIN && !atomic_load(&comparison->mount->is_closed));
+    replica_tree_compare_destroy(&compare);
+    if (rv != 0 || comparison->keys.failed || comparison->names.failed)
+        return;
+    comparison->from = tree_in(&replica_view_info(before)->options);
+    comparison->to = tree_in(&replica_view_info(after)->options);
+    if (replica_view_lookup(before, root, &version) == 0)
+        comparison->from_ms = version.time_ms;
+    replica_version_close(&version);
+}
+
+static void run_comparison(struct node_job *job)
+{
+    struct mount_comparison *comparison = (struct mount_comparison *)job;
+    struct node_mount *mount = comparison->mount;
+    struct mount_reader before, after;
+    if (mount_picture_read_at(mount, &mount->inodes.root, NULL, false, &before) != 0)
+        return;
+    if (mount_picture_read_at(mount, &mount->inodes.root, NULL, true, &after) == 0) {
+        compare_trees(comparison, before.view, after.view);
+        mount_picture_read_end(&after);
+    }
+    mount_picture_read_end(&before);
+}
+
+static void end_comparison(struct node_job *job)
+{
+    struct mount_comparison *comparison = (struct mount_comparison *)job;
+    forget_comparison(comparison->mount);
+    comparison->mount->changes.comparison = comparison;
+    comparison->done(comparison->context);
+}
+
+bool mount_changes_find(struct node_mount *mount, void (*done)(void *context), void *context)
+{
+    struct mount_comparison *comparison = mount->mounts->is_stopped ? NULL : malloc(sizeof *comparison);
+    if (comparison == NULL)
+        return false;
+    *comparison = (struct mount_comparison){.job = {.run = run_comparison, .done = end_comparison},
+                                            .mount = mount,
+                                            .done = done,
+                                            .context = context};
+    node_workers_submit(node_get_workers(mount->node), &comparison->job);
+    return true;
+}
+
+/* Showing */
+
+/* False: there is no space for them. */
+static bool remember_times(struct mount_changes *changes, int64_t now_ns)
+{
+    const struct mount_comparison *comparison = changes->comparison;
+    const uint64_t *keys = (const void *)comparison->keys.data;
+    const size_t n = comparison->keys.size / sizeof *keys;
+    if (changes->others_ns == 0 && replica_tag_store_generation(&comparison->from) == 0)
+        changes->others_ns = past_ns(comparison->from_ms);
+    for (size_t i = 0; i < n; i++) {
+        struct changed_key *changed = REPLICA_SET_ADD(&changes->times, struct changed_key, &keys[i]);
+        if (changed == NULL || changes->times.n > PATHS_MAX)
+            return false;
+        changed->at_ns = now_ns;
+    }
+    return n <= PATHS_MAX;
+}
+
+static void show_move(struct node_mount *mount, const struct replica_id *tree, int64_t now_ns)
+{
+    struct mount_changes *changes = &mount->changes;
+    const struct mount_comparison *comparison = changes->comparison;
+    const bool is_known = comparison != NULL && replica_id_equal(&comparison->from, &changes->tree) &&
+                          replica_id_equal(&comparison->to, tree);
+    if (!is_known || !remember_times(changes, now_ns)) {
+        replica_set_close(&changes->times);
+        changes->others_ns = now_ns;
+    }
+    if (!is_known)
+        mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
+    for (size_t at = 0; is_known && at < comparison->names.size;) {
+        const char *text = (const char *)comparison->names.data + at;
+        const struct replica_path path = {text, strlen(text)};
+        mount_inodes_names_reloaded(&mount->inodes, &path, 0);
+        at += path.size + 1;
+    }
+    forget_comparison(mount);
+}
+
+/* A resumed mount knows only the time of its last move. */
+void mount_changes_show(struct node_mount *mount, const struct replica_view_options *view)
+{
+    struct mount_inodes *inodes = &mount->inodes;
+    const struct replica_id tree = tree_in(view);
+    const bool is_first = replica_id_is_zero(&mount->changes.tree),
+               is_same = replica_id_equal(&tree, &mount->changes.tree);
+    if (inodes->reloads_n == 0 || view->snapshot != mount->snapshot)
+        mount_inodes_ctime_snapshot(inodes, view->snapshot, is_same);
+    if (is_first)
+        mount->changes.others_ns = inodes->reloads[inodes->reloads_n - 1].at_ns;
+    else if (!is_same)
+        show_move(mount, &tree, inodes->reloads[inodes->reloads_n - 1].at_ns);
+    mount->changes.tree = tree;
+}
+
+int64_t mount_changes_ctime(struct node_mount *mount, struct replica_path path,
+                            const struct mount_found *found, uint64_t commit_ms)
+{
+    const uint64_t keys[] = {key_of_path(mount, path), found->object != 0 ? found->bytes : 0};
+    pthread_mutex_lock(&mount->lock);
+    int64_t ctime_ns = mount->changes.others_ns;
+    for (size_t i = 0; i < 2; i++) {
+        const struct changed_key *changed = replica_set_find(&mount->changes.times, &keys[i]);
+        if (changed != NULL && changed->at_ns > ctime_ns)
+            ctime_ns = changed->at_ns;
+    }
+    pthread_mutex_unlock(&mount->lock);
+    return ctime_ns != 0 ? ctime_ns : past_ns(commit_ms);
+}

@@ -1,0 +1,20 @@
+/* changes: what the moves of a tag have changed in its mount, so that all other paths keep their times.
+ *
+ * The log does not tell how two trees differ, and the versions in a tree do not tell when they became visible: a copy has only new
+ * ones, and a rollback brings old ones back. So a reload compares the trees, and the mount remembers when each path last changed.
+ * Whatever it does not know counts as changed by the last move. */
+#ifndef NODE_MOUNT_CHANGES_H
+#define NODE_MOUNT_CHANGES_H
+
+#include "fs/mount/inside.h"
+
+/* Loop only. A worker compares the mount's picture with mount->ahead. False: `done` is not called. */
+bool mount_changes_find(struct node_mount *mount, void (*done)(void *context), void *context);
+/* Loop only, with mount->lock held. A picture of the view of a tag is being published. */
+void mount_changes_show(struct node_mount *mount, const struct replica_view_options *view);
+/* Any thread. The ctime of what was found at a path of the tag's tree. commit_ms is the time of its version. */
+int64_t mount_changes_ctime(struct node_mount *mount, struct replica_path path,
+                            const struct mount_found *found, uint64_t commit_ms);
+void mount_changes_close(struct node_mount *mount);
+
+#endif

@@ -102,6 +102,8 @@ struct gossip_peer_request {
     /* COMMIT: if not NULL, the commit happens only if these conditions hold (replica/condition.h; borrowed for the step).
      * Requests that share a commit share their conditions. */
     const struct replica_buffer *conditions;
+    /* COMMIT: no user has asked for it, so leftovers must not replace newer work (replica/view_leftover.h). */
+    bool is_automatic;
     enum gossip_reload_mode mode;
     struct gossip_token at_least;
     /* RELOAD in two requests, for a caller that must prepare for the new snapshot. The first has `stays`: it applies

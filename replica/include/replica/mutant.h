@@ -329,6 +329,10 @@
     X(LOCK_WITHOUT_REFRESH, "a holder reloads before its program gets the lock")                             \
     X(LOCK_RELEASE_BEFORE_CHANGE, "a publication of the whole view waits for earlier changes")               \
     X(LOCK_DROP_LINKED_WRITE, "a write that has followed a hard link is set aside too")                      \
+    X(LEFTOVER_WITHOUT_CONDITION, "an automatic commit of leftovers is conditional")                         \
+    X(LEFTOVER_MERGE_SHARED, "the leftovers of a shared view are neither merged nor discarded")              \
+    X(LEFTOVER_FORGET_AT_RESTART, "leftovers that a new mount shows stay marked")                            \
+    X(LEFTOVER_DROP_GRAFTED, "files in a directory that was moved whole are set aside too")                  \
     X(LOCK_IN_PLAIN_VIEW, "a locked view stays shared")                                                      \
     X(LOCK_UNBOUNDED_WORK, "an arbiter examines a crowded file in parts")                                    \
     X(LOCK_WITHOUT_PERMISSION, "an exclusive lock needs write permission")                                   \

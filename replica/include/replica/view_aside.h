@@ -1,4 +1,4 @@
-/* view_aside: keeps the changes of a shared view that must not be published at their paths (gossip/lock.h). Pure. */
+/* view_aside: keeps the changes of a view that must not be published at their paths (gossip/lock.h, replica/view_leftover.h). Pure. */
 #ifndef REPLICA_VIEW_ASIDE_H
 #define REPLICA_VIEW_ASIDE_H
 
@@ -7,10 +7,17 @@
 /* Sets or clears REPLICA_VIEW_LOCKED. */
 void replica_view_aside_mark(struct replica_view *view, bool is_locked, struct replica_kv_batch *log);
 
+struct replica_view_aside_name {
+    char text[64];
+};
+/* Returns "lost+found-TIME-ID". */
+struct replica_view_aside_name replica_view_aside_name(const struct replica_id *view, uint64_t wall_ms);
+
 /* False while a commit is in flight, or a change is tentative. */
 bool replica_view_aside_is_possible(const struct replica_view *view);
-/* Undoes all uncommitted changes. The files that they had written keep their paths below `directory`, a name that is not in use, or are
- * numbered if that is too long. They lose their extended attributes. *ret_n: how many there are. Errors: BUSY (it is not possible), CORRUPT, IO, NOMEM. */
+/* Undoes all uncommitted changes. The entries that they had written keep their paths below `directory`, a name that is not in use, or are
+ * numbered if that is too long. An entry with an id loses its extended attributes. *ret_n: their number, without the directories.
+ * Errors: BUSY (it is not possible), CORRUPT, IO, NOMEM. */
 int replica_view_aside_move(struct replica_view *view, struct replica_path directory,
                             struct replica_kv_batch *log, size_t *ret_n);
 

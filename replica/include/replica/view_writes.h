@@ -30,7 +30,8 @@ struct replica_view_writes_history {
     /* The result, whose items the caller frees: one write for the version that they saw, and all later ones. Those that no op lists are UNKNOWN. */
     struct replica_writes theirs;
 };
-/* It reads nothing unless `ours` has a truncation. Errors: CORRUPT, IO, NOMEM. */
+/* If `ours` has no truncation, the result is empty, or one TRUNCATE for a leftover that our writes replace.
+ * Errors: CORRUPT, IO, NOMEM. */
 int replica_view_writes_read(struct replica_view *view, const struct replica_writes *ours,
                              struct replica_view_writes_history *history);
 

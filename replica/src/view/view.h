@@ -21,6 +21,7 @@
 #include "replica/path_set.h"
 #include "replica/tag_kv.h"
 #include "replica/view.h"
+#include "replica/view_leftover.h"
 #include "replica/view_limit.h"
 #include "replica/view_partial.h"
 #include "replica/view_shown.h"
@@ -152,6 +153,7 @@ struct replica_view {
     struct view_bases bases;
     struct view_limit limit;
     struct view_tentative tentative;
+    struct replica_view_leftover leftover;
     uint64_t kept;                    /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */
     uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
@@ -195,6 +197,7 @@ struct replica_views {
     void *limits_context;
     struct replica_view_writes_hook *writes_hook; /* may be NULL */
     struct replica_unseen *unseen;                /* It saves the notes of the views; may be NULL. */
+    bool has_leftover_report;
 };
 
 /* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */
@@ -561,6 +564,9 @@ int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct
 /* view_snapshot.c. A blind graft may remove or replace versions that the view has never shown. */
 bool view_snapshot_is_blind(const struct replica_view *view, const struct view_graft *graft);
 void view_snapshot_reloaded(struct replica_view *view);
+
+/* view_leftover.c. Errors: CORRUPT, IO, NOMEM. */
+int view_leftover_load(struct replica_view *view);
 
 /* view_group.c */
 void view_group_forget(const struct replica_view *view, struct replica_kv_batch *log);

@@ -1,6 +1,9 @@
 #include "replica/view_aside.h"
 
+#include "replica/calendar.h"
+#include "replica/identity.h"
 #include "replica/list.h"
+#include "replica/table.h"
 #include "replica/view_shared.h"
 #include "view/view.h"
 
@@ -30,6 +33,16 @@ void replica_view_aside_mark(struct replica_view *view, bool is_locked, struct r
         view_save(view, log);
 }
 
+struct replica_view_aside_name replica_view_aside_name(const struct replica_id *view, uint64_t wall_ms)
+{
+    const struct replica_calendar at = replica_calendar_of(wall_ms);
+    struct replica_view_aside_name name;
+    snprintf(name.text, sizeof name.text, "lost+found-%04u%02u%02uT%02u%02u%02uZ-%08x", at.year, at.month,
+             at.day, at.hour, at.minute, at.second,
+             (uint32_t)replica_table_hash(wall_ms, view, sizeof *view));
+    return name;
+}
+
 bool replica_view_aside_is_possible(const struct replica_view *view)
 {
     return view->info.commit == REPLICA_COMMIT_NONE && !replica_view_shared_is_tentative(view);
@@ -44,30 +57,61 @@ static void free_aside_file(struct aside_file *file)
 /* Takes the version. An empty path means that the file has none. */
 static int add_file(struct aside_files *files, struct replica_path path, struct replica_version *version)
 {
-    const bool is_file = !version->tombstone && version->entry.kind == REPLICA_KIND_FILE;
-    struct aside_file *file = is_file ? calloc(1, sizeof *file + path.size) : NULL;
+    const bool is_live = !version->tombstone;
+    struct aside_file *file = is_live ? calloc(1, sizeof *file + path.size) : NULL;
     if (file == NULL) {
         replica_version_close(version);
-        return is_file ? REPLICA_E_NOMEM : 0;
+        return is_live ? REPLICA_E_NOMEM : 0;
     }
     file->version = *version;
-    file->version.entry.xattrs = NULL; /* They include the identity of the original. */
-    file->version.entry.xattrs_size = 0;
+    if (replica_identity_of(&version->entry) != 0) { /* The id is that of the original. */
+        file->version.entry.xattrs = NULL;
+        file->version.entry.xattrs_size = 0;
+    }
     memcpy(file->text, path.text, path.size);
     file->size = path.size;
     replica_list_append(&files->list, &file->link);
     return 0;
 }
 
-static int collect_path(void *context, const struct replica_target_name *name)
+/* The record counts, because a newer snapshot may show a directory at its path. */
+static int collect_path(struct aside_files *files, const struct replica_target_name *name)
 {
-    struct aside_files *files = context;
+    const struct replica_path sub = files->view->info.options.sub;
+    const size_t skipped = sub.size + (sub.size > 0);
     struct replica_version version = {0};
-    const int rv = replica_view_lookup(files->view, name->path, &version);
+    if (!replica_path_is_below(name->path, sub))
+        return 0;
+    const struct replica_path path = {name->path.text + skipped, name->path.size - skipped};
+    int rv = view_record_show(files->view, name, &version);
+    if (rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_LINK)
+        rv = replica_view_lookup(files->view, path, &version);
     if (rv == 0)
-        return add_file(files, name->path, &version);
+        return add_file(files, path, &version);
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+}
+
+/* A record stays at its path when its directory is moved whole. */
+static int collect_paths(struct aside_files *files)
+{
+    const struct replica_view *view = files->view;
+    struct map_key first;
+    view_index_generation_key(view, view->dirty_low, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (replica_scan_next(&scan)) {
+        const uint64_t generation = replica_u64_decode(scan.rest);
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_target_name name;
+        scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
+        if (scan.rv != 0 || generation == view->stage || name.target != REPLICA_TARGET_PATH)
+            continue;
+        for (size_t i = 0; i < view->grafts_n && !REPLICA_MUTANT(LEFTOVER_DROP_GRAFTED); i++)
+            if (view->grafts[i]->before >= generation)
+                (void)view_graft_follow(view->grafts[i], text, &name.path);
+        scan.rv = collect_path(files, &name);
+    }
+    return replica_scan_end(&scan);
 }
 
 /* A merge can leave a write with only the record of its link object. */
@@ -103,11 +147,14 @@ static int put_file(struct replica_view *view, struct replica_path directory, st
         while (rv == REPLICA_E_AGAIN);
     if (rv == 0)
         rv = replica_view_lookup(view, path, &known);
+    const bool is_directory = known.entry.kind == REPLICA_KIND_DIRECTORY;
     replica_version_close(&known);
+    if (rv == 0 && is_directory != (entry->kind == REPLICA_KIND_DIRECTORY))
+        return REPLICA_E_EXISTS;
     if (rv != REPLICA_E_NOTFOUND) /* A path is collected once for each of its generations. */
         return rv;
     rv = replica_view_copy(view, path, &file->version, log);
-    *n += rv == 0;
+    *n += rv == 0 && entry->kind != REPLICA_KIND_DIRECTORY;
     return rv;
 }
 
@@ -117,6 +164,8 @@ static int keep_file(struct replica_view *view, struct replica_path directory, c
     char number[24];
     if (file->size > 0 &&
         put_file(view, directory, (struct replica_path){file->text, file->size}, file, log, n) == 0)
+        return 0;
+    if (file->version.entry.kind == REPLICA_KIND_DIRECTORY)
         return 0;
     const int size = snprintf(number, sizeof number, "~%zu", *n);
     return put_file(view, directory, (struct replica_path){number, (size_t)size}, file, log, n);
@@ -144,6 +193,7 @@ static int undo_all(struct replica_view *view, struct replica_kv_batch *log)
 {
     view->tentative = (struct view_tentative){.low = view->dirty_low, .high = UINT64_MAX};
     view->undone++;
+    replica_view_leftover_clear(view, log);
     return replica_view_shared_undo(view, log);
 }
 
@@ -154,7 +204,7 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
     size_t n = 0;
     if (!replica_view_aside_is_possible(view))
         return REPLICA_E_BUSY;
-    int rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, collect_path, &files);
+    int rv = collect_paths(&files);
     if (rv == 0 && !REPLICA_MUTANT(LOCK_DROP_LINKED_WRITE))
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, collect_object, &files);
     if (rv == 0)

@@ -363,6 +363,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_WITHOUT_SHARE] = "test_world_locks/one_node_cannot_fill_the_queue",
     [REPLICA_MUTANT_LOCK_WITHOUT_PERMISSION] = "test_world_locks/an_exclusive_lock_needs_write_permission",
     [REPLICA_MUTANT_LOCK_UNBOUNDED_WORK] = "test_world_locks/a_crowded_file_is_examined_in_parts",
+    [REPLICA_MUTANT_LEFTOVER_WITHOUT_CONDITION] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
+    [REPLICA_MUTANT_LEFTOVER_MERGE_SHARED] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
+    [REPLICA_MUTANT_LEFTOVER_FORGET_AT_RESTART] = "test_world_leftover/a_saved_mark_survives_a_restart",
+    [REPLICA_MUTANT_LEFTOVER_DROP_GRAFTED] = "test_world_leftover/files_in_a_moved_directory_are_kept",
     [REPLICA_MUTANT_LOCK_IN_PLAIN_VIEW] = "test_world_shared/a_locked_view_stays_shared_and_fenced",
     [REPLICA_MUTANT_LOCK_DROP_LINKED_WRITE] =
         "test_world_shared/a_write_that_has_followed_a_hard_link_is_set_aside",

@@ -21,6 +21,7 @@
 #include "gossip/bucket_address.h"
 #include "replica/archive_import.h"
 #include "replica/array.h"
+#include "replica/calendar.h"
 #include "replica/hlc.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum.h"
@@ -63,17 +64,13 @@ struct time_text {
     char text[40];
 };
 
-/* In UTC, as --at accepts it. The calendar is counted from March 1 of the year 0, so that leap days come last. */
+/* In UTC, as --at accepts it. */
 static struct time_text format_time(uint64_t ms)
 {
-    const uint64_t seconds = ms / 1000, days = seconds / 86400 + 719468, of_era = days % 146097;
-    const uint64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    const uint64_t of_year = of_era - (365 * year + year / 4 - year / 100), month = (5 * of_year + 2) / 153;
+    const struct replica_calendar at = replica_calendar_of(ms);
     struct time_text time;
-    snprintf(time.text, sizeof time.text, "%04u-%02u-%02uT%02u:%02u:%02uZ",
-             (unsigned)(days / 146097 * 400 + year + (month >= 10)), (unsigned)((month + 2) % 12 + 1),
-             (unsigned)((of_year - (153 * month + 2) / 5) % 31 + 1), (unsigned)(seconds / 3600 % 24),
-             (unsigned)(seconds / 60 % 60), (unsigned)(seconds % 60));
+    snprintf(time.text, sizeof time.text, "%04u-%02u-%02uT%02u:%02u:%02uZ", at.year, at.month, at.day,
+             at.hour, at.minute, at.second);
     return time;
 }
 

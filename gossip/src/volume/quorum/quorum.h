@@ -274,7 +274,7 @@ struct gossip_quorum_event {
     const struct replica_view_options *options;
     enum gossip_reload_mode mode;
     const struct gossip_token *at_least;
-    bool stays, is_refresh;
+    bool stays, is_refresh, is_automatic;
     const struct gossip_snapshot *up_to;
     uint64_t draft, size;
     const int64_t *mtime_ns;

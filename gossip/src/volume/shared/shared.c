@@ -190,6 +190,7 @@ static struct shared_call *new_call(const struct shared_view *state,
         .context = request->context,
         .message = request->message,
         .appends = request->appends,
+        .is_explicit = request->kind == GOSSIP_PEER_COMMIT && !request->is_automatic && !request->appends,
         .path = path,
         .path_size = request->path.size};
     if (request->path.size > 0)

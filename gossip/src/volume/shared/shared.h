@@ -5,6 +5,7 @@
  *   shared.c             calls, their timeouts, and the answers of the module quorum
  *   shared_batch.c       publications and changes share commits, and are retried after conflicts
  *   shared_conditions.c  the conditions of such a commit
+ *   shared_leftover.c    the changes of a mount that has ended
  *   shared_upload.h      large files send their data while other calls commit
  *   shared_refresh.c     refreshes share quorum rounds, and the snapshot moves
  *
@@ -44,6 +45,8 @@ struct shared_call {
     unsigned uploads;             /* so far */
     uint64_t new_bytes;           /* in its batch (shared_review.c) */
     bool is_heavy;
+    bool is_explicit;         /* A user commits a view without a mount. */
+    bool awaits_leftovers;    /* It fails if their commit does. */
     struct replica_id object; /* as in its pick */
     size_t path_size;
     char *path; /* It follows the file. */
@@ -77,6 +80,8 @@ struct shared_view {
     struct replica_buffer overwrites; /* conditions: the versions that the commit knowingly replaces */
     struct replica_buffer fence;      /* one condition, or none */
     bool has_lost_locks;              /* The fence names no commit, so it can never hold. */
+    /* shared_leftover.c */
+    bool has_leftovers, commits_leftovers;
     /* shared_upload.h */
     struct replica_list uploads;
     struct replica_buffer
@@ -147,6 +152,13 @@ void shared_batch_requeue(struct shared_view *state);
 bool shared_batch_has_ready(const struct shared_view *state);
 /* Answers a publication at once if its file has no uncommitted change. */
 int shared_batch_answer_if_clean(struct shared_view *state, struct shared_call *call);
+/* Whether the error can be due to one file or one change, so that the other calls would succeed without it. */
+bool shared_batch_may_be_of_one(int code);
+
+/* Whether batches and the snapshot wait for the view's leftovers. It clears the mark of a view that has none left. */
+bool shared_leftover_holds_calls(struct shared_view *state);
+int shared_leftover_begin_commit(struct shared_view *state);
+int shared_leftover_end_commit(struct shared_view *state);
 
 /* As add_conditions of struct gossip_quorum; context is the module. */
 int shared_conditions_add(void *context, struct replica_view *view, const struct replica_buffer *ops,

@@ -257,8 +257,7 @@ static void retry_after_conflict(struct shared_view *state)
     shared_batch_requeue(state);
 }
 
-/* Whether the error can be due to one file or one change, so that the other calls would succeed without it. */
-static bool may_be_of_one(int code)
+bool shared_batch_may_be_of_one(int code)
 {
     return code == REPLICA_E_NOSPACE || code == REPLICA_E_LIMIT || code == REPLICA_E_TOOBIG ||
            code == REPLICA_E_ABSENT || code == REPLICA_E_READONLY;
@@ -266,7 +265,7 @@ static bool may_be_of_one(int code)
 
 static void fail_batch(struct shared_view *state)
 {
-    const bool splits = state->batch.n > 1 && may_be_of_one(state->commit.code);
+    const bool splits = state->batch.n > 1 && shared_batch_may_be_of_one(state->commit.code);
     REPLICA_LIST_EACH (struct shared_call, call, &state->batch, link) {
         call->is_alone = true;
         if (!splits)
@@ -457,7 +456,9 @@ static void watch_period(struct shared_view *state)
 
 int shared_batch_continue(struct shared_view *state)
 {
-    int rv = state->commit.has_come ? end_commit(state) : 0;
+    int rv = 0;
+    if (state->commit.has_come)
+        rv = state->commits_leftovers ? shared_leftover_end_commit(state) : end_commit(state);
     if (rv == 0 && state->is_running) {
         rv = run_changes(state);
     } else if (rv == 0 && state->commit.token == 0 &&
@@ -465,7 +466,8 @@ int shared_batch_continue(struct shared_view *state)
         rv = clean_up(state);
         watch_period(state);
         if (rv == 0 && !shared_refresh_is_ahead(state))
-            rv = begin_batch(state);
+            rv =
+                shared_leftover_holds_calls(state) ? shared_leftover_begin_commit(state) : begin_batch(state);
     }
     watch_period(state);
     return rv;

@@ -78,8 +78,8 @@ int shared_refresh_move(struct shared_view *state)
     struct attached_volume *attached = attached_volume_find(state->shared->quorum->table, &options->volume);
     struct gossip_update *update = state->shared->running->update;
     assert(!replica_view_shared_is_tentative(state->view));
-    state->is_move_held = false;
-    if (attached == NULL || shared_refresh_is_ahead(state)) {
+    state->is_move_held = shared_leftover_holds_calls(state);
+    if (attached == NULL || state->is_move_held || shared_refresh_is_ahead(state)) {
         state->is_sweeping = false;
         return 0;
     }

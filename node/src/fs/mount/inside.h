@@ -172,6 +172,7 @@ struct node_mounts {
     struct replica_list refusals; /* refused.c */
     struct replica_list orphans;  /* shared_locks_holder.c */
     uint64_t ticket, stamped;     /* the newest ticket (intent.h), and the newest in a batch */
+    uint64_t asides;              /* leftover.c */
     bool follows_crash;           /* The last node crashed (crash.h). */
     atomic_bool is_retrying;      /* A request with a strike has its turn. */
     bool is_trimming;
@@ -317,6 +318,7 @@ void mounts_answer(struct node_mount *mount, int code);
 void mounts_tell_progress(const struct node_mount *mount, const struct replica_id *committing);
 /* Into mount->message: what the peer said of a failure, or the code's text. */
 void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *result, size_t n);
+void mounts_ignore_answer(void *context, int code, const uint8_t *result, size_t n, bool final);
 /* Neither changes nor a commit that is under way. */
 bool mounts_view_is_idle(const struct replica_view_info *info);
 /* Requests the close of an idle view that was made for a mount, unless a mount has it. Returns whether it did. */

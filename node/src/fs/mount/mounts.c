@@ -4,6 +4,7 @@
 #include "fs/mount/edits/open_drafts.h"
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/session.h"
+#include "fs/mount/life/leftover.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/locks/shared_locks.h"
 #include "fs/mount/resume/crash.h"
@@ -136,6 +137,7 @@ void mounts_unlist(struct node_mount *mount)
     assert(mount->state != MOUNT_GONE);
     replica_list_remove(&mount->mounts->all, &mount->link);
     node_descriptors_set_mounts(mount->mounts->all.n);
+    mount_leftover_mark(mount);
     mount->state = MOUNT_GONE;
     mount_shared_locks_holder_close(mount);
     mount_follow_stop(mount);
@@ -241,7 +243,7 @@ void mounts_take_reason(struct node_mount *mount, int code, const uint8_t *resul
 
 /* Every second */
 
-static void ignore(void *context, int code, const uint8_t *result, size_t n, bool final)
+void mounts_ignore_answer(void *context, int code, const uint8_t *result, size_t n, bool final)
 {
     (void)context;
     (void)code;
@@ -258,7 +260,7 @@ bool mounts_close_view_if_idle(const struct node_mounts *mounts, const struct re
     if (mount_begin_read_label(info->options.label, &uid, &gid) == NULL || !mounts_view_is_idle(info) ||
         mounts_find_view(mounts, &info->options.id) != NULL)
         return false;
-    node_request(mounts->node, &request, ignore, NULL);
+    node_request(mounts->node, &request, mounts_ignore_answer, NULL);
     return true;
 }
 
@@ -490,6 +492,7 @@ int node_mounts_new(struct node *node, struct replica_kv *log, struct node_mount
     }
     node_loop_timer_set(mounts->tick, node_now_ms());
     mount_carry_restore(mounts);
+    mount_leftover_mark_all(mounts);
     *ret_mounts = mounts;
     return 0;
 }

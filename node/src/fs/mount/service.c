@@ -2,6 +2,7 @@
 #include "daemon/shell/node_service.h"
 #include "fs/mount/edits/writers.h"
 #include "fs/mount/kernel/repair.h"
+#include "fs/mount/life/leftover.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/mount.h"
 #include "fs/mount/shared/shared_rest.h"
@@ -14,6 +15,8 @@ static void on_before_write(void *mounts, struct replica_kv_batch *log)
 static void on_after_write(void *mounts, const struct replica_kv_batch *log)
 {
     node_mounts_stepped(mounts, log);
+    if (log != NULL)
+        mount_leftover_report(mounts);
 }
 
 static uint32_t on_take_writer(void *mounts, const struct replica_id *view, uint32_t fallback)
@@ -99,6 +102,9 @@ static void on_write_metrics(void *mounts, struct replica_buffer *page)
     }
     node_metrics_gauge(page, "remora_unmounted_uncommitted_views",
                        "Mounts that have ended, and whose changes exist only on this node.", n);
+    node_metrics_counter(page, "remora_leftovers_set_aside_total",
+                         "Times that the changes of a mount that had ended were moved to lost+found.",
+                         ((const struct node_mounts *)mounts)->asides);
 }
 
 const struct node_service NODE_MOUNTS_SERVICE = {

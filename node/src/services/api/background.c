@@ -105,7 +105,7 @@ static void start_errand(struct node_api *api, const struct replica_id *view, en
                                                           [API_ERRAND_CLOSE] = GOSSIP_PEER_VIEW_CLOSE,
                                                           [API_ERRAND_DELETE] = GOSSIP_PEER_CONTROL,
                                                           [API_ERRAND_KEEP] = GOSSIP_PEER_VIEW_EDIT};
-    struct gossip_peer_request request = {.kind = KINDS[kind], .view = *view};
+    struct gossip_peer_request request = {.kind = KINDS[kind], .view = *view, .is_automatic = true};
     struct api_errand *errand = calloc(1, sizeof *errand);
     assert((kind == API_ERRAND_DELETE) == (volume != NULL));
     if (errand == NULL)
@@ -178,7 +178,7 @@ void background_commit(struct node_api *api)
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE &&
-            !(info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_SHARED)) &&
+            !(info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_LOCKED)) &&
             node_publishes(api->node, info) &&
             gossip_peer_behind(node_get_peer(api->node), &info->options.volume) == 0 &&
             !is_on_errand(api, &info->options.id) &&

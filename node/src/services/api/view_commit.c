@@ -8,6 +8,7 @@
 
 #include "replica/condition.h"
 #include "replica/view_group.h"
+#include "replica/view_leftover.h"
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
 
@@ -53,6 +54,8 @@ struct committing {
     struct replica_space_wait wait; /* what this call has seen of the free space */
     struct replica_message message;
     struct replica_buffer conditions;
+    bool is_automatic;
+    struct replica_view_aside_name former_aside;
     int code; /* of a conditional commit that has failed, and its reason */
     struct replica_buffer reason;
 };
@@ -83,6 +86,14 @@ static int mark_unpublished(void *context, struct replica_view *view, struct rep
     return 0;
 }
 
+static void report_aside(struct api_call *call, const struct committing *committing)
+{
+    const struct replica_view *view = api_call_view(call);
+    const char *directory = view == NULL ? NULL : replica_view_leftover_state(view)->directory.text;
+    if (call->code == 0 && directory != NULL && strcmp(directory, committing->former_aside.text) != 0)
+        api_pack_cstr(&call->result, "set_aside", directory);
+}
+
 static void commit_view(struct api_call *call)
 {
     struct committing *committing = call->state;
@@ -92,14 +103,17 @@ static void commit_view(struct api_call *call)
         .kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id, .edit = mark_unpublished};
     bool skip_busy; /* It has no effect: through this socket, every write is whole. */
     API_TASK (call) {
-        if (API_PARAMS(call, API_BOOL("skip_busy", &skip_busy)) != 0 ||
+        if (API_PARAMS(call, API_BOOL("skip_busy", &skip_busy),
+                       API_BOOL("automatic", &committing->is_automatic)) != 0 ||
             api_message_read(call, &committing->message) != 0)
             return;
+        committing->former_aside = replica_view_leftover_state(api_call_view(call))->directory;
         /* The peer refuses a read-only view, and a refused call must not enable a feature. */
         if (!(replica_view_info(api_call_view(call))->options.flags & REPLICA_VIEW_READ_ONLY))
             API_AWAIT(call, api_message_require(call));
         for (;;) {
             request.message = committing->message;
+            request.is_automatic = committing->is_automatic && committing->conditions.size == 0;
             api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
             API_AWAIT(call, api_request_await(call, &request));
             if (call->code != REPLICA_E_NOSPACE ||
@@ -108,6 +122,7 @@ static void commit_view(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
         if (call->code == 0 || committing->conditions.size == 0) {
+            report_aside(call, committing);
             api_view_commit_reply(call, call->code, call->answer, call->answer_n);
             return;
         }

@@ -88,7 +88,9 @@ static enum csi_status settle_views(struct csi_call *call, const char *path, con
         if (csi_call_node(call, "view.group_state", view) == CSI_OK &&
             cli_value_bool(call->answer, "fragment"))
             return fail_uncommitted(call, &leftover, "their group commit or conditional commit has failed");
-        if (csi_call_node(call, "view.commit", view) != CSI_OK && call->error != REMORA_E_NOTFOUND)
+        if (csi_call_node(call, "view.commit", FIELDS(field_group(view), field_bool("automatic", true))) !=
+                CSI_OK &&
+            call->error != REMORA_E_NOTFOUND)
             return fail_uncommitted(call, &leftover, call->text);
     }
     return csi_call_fail(call, CSI_UNAVAILABLE, "the pod's view still has changes after its commit");

@@ -180,6 +180,15 @@ static int plan_truncations(struct replica_writes_plan *plan, const struct repli
     return rv;
 }
 
+/* Their version is a leftover, which our writes replace. */
+static int plan_replacement(struct replica_writes_plan *plan, uint64_t seq)
+{
+    const int rv =
+        writes_push(&plan->merged, (struct replica_write){.kind = REPLICA_WRITE_TRUNCATE, .seq = seq});
+    plan->cut = plan->size = 0;
+    return rv != 0 ? rv : add_step(plan, REPLICA_WRITE_TRUNCATE, 0, 0);
+}
+
 /* Our other writes */
 
 static int repeat_writes(struct replica_writes_plan *plan, const struct replica_writes *ours, size_t first)
@@ -205,10 +214,13 @@ int replica_writes_plan_begin(struct replica_writes_plan *plan, struct replica_w
     ours->sealed = ours->n;
     for (size_t i = 0; rv == 0 && i < left.n && left.items[i].kind == REPLICA_WRITE_TRUNCATE; i++)
         rv = writes_push(&plan->merged, left.items[i]);
-    if (rv == 0 && plan->merged.n > 0)
+    const size_t cuts_n = plan->merged.n;
+    if (rv == 0 && cuts_n > 0)
         rv = plan_truncations(plan, &left, theirs, their_size);
+    else if (rv == 0 && theirs->n > 0)
+        rv = plan_replacement(plan, theirs->items[0].seq);
     if (rv == 0)
-        rv = repeat_writes(plan, &left, plan->merged.n);
+        rv = repeat_writes(plan, &left, cuts_n);
     free(left.items);
     return rv;
 }

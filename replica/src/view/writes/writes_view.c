@@ -9,6 +9,10 @@
 #define VERSIONS_MAX 1000   /* of a file since our truncation */
 #define OPS_MAX      200000 /* in their commits, which are read in one step */
 
+/* The op of a leftover (replica/view_leftover.h) lists only an empty hole, which no program can make. Its bytes were
+ * written before any truncation that is still uncommitted, so that removes them. */
+static const uint8_t LEFTOVER_WRITES[] = {REPLICA_WRITE_ZERO, 0, 0};
+
 static struct replica_target_name name_of(const struct replica_op *op)
 {
     return (struct replica_target_name){.target = op->target, .path = op->path, .object = op->object};
@@ -25,7 +29,10 @@ void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct
 {
     struct replica_view_writes_hook *hook = view->views->writes_hook;
     struct replica_buffer writes = {0};
-    if (hook != NULL && op.entry.kind == REPLICA_KIND_FILE && replica_view_shared_is_enabled(view))
+    if (op.entry.kind == REPLICA_KIND_FILE && !replica_id_is_zero(&view->leftover.commit) &&
+        replica_id_equal(&view->leftover.commit, &view->frozen.commit))
+        replica_buffer_append(&writes, LEFTOVER_WRITES, sizeof LEFTOVER_WRITES);
+    else if (hook != NULL && op.entry.kind == REPLICA_KIND_FILE && replica_view_shared_is_enabled(view))
         hook->take(hook, view, &op, &writes);
     op.writes = writes.data;
     op.writes_size = writes.size;
@@ -175,6 +182,23 @@ static int walk_back(struct walk *walk, const struct replica_writes *ours, uint6
                : writes_push(&walk->history->theirs, (struct replica_write){.kind = REPLICA_WRITE_UNKNOWN});
 }
 
+/* A rewrite of a new or empty file has no truncation. It gets one if a leftover has filled the file meanwhile. */
+static int cut_leftover(struct walk *walk)
+{
+    const struct replica_target_name name = name_of(&walk->target);
+    struct replica_writes *theirs = &walk->history->theirs;
+    const bool was_empty =
+        replica_stamp_is_zero(&walk->version.base) ||
+        (replica_map_get(&walk->map, &name, walk->version.apply_seq - 1, &walk->before) == 0 &&
+         walk->before.entry.size == 0);
+    const int rv = was_empty ? read_commit(walk) : 0;
+    if (theirs->n == 1 && theirs->items[0].kind == REPLICA_WRITE_ZERO && theirs->items[0].end == 0)
+        theirs->items[0].kind = REPLICA_WRITE_TRUNCATE;
+    else
+        theirs->n = 0;
+    return rv == REPLICA_E_NOMEM || rv == REPLICA_E_IO ? rv : 0;
+}
+
 int replica_view_writes_read(struct replica_view *view, const struct replica_writes *ours,
                              struct replica_view_writes_history *history)
 {
@@ -185,7 +209,8 @@ int replica_view_writes_read(struct replica_view *view, const struct replica_wri
         if (ours->items[i].kind == REPLICA_WRITE_TRUNCATE &&
             (lowest == NULL || ours->items[i].offset <= lowest->offset))
             lowest = &ours->items[i];
-    if (lowest == NULL)
+    if (lowest == NULL &&
+        (replica_writes_has(ours, REPLICA_WRITE_APPEND) || !replica_writes_has(ours, REPLICA_WRITE_DATA)))
         return 0;
     int rv = view_shared_find_object(view, history->path, &walk.target.object);
     if (rv == 0 && replica_id_is_zero(&walk.target.object)) {
@@ -196,9 +221,9 @@ int replica_view_writes_read(struct replica_view *view, const struct replica_wri
     if (rv == 0)
         rv = replica_map_get(&walk.map, &name, view->info.options.snapshot, &walk.version);
     if (rv == 0)
-        rv = walk_back(&walk, ours, lowest->seq);
+        rv = lowest != NULL ? walk_back(&walk, ours, lowest->seq) : cut_leftover(&walk);
     reverse(&history->theirs, 0);
     replica_version_close(&walk.version);
     replica_version_close(&walk.before);
-    return rv;
+    return lowest == NULL && rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

@@ -27,6 +27,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_leftover.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -157,6 +158,8 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     assert(commit->again);
     quorum_writer_upload_end(quorum, commit);
     quorum_writer_given_end(commit, update);
+    if (commit->has_leftovers)
+        replica_buffer_clear(&commit->conditions);
     if (commit->callers_n == 0) {
         if (commit->later_n == 0) {
             remove_commit(quorum, commit);
@@ -273,7 +276,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->progress_at_ms = event->time.now_ms;
     quorum_writer_set_retry(quorum, commit, event->time, update);
     update->again = true; /* the freeze must be applied before the overlay is read */
-    return 0;
+    return quorum_writer_leftover_begin(commit, view);
 }
 
 /* Messages */
@@ -366,7 +369,8 @@ static int follow_rewind(struct gossip_quorum *quorum, struct commit *commit, st
         replica_vector_covers(&replica_volume_state(attached->volume)->applied, &delta.deps))
         return 0;               /* the voters can mint it, and may have */
     if (commit->callers_n == 0) /* its callers were told that the node keeps trying */
-        commit->callers[commit->callers_n++] = (struct commit_caller){.token = 0, .timeout_ms = UINT32_MAX};
+        commit->callers[commit->callers_n++] =
+            (struct commit_caller){.timeout_ms = UINT32_MAX, .is_for_leftovers = true};
     commit->again = update->again = true;
     return replica_view_commit_thaw(view, &update->log);
 }
@@ -516,7 +520,10 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
 static struct commit_caller caller_of(const struct gossip_quorum *quorum,
                                       const struct gossip_quorum_event *event)
 {
+    const bool has_leftovers =
+        replica_view_leftover_note_request(replica_view_find(quorum->views, &event->view));
     return (struct commit_caller){.token = event->token,
+                                  .is_for_leftovers = has_leftovers && event->is_automatic,
                                   .came_ms = event->time.now_ms,
                                   .timeout_ms = event->timeout_ms > 0 ? event->timeout_ms
                                                                       : quorum->options.deadline_ms};

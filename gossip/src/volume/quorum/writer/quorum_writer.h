@@ -9,6 +9,7 @@
  *   quorum_writer_gone.c      files whose bytes nobody has any more
  *   quorum_writer_mint.c      the stamp, and who is asked to mint
  *   quorum_writer_sequence.c  conditional commits
+ *   quorum_writer_leftover.c  the changes of a writer that is gone
  *   quorum_writer_end.c       thawed, or committed and shown
  *   quorum_writer_beside.c    others' commits that may have written the same names */
 #ifndef GOSSIP_SRC_QUORUM_WRITER_H
@@ -54,7 +55,8 @@ struct commit_answer {
 struct commit_caller {
     uint64_t token; /* 0: it has gone */
     uint64_t came_ms;
-    uint32_t timeout_ms; /* without progress */
+    uint32_t timeout_ms;   /* without progress */
+    bool is_for_leftovers; /* The request is automatic, and has found leftovers. */
 };
 
 /* What earlier commits have published of changes that were too many for one: the answer adds it all up. */
@@ -113,6 +115,7 @@ struct commit {
     struct replica_message message, later_message; /* of this commit, and of the next one */
     /* replica/condition.h; of this commit, and of the next one. More may be added until the proposal is made. */
     struct replica_buffer conditions, later_conditions;
+    bool has_leftovers; /* They are the only reason for `conditions`. */
     struct commit_sequence sequence;
     struct replica_conflict conflict; /* when it fails with CONFLICT */
     struct replica_tag_change tag;    /* of a given op list */
@@ -335,6 +338,11 @@ int quorum_writer_sequence_receive(struct gossip_quorum *quorum, const struct go
 /* Ends a commit in phase LOSING once the rival is applied here, or at the deadline. */
 int quorum_writer_sequence_lose(struct gossip_quorum *quorum, struct commit *commit, uint64_t deadline_ms,
                                 struct gossip_update *update);
+
+/* quorum_writer_leftover.c. The view has just been frozen. Errors: NOMEM. */
+int quorum_writer_leftover_begin(struct commit *commit, struct replica_view *view);
+/* Whether a commit that fails with that code has to set its changes aside. view may be NULL. */
+bool quorum_writer_leftover_has_lost(const struct commit *commit, const struct replica_view *view, int code);
 
 /* quorum_writer_end.c: it certainly did not happen. */
 int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, int code, const char *reason,

@@ -4,6 +4,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_leftover.h"
 
 #include <assert.h>
 #include <string.h>
@@ -29,10 +30,13 @@ int quorum_writer_end_fail(struct gossip_quorum *quorum, struct commit *commit, 
         return rv;
     quorum_writer_prepare_abandon(quorum, commit, update);
     quorum_group_failed(quorum, commit, code, reason, update);
-    quorum_writer_answer_code(commit, code, reason, true, update);
+    if (quorum_writer_leftover_has_lost(commit, view, code))
+        rv = replica_view_leftover_set_aside(view, quorum->time.wall_ms, &update->log);
+    else
+        quorum_writer_answer_code(commit, code, reason, true, update);
     commit->again = true; /* later callers start once the thaw is applied */
     update->again = true;
-    return 0;
+    return rv;
 }
 
 int quorum_writer_end_revert(struct gossip_quorum *quorum, struct commit *commit, int code,

@@ -45,6 +45,8 @@ void mount_pages_drop_on_resume(struct node_mount *mount, struct mount_inode *in
 /* refused.c */
 /* Any thread. The kernel has written back pages of a mapping, and that fails with this code of the replica library. */
 void mount_refused_note(struct node_mount *mount, const struct mount_inode *inode, int code);
+/* The files of its programs have been set aside together with leftovers (life/leftover.h). */
+void mount_refused_note_aside(struct node_mount *mount, const char *directory);
 void mount_refused_restore(
     struct node_mount *mount); /* Takes up a refusal that the last node has not reported. */
 void mount_refused_close(struct node_mounts *mounts);

@@ -135,7 +135,8 @@ static void begin_commit(struct mount_wait *wait)
     struct commit *commit = (struct commit *)wait;
     struct node_mount *mount = wait->mount;
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view};
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = mount->origin.view, .is_automatic = true};
     if (mount->options.read_only) {
         committed(commit, 0, NULL, 0, true);
         return;

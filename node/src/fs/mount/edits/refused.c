@@ -79,6 +79,17 @@ void mount_refused_note(struct node_mount *mount, const struct mount_inode *inod
     post_refusal(mount, code, message);
 }
 
+void mount_refused_note_aside(struct node_mount *mount, const char *directory)
+{
+    char message[MOUNT_MESSAGE_MAX];
+    snprintf(message, sizeof message,
+             "%s: the changes of an earlier mount could have replaced newer work, so all uncommitted files "
+             "were moved to %s",
+             mount->path, directory);
+    mount_state_set_refusal(mount, REPLICA_E_STALE, message);
+    post_refusal(mount, REPLICA_E_STALE, message);
+}
+
 void mount_refused_restore(struct node_mount *mount)
 {
     if (mount->saved.refusal_code != 0)

@@ -7,6 +7,7 @@
  * view of his own begins with begin_session. */
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/life/hidden.h"
+#include "fs/mount/life/leftover.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/locks/shared_locks.h"
 #include "fs/mount/resume/state.h"
@@ -32,6 +33,9 @@
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
+
+/* A mount that needs no quorum waits this long for the commit of leftovers to make progress. */
+#define LEFTOVERS_MS 5000
 
 #define OWNER_TEXT sizeof "4294967295"
 
@@ -198,6 +202,10 @@ static int check_sub(struct node_mount *mount, struct replica_view *view)
     int rv = view == NULL ? REPLICA_E_NOTFOUND : replica_view_lookup_sub(view);
     char word[VERSION_WORD_MAX + 1];
     struct replica_path sub;
+    if (view == NULL) {
+        snprintf(mount->message, sizeof mount->message, "%s: the view was closed", mount->path);
+        return rv;
+    }
     if (rv == 0 || rv == REPLICA_E_NOTFOUND)
         return 0;
     sub = replica_view_sub_shown(&replica_view_info(view)->options);
@@ -215,7 +223,7 @@ static void take_sub(struct node_mount *mount, struct replica_path sub)
     mount->options.sub.size = sub.size;
 }
 
-static void begin_session(struct node_mount *mount)
+static void show_view(struct node_mount *mount)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     int rv = check_sub(mount, view);
@@ -243,6 +251,35 @@ static void begin_session(struct node_mount *mount)
     mount->is_opening = true;
     mount->job = (struct node_job){.run = run_begin, .done = begun};
     node_workers_submit(node_get_app_workers(mount->node), &mount->job);
+}
+
+/* After an error the mount shows the leftovers, and their commit stays conditional. */
+static void on_leftovers(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct node_mount *mount = context;
+    (void)code;
+    (void)result;
+    (void)n;
+    mounts_tell_progress(mount, NULL);
+    if (!final)
+        return;
+    mount->request = 0;
+    show_view(mount);
+}
+
+static void begin_session(struct node_mount *mount)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT,
+        .view = mount->origin.view,
+        .is_automatic = true,
+        .timeout_ms = mount->is_again || mount->is_lent ? LEFTOVERS_MS : mount->options.timeout_ms};
+    if (!mount_leftover_inherit(mount)) {
+        show_view(mount);
+        return;
+    }
+    mounts_tell_progress(mount, &request.view);
+    mount->request = node_request(mount->node, &request, on_leftovers, mount);
 }
 
 /* The view */
@@ -319,7 +356,11 @@ static void take_view(struct node_mount *mount, const struct replica_view_info *
     request.view = mount->origin.view = info->options.id;
     request.volume = info->options.volume;
     request.timeout_ms = mount->options.timeout_ms;
-    mount->request = node_request(mount->node, &request, on_view_reloaded, mount);
+    if (info->options.flags &
+        REPLICA_VIEW_LOCKED) /* A reload would wait for this mount to recover the locks. */
+        on_view_reloaded(mount, 0, NULL, 0, true);
+    else
+        mount->request = node_request(mount->node, &request, on_view_reloaded, mount);
 }
 
 /* NOTFOUND: somebody else has begun to close it. */

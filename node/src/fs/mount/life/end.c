@@ -20,6 +20,7 @@
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/plural.h"
+#include "replica/view_leftover.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -104,6 +105,7 @@ static void commit_last(struct node_mount *mount)
         answer_unmounted(mount);
         return;
     }
+    request.is_automatic = mount->options.shared || replica_view_leftover_exists(view);
     mounts_keep(mount);
     mounts_tell_progress(mount, &request.view);
     node_request(mount->node, &request, on_last_commit, mount);

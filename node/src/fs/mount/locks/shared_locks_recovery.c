@@ -11,9 +11,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
-
-#define ASIDE_PREFIX "lost+found-"
 
 /* The holder can be closed while an order is being carried out. NULL: it has been. */
 static struct mount_shared_locks *take_up_order(struct mount_shared_locks *locks)
@@ -106,12 +103,8 @@ static void report_shared_loss(struct mount_shared_locks *locks)
 static void report_loss(struct mount_shared_locks *locks)
 {
     const int code = locks->recovery.code;
-    const time_t now = time(NULL);
-    char date[32];
-    struct tm parts;
-    strftime(date, sizeof date, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
-    snprintf(locks->aside, sizeof locks->aside, ASIDE_PREFIX "%s-%08x", date,
-             (uint32_t)gossip_mix(replica_u64_decode(locks->view.bytes) ^ node_now_ms()));
+    const struct replica_view_aside_name name = replica_view_aside_name(&locks->view, node_wall_ms());
+    snprintf(locks->aside, sizeof locks->aside, "%s", name.text);
     locks->is_lost = locks->was_lost = true;
     locks->aside_n = 0;
     if (locks->mount == NULL)

@@ -258,6 +258,24 @@ static int count_changes(struct run *run, const struct run_place *place, uint64_
     return 0;
 }
 
+/* The files that a shared mount could not commit must not replace newer ones. 0 or an exit code. */
+static int publish_leftovers(struct run *run, const struct run_place *place)
+{
+    struct cli_value *result = NULL;
+    const int error =
+        cli_call_bare(run->cli->remora, "view.commit",
+                      FIELDS(field_id("view", place->view.id), field_bool("automatic", true)), -1, &result);
+    int code = error == 0 ? 0 : cli_call_fail(run->cli, error, place->words.volume);
+    if (code == 0 && cli_value_text(result, "set_aside")[0] != '\0')
+        code = cli_fail(CLI_FAILED,
+                        "%s: the uncommitted files could have replaced newer work, so they are kept in %s",
+                        place->words.volume, cli_value_text(result, "set_aside"));
+    else if (code == 0)
+        cli_say(run->cli, "%s: published", place->words.volume);
+    cli_value_destroy(&result);
+    return code;
+}
+
 static int publish(struct run *run, const struct run_place *place)
 {
     char what[sizeof place->words.volume + 16];
@@ -308,7 +326,7 @@ static int end_places(struct run *run, bool has_succeeded)
         has_succeeded = has_succeeded && code == 0;
         first = first == 0 ? code : first;
         if (changes > 0 && (has_succeeded || place->words.automatic)) {
-            code = publish(run, place);
+            code = place->words.shared ? publish_leftovers(run, place) : publish(run, place);
             first = first == 0 ? code : first;
             if (code == 0)
                 changes = 0;

@@ -1,0 +1,82 @@
+#include "fs/mount/life/leftover.h"
+
+#include "fs/mount/calls/opened.h"
+#include "platform/process/log.h"
+
+/* The view of `remora run` cannot be told from another one of the API, so all are marked. */
+void mount_leftover_mark_all(struct node_mounts *mounts)
+{
+    struct replica_views *views = mounts_views(mounts);
+    for (size_t i = 0; i < replica_view_table_count(views); i++) {
+        struct replica_view *view = replica_view_table_at(views, i);
+        if (mounts_find_view(mounts, &replica_view_info(view)->options.id) == NULL)
+            replica_view_leftover_mark(view, false);
+    }
+}
+
+/* Other mounts have requested their last commit by now. A restored mount without a picture was never resumed. */
+static bool awaits_last_commit(const struct node_mount *mount)
+{
+    return mount->picture != NULL && (mount->is_lent || mount->options.manual || mount->mounts->leaving);
+}
+
+/* A new mount that takes the view over directly continues the changes, but it cannot merge them. */
+void mount_leftover_mark(const struct node_mount *mount)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    if (view != NULL && mount->state != MOUNT_OPENING &&
+        (mount->options.shared || mounts_find_view(mount->mounts, &mount->origin.view) == NULL))
+        replica_view_leftover_mark(view, awaits_last_commit(mount));
+}
+
+static int save_mark(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_leftover_save(view, log);
+    return 0;
+}
+
+/* A later conflict would also set the new programs' files aside. In a shared view, their calls wait for the commit. */
+bool mount_leftover_inherit(const struct node_mount *mount)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    const struct gossip_peer_request save = {
+        .kind = GOSSIP_PEER_VIEW_EDIT, .view = mount->origin.view, .edit = save_mark};
+    if (!replica_view_leftover_exists(view))
+        return false;
+    node_request(mount->node, &save, mounts_ignore_answer, NULL);
+    const struct replica_view_info *info = replica_view_info(view);
+    return node_publishes(mount->node, info) &&
+           !(info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_SHARED)) &&
+           gossip_peer_behind(node_get_peer(mount->node), &mount->origin.volume) == 0;
+}
+
+static void log_aside(const struct node_mounts *mounts, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_view_leftover *leftover = replica_view_leftover_state(view);
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node_get_peer(mounts->node)), &options->volume);
+    node_log(
+        NODE_LOG_WARNING, "leftovers_set_aside",
+        "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"the changes of a mount that has ended "
+        "could have replaced newer work, so they were undone%s\"",
+        volume == NULL ? "-" : volume->name, options->label, leftover->files_n, (int)options->sub.size,
+        options->sub.text, options->sub.size > 0 ? "/" : "", leftover->directory.text,
+        leftover->files_n == 0
+            ? ""
+            : "; its files are kept in that directory: compare them with the originals, and then delete it");
+}
+
+void mount_leftover_report(struct node_mounts *mounts)
+{
+    struct replica_views *views = mounts_views(mounts);
+    const struct replica_view *view;
+    while (views != NULL && (view = replica_view_leftover_next_report(views)) != NULL) {
+        struct node_mount *mount = mounts_find_view(mounts, &replica_view_info(view)->options.id);
+        mounts->asides++;
+        log_aside(mounts, view);
+        if (mount != NULL && mount->state == MOUNT_LIVE && !mount->options.shared)
+            mount_refused_note_aside(mount, replica_view_leftover_state(view)->directory.text);
+    }
+}

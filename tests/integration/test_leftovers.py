@@ -1,0 +1,169 @@
+"""The uncommitted changes of a mount that is gone never replace newer work. test_world_leftover.c has the rule's details."""
+import errno
+import glob
+import os
+import unittest
+
+import remora
+from csi import MANY_WRITERS
+from fleet import Program, fleet
+from remora import wait_for
+from shared_mounts import errno_of, read, write
+from test_csi import NAMES, NEEDS
+from test_mount import mounted
+
+MODES = {"shared": "true"}, {"shared": "false"}, {"commit": "manual"}
+
+
+@NEEDS
+class Leftovers(unittest.TestCase):
+    """One machine fails, and the successor works in a shared mount of the voter."""
+
+    @classmethod
+    def setUpClass(cls):
+        (cls.machine,) = cls.enterClassContext(fleet(1, "--background-commit", "3600", "--shutdown-timeout", "0", voters=1))
+        cls.voter, cls.node = cls.machine.cluster[1], cls.machine.node
+
+    def new_volume(self):
+        """Returns its name and the successor's mount."""
+        volume = next(NAMES)
+        self.node.cli("volume", "create", volume)
+        top = self.enterContext(mounted(self.voter, volume, "--shared", name=volume))
+        write(f"{top}/model", b"first")
+        return volume, top
+
+    def program(self, directory):
+        program = Program()
+        self.addCleanup(program.kill)
+        program("enter", directory)
+        return program
+
+    def crash_while_writing(self, targets, name="model"):
+        """The voter is paused, so that a slow test does not let an idle file be committed."""
+        programs = [self.program(target) for target in targets]
+        for program in programs:
+            program("begin", name, 1, 0)
+        self.voter.pause()
+        try:
+            for program in programs:
+                program("write_held", 1, 25)
+            self.machine.crash()
+        finally:
+            self.voter.resume()
+
+    def assert_set_aside(self, top):
+        self.assertEqual(read(f"{top}/model"), b"complete")
+        self.assertEqual([os.path.getsize(path) for path in glob.glob(f"{top}/lost+found-*/model")], [25 * 4096])
+
+    def test_a_dead_pods_file_is_published_only_if_it_is_unchanged(self):
+        pods = [(*self.new_volume(), mode, is_replaced) for mode in MODES for is_replaced in (True, False)]
+        targets = [self.machine.publish(volume=volume, mode=MANY_WRITERS, **mode) for volume, _, mode, _ in pods]
+        self.crash_while_writing(targets)
+        for _, top, _, is_replaced in pods:
+            write(f"{top}/{'model' if is_replaced else 'other'}", b"complete")
+        self.machine.boot()
+        for target, (volume, top, _, is_replaced) in zip(targets, pods):
+            self.machine.unpublish(target)
+            if is_replaced:
+                self.assert_set_aside(top)
+                wait_for("no report", lambda volume=volume: f"leftovers_set_aside volume={volume} " in self.node.tail(1 << 20))
+            else:
+                self.assertEqual((sorted(os.listdir(top)), os.path.getsize(f"{top}/model")), (["model", "other"], 25 * 4096))
+        self.machine.wait_clean()
+
+    def test_a_pod_that_restarts_in_place_sees_the_newer_file(self):
+        pods = [(*self.new_volume(), mode) for mode in MODES[:2]]
+        targets = [self.machine.publish(volume=volume, **mode) for volume, _, mode in pods]
+        self.crash_while_writing(targets)
+        for _, top, _ in pods:
+            os.remove(f"{top}/model")
+            write(f"{top}/model", b"complete")
+        self.machine.boot()
+        for target, (volume, top, mode) in zip(targets, pods):
+            self.assert_set_aside(self.machine.publish(target, volume=volume, **mode))
+            self.machine.unpublish(target)
+            self.assert_set_aside(top)
+
+    def test_a_rewrite_that_is_still_open_wins_over_leftovers(self):
+        for name in "model", "new":
+            pods = [(*self.new_volume(), mode) for mode in MODES[:2]]
+            targets = [self.machine.publish(volume=volume, **mode) for volume, _, mode in pods]
+            self.crash_while_writing(targets, name)
+            self.machine.boot()
+            for target, (_, top, _) in zip(targets, pods):
+                successor = self.program(top)
+                successor("begin", name, 2, 3)
+                self.machine.unpublish(target)
+                successor("close")
+                self.assertEqual(successor("read", name), ((2, 3),))
+
+
+@NEEDS
+class WithoutKubernetes(unittest.TestCase):
+    def setUp(self):
+        cluster = self.enterContext(remora.Cluster(1))
+        self.voter, self.node = cluster[1], cluster.add("cache", "--background-commit", "3600", "--shutdown-timeout", "0").start()
+        self.node.wait_cluster()
+        self.node.cli("volume", "create", "v")
+        self.top = f"{cluster.directory}/top"
+        self.node.cli("mount", "v", self.top)
+        os.mkdir(f"{self.top}/empty")
+        os.symlink("model", f"{self.top}/latest")
+        write(f"{self.top}/model", b"torn")
+        self.voter.cli("put", "v", "-", "/model", input=b"complete")
+
+    def assert_set_aside(self, *others):
+        self.assertEqual(self.voter.cli("cat", "v", "model").stdout, b"complete")
+        with self.voter.api() as api:
+            view = api.view("v")
+            aside = min(entry["name"] for entry in api.call("fs.list", view=view, path="")["entries"])
+            self.assertEqual([entry["name"] for entry in api.call("fs.list", view=view, path=aside)["entries"]], ["empty", "latest", "model", *others])
+            self.assertEqual(api.read(view, f"{aside}/model"), b"torn")
+
+    def test_the_background_commit_after_a_crash_is_conditional(self):
+        self.node.kill()
+        remora.unmount_below(self.node.directory)
+        self.node.arguments[self.node.arguments.index("3600")] = "1"
+        self.node.start()
+        wait_for("nothing is set aside", lambda: self.assert_set_aside() is None)
+
+    def test_a_new_mount_after_a_failed_unmount_shows_the_newer_file(self):
+        self.voter.pause()
+        with self.node.api() as api:
+            self.assertRaisesRegex(remora.ApiError, "UNAVAILABLE", api.call, "mount.remove", path=self.top, timeout_ms=200)
+        self.voter.resume()
+        self.node.cli("mount", "v", self.top)
+        self.assertEqual(read(f"{self.top}/model"), b"complete")
+        self.assert_set_aside()
+
+    @remora.full("it waits for a purge")
+    def test_leftovers_do_not_keep_a_purged_file(self):
+        self.node.cli("commit", self.top)
+        write(f"{self.top}/model", b" and edited", "ab")
+        self.node.kill()
+        remora.unmount_below(self.node.directory)
+        self.voter.cli("purge", "v", "/model", "--yes", "--no-wait")
+        self.node.start().wait_cluster()
+        with self.node.api() as api:
+            for view in api.call("view.list")["views"]:
+                wait_for("no commit", lambda view=view: not api.call("view.list")["views"] or api.commit(view["view"], automatic=True))
+        self.assertNotIn(b"lost+found", self.voter.cli("ls", "v").stdout)
+
+    @remora.full("the new mount waits for a timeout")
+    def test_a_mount_that_began_without_a_quorum_reports_the_conflict(self):
+        self.voter.pause()
+        self.node.stop()
+        for _ in range(2):  # The second start resumes the new mount.
+            self.node.kill()
+            self.node.start()
+            wait_for("no mount", lambda: read(f"{self.top}/model") == b"torn")
+        write(f"{self.top}/new", b"")
+        self.voter.resume()
+        fd = os.open(self.top, os.O_RDONLY)
+        self.addCleanup(os.close, fd)
+        self.assertEqual([errno_of(os.fsync, fd) for _ in range(2)], [errno.ESTALE, 0])
+        self.assert_set_aside("new")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,269 @@
+/* The changes of a writer that is gone never replace newer work (replica/view_leftover.h). Most tests run for both kinds of view. */
+#include "world_support.h"
+
+#include "replica/view_leftover.h"
+#include "sim/shared.h"
+
+#include <stdio.h>
+
+enum { GONE = 3, NEXT = 0, NODES = 4 }; /* a cache, and the first of three voters */
+
+#define PATH(text) ((struct replica_path){text, strlen(text)})
+
+static struct test_three three;
+
+static struct replica_view *view_of(size_t node)
+{
+    return world_view_find(three.world, node, &three.views[node]);
+}
+
+static void begin(bool is_shared)
+{
+    test_three_default(&three, 1 /* seed */, NODES);
+    test_publish(&three, NEXT, "run/model", "first");
+    struct world_call *call = is_shared ? world_shared_open_start(three.world, GONE, &three.volume)
+                                        : world_view_open_start(three.world, GONE, &three.volume);
+    assert_int_equal(world_call_wait(three.world, call), 0);
+    three.views[GONE] = world_view_opened(call);
+}
+
+static void end(void)
+{
+    test_converge(three.world, 120000);
+    test_three_end(&three);
+}
+
+static void leave(const char *path, const char *text)
+{
+    test_put_text(three.world, GONE, &three.views[GONE], path, text);
+}
+
+static void mark(void)
+{
+    replica_view_leftover_mark(view_of(GONE), false);
+}
+
+static int commit_automatically(void)
+{
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = three.views[GONE], .is_automatic = true};
+    return world_call_wait(three.world, world_call_request(three.world, GONE, &request));
+}
+
+static bool exists(const char *path)
+{
+    struct replica_version version = {0};
+    const int rv = replica_view_lookup(view_of(NEXT), PATH(path), &version);
+    replica_version_close(&version);
+    return rv == 0;
+}
+
+static int note_aside(void *context, struct replica_path name, const struct replica_version *version)
+{
+    struct replica_view_aside_name *found = context;
+    (void)version;
+    if (name.size > 10 && memcmp(name.text, "lost+found", 10) == 0) {
+        assert_string_equal(found->text, "");
+        memcpy(found->text, name.text, name.size);
+    }
+    return 0;
+}
+
+/* The only such directory has that file. */
+static void see_aside(const char *path, const char *text)
+{
+    struct replica_view_aside_name found = {""};
+    char whole[128];
+    assert_int_equal(world_view_reload(three.world, NEXT, &three.views[NEXT]), 0);
+    assert_int_equal(replica_view_list(view_of(NEXT), PATH(""), PATH(""), 100, &(size_t){0}, &(bool){false},
+                                       note_aside, &found),
+                     0);
+    assert_string_not_equal(found.text, "");
+    snprintf(whole, sizeof whole, "%s/%s", found.text, path);
+    test_see(&three, NEXT, whole, text);
+}
+
+static void begin_conflict(bool is_shared)
+{
+    begin(is_shared);
+    leave("run/model", "torn");
+    leave("run/log", "step 200");
+    test_publish(&three, NEXT, "run/model", "complete");
+}
+
+static void end_set_aside(void)
+{
+    test_see(&three, NEXT, "run/model", "complete");
+    assert_false(exists("run/log"));
+    see_aside("run/model", "torn");
+    see_aside("run/log", "step 200");
+    end();
+}
+
+static void leftovers_without_a_conflict_are_published_and_end_the_rule(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin(is_shared);
+        leave("run/model", "second");
+        mark();
+        test_publish(&three, NEXT, "run/other", "unrelated");
+        assert_int_equal(commit_automatically(), 0);
+        test_see(&three, NEXT, "run/model", "second");
+        leave("run/model", "of a new writer");
+        assert_false(replica_view_leftover_exists(view_of(GONE)));
+        end();
+    }
+}
+
+static void one_conflict_sets_all_leftovers_aside(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin_conflict(is_shared);
+        mark();
+        assert_int_equal(commit_automatically(), 0);
+        assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 2);
+        end_set_aside();
+    }
+}
+
+static void leftovers_do_not_revive_a_renamed_directory(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin(is_shared);
+        leave("run/shard", "torn");
+        mark();
+        assert_int_equal(
+            world_call_wait(three.world,
+                            world_edit_rename_start(three.world, NEXT, &three.views[NEXT], "run", "done")),
+            0);
+        assert_int_equal(world_view_commit(three.world, NEXT, &three.views[NEXT]), 0);
+        assert_int_equal(world_view_reload(three.world, GONE, &three.views[GONE]), 0);
+        assert_int_equal(commit_automatically(), 0);
+        see_aside("run/shard", "torn");
+        assert_false(exists("run") || exists("done/shard"));
+        end();
+    }
+}
+
+static void a_removal_spares_a_newer_version(void **state)
+{
+    (void)state;
+    begin(false);
+    assert_int_equal(world_edit_remove(three.world, GONE, &three.views[GONE], "run/model"), 0);
+    mark();
+    test_publish(&three, NEXT, "run/model", "complete");
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "complete");
+    end();
+}
+
+static void an_explicit_commit_wins(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin_conflict(is_shared);
+        mark();
+        assert_int_equal(world_view_commit(three.world, GONE, &three.views[GONE]), 0);
+        test_see(&three, NEXT, "run/model", "torn");
+        end();
+    }
+}
+
+static void the_last_commit_of_a_mount_wins_but_its_retry_does_not(void **state)
+{
+    (void)state;
+    begin_conflict(false);
+    replica_view_leftover_mark(view_of(GONE), true);
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "torn");
+    end();
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin_conflict(is_shared);
+        replica_view_leftover_mark(view_of(GONE), true);
+        world_link_isolate(three.world, GONE);
+        assert_int_equal(commit_automatically(), REPLICA_E_UNAVAILABLE);
+        world_link_rejoin(three.world, GONE);
+        world_run_for(three.world, 30000);
+        assert_int_equal(commit_automatically(), 0);
+        end_set_aside();
+    }
+}
+
+static int save_mark(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    replica_view_leftover_save(view, log);
+    return 0;
+}
+
+static void a_saved_mark_survives_a_restart(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        begin_conflict(is_shared);
+        mark();
+        assert_int_equal(world_edit(three.world, GONE, &three.views[GONE], save_mark, NULL), 0);
+        world_node_crash(three.world, GONE, true);
+        world_node_boot(three.world, GONE);
+        assert_int_equal(commit_automatically(), 0);
+        end_set_aside();
+    }
+}
+
+static int move_whole(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_rename(view, PATH("run"), PATH("done"), 0 /* by a graft */, log);
+}
+
+static void files_in_a_moved_directory_are_kept(void **state)
+{
+    (void)state;
+    begin_conflict(false);
+    assert_int_equal(world_edit(three.world, GONE, &three.views[GONE], move_whole, NULL), 0);
+    mark();
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "complete");
+    see_aside("done/log", "step 200");
+    end();
+}
+
+static void a_power_loss_at_any_write_changes_nothing(void **state)
+{
+    (void)state;
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        bool has_crashed = true;
+        for (uint64_t write = 1; has_crashed; write++) {
+            begin_conflict(is_shared);
+            world_run_for(three.world, 2000); /* The changes become durable. */
+            mark();
+            world_node_crash_at_write(three.world, GONE, write);
+            has_crashed = commit_automatically() != 0;
+            if (world_node_is_up(three.world, GONE))
+                world_node_crash(three.world, GONE, false);
+            world_node_boot(three.world, GONE);
+            mark();
+            assert_int_equal(commit_automatically(), 0);
+            end_set_aside();
+        }
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(leftovers_without_a_conflict_are_published_and_end_the_rule),
+        cmocka_unit_test(one_conflict_sets_all_leftovers_aside),
+        cmocka_unit_test(leftovers_do_not_revive_a_renamed_directory),
+        cmocka_unit_test(a_removal_spares_a_newer_version),
+        cmocka_unit_test(an_explicit_commit_wins),
+        cmocka_unit_test(the_last_commit_of_a_mount_wins_but_its_retry_does_not),
+        cmocka_unit_test(a_saved_mark_survives_a_restart),
+        cmocka_unit_test(files_in_a_moved_directory_are_kept),
+        cmocka_unit_test(a_power_loss_at_any_write_changes_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -142,7 +142,7 @@ class WithoutKubernetes(unittest.TestCase):
         write(f"{self.top}/model", b" and edited", "ab")
         self.node.kill()
         remora.unmount_below(self.node.directory)
-        self.voter.cli("purge", "v", "/model", "--yes", "--no-wait")
+        self.voter.cli("purge", "v", "/model", "--force", "--no-wait")
         self.node.start().wait_cluster()
         with self.node.api() as api:
             for view in api.call("view.list")["views"]:

@@ -12,9 +12,10 @@ import unittest
 
 from csi import MANY_READERS, MANY_WRITERS, ONE_WRITER, Failure, Machine, capability, decode, pairs
 from mountd import mounts_below
-from remora import wait_for
+from remora import READY_S, full, wait_for
 from test_csi import NAMES, NEEDS, read, write
 
+PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 DEFAULT = {"shared": "true", "cacheTime": "1s"}
 OPEN_TREE, MOUNT_SETATTR, AT_EMPTY_PATH, MOUNT_ATTR_IDMAP = 428, 442, 0x1000, 0x100000
 
@@ -184,6 +185,36 @@ class Claims(unittest.TestCase):
         write(self.publish(second), "after")
         for target in self.publish(), self.publish(first):
             self.assertCountEqual(os.listdir(target), ["before", "after"])
+
+    @full("the node waits 3 s for its helper")
+    def test_the_node_commits_if_it_stops_with_the_helper_before_the_pod_is_unpublished(self):
+        self.node.stop()
+        self.node.arguments += ["--shutdown-timeout", str(int(READY_S))]
+        self.machine.start_node()
+        write(self.publish(), "f")
+        self.machine.helper.stop()
+        self.node.stop()
+        self.assertEqual(self.committed("/f"), b"data")
+        del self.node.arguments[-2:]
+        self.machine.helper.start()
+        self.machine.start_node()
+
+    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+    def test_with_the_previous_helper_only_a_private_claim_waits(self):
+        def replace_helper(program):
+            helper.stop()
+            helper.command[0] = program
+            helper.start()
+
+        helper = self.machine.helper
+        self.addCleanup(replace_helper, helper.command[0])
+        replace_helper(os.path.join(os.path.dirname(PREVIOUS), "remora-mountd"))
+        self.publish()
+        self.assertRaisesRegex(Failure, "FAILED_PRECONDITION.*too old", self.publish)
+        first, second = self.publish(**DEFAULT), self.publish(**DEFAULT)
+        write(first, "f")
+        self.machine.unpublish(first)
+        self.assertEqual(read(second, "f"), b"data")
 
     def test_sync_commits_under_a_sub_path(self):
         os.makedirs(directory := f"{self.publish()}/a/b")

@@ -21,7 +21,7 @@ from mountd import MOUNTD, OTHER, UNLISTED, USER, Helper, as_user, descriptors_o
 from remora import READY_S, AloneTest, Threads, scratch, wait_for
 from test_mount import FUSE, KERNEL, mounted
 
-REPLY, HELLO, MOUNT, UNMOUNT, TUNE, NOTIFIER, HOLD, GET, DROP, CLEAR, REGISTER, UNREGISTER = range(1, 13)
+REPLY, HELLO, MOUNT, UNMOUNT, TUNE, NOTIFIER, HOLD, GET, DROP, CLEAR, REGISTER, UNREGISTER, BIND = range(1, 14)
 PACKET = struct.Struct("=4sIi16s100s4096s")
 Reply = collections.namedtuple("Reply", "value text fds")
 FUSE_LOOKUP, FUSE_FORGET, FUSE_GETATTR, FUSE_OPEN, FUSE_INIT = 1, 2, 3, 14, 26
@@ -118,6 +118,22 @@ class Protocol(unittest.TestCase):
         self.assertEqual(reply.value, 0, reply.text)
         serve_one(reply.fds[0])
         return reply.fds[0]
+
+    def test_only_root_binds_and_only_its_own_mounts(self):
+        def bind(source, user=0):
+            return self.ask(self.connect(user), packet(BIND, text=f"{target}\0{source}"), *[self.open(self.at)] * 2).text
+
+        self.helper.stop()
+        self.helper.command.append("--user=0")
+        self.helper.start()
+        self.mount()
+        target = owned_directory(f"{self.at}/target")
+        self.assertIn("only root", bind(self.point, USER))
+        self.assertIn("must belong", bind(self.point))
+        os.chown(target, 0, 0)
+        for source in self.point, self.store:
+            self.assertIn("no volume is mounted at the source", bind(source))
+        self.assertIn("must lead to the same directory", bind(""))
 
     def test_only_the_same_user_and_store_get_a_mount_back(self):
         with self.hello() as first:

@@ -140,7 +140,7 @@ void csi_sharing_settle_ended(struct csi_call *call, const struct csi_target *ta
     (void)csi_call_node(&views, "view.list", FIELDS(field_text("volume", volume)));
     CLI_EACH (view, views.answer, "views") {
         const char *path = strchr(cli_value_text(view, "label"), '/');
-        if (path == NULL || strcmp(path, target->origin) == 0 || !cli_value_bool(view, "auto") ||
+        if (path == NULL || (!cli_value_bool(view, "auto") && strcmp(path, target->origin) != 0) ||
             (cli_value_number(view, "dirty") == 0 && !cli_value_bool(view, "pending")))
             continue;
         if (csi_call_node(call, "mount.list", NULL) != CSI_OK ||

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define KIB 1024ull
@@ -240,9 +241,31 @@ static void test_durations(void **state)
     REFUSE_FILE("replace-after = 1e999", "from 1 to 86400");
 }
 
+/* The last value wins, whether it is a size or a percentage. */
+static void test_free_space(void **state)
+{
+    struct node_config config;
+    struct statvfs disk;
+    char *message = NULL;
+    (void)state;
+    assert_int_equal(statvfs("/dev/shm", &disk), 0);
+    assert_int_equal(node_config_init(&config), 0);
+    assert_int_equal(node_config_set(&config, "data", "/dev/shm/absent", &message), 0);
+    assert_int_equal(node_config_set(&config, "free-space", "15%", &message), 0);
+    assert_int_equal(node_config_free_space(&config), (uint64_t)disk.f_blocks * disk.f_frsize / 100 * 15);
+    assert_int_equal(node_config_set(&config, "free-space", "15", &message), 0);
+    assert_int_equal(node_config_free_space(&config), 15);
+    assert_int_equal(node_config_set(&config, "free-space", "0%", &message), 0);
+    assert_int_equal(node_config_free_space(&config), 0);
+    node_config_close(&config);
+    REFUSE_FILE("free-space = 100%", "from 0 to 99");
+    REFUSE_FILE("free-space = 1G%", "from 0 to 99");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_sizes),
+                                       cmocka_unit_test(test_free_space),
                                        cmocka_unit_test(test_no_key_is_printed),
                                        cmocka_unit_test(test_mounts_add_up),
                                        cmocka_unit_test(test_files_as_editors_save_them),

@@ -2,6 +2,8 @@
 
 image: "" # Required: the image that you built from docs/examples/containers/Dockerfile.
 imagePullSecrets: []
+# With the CSI driver, voters and cache nodes take their zone from this label of their machine. "" disables that, and its ClusterRole.
+zoneLabel: topology.kubernetes.io/zone
 
 voters:
   enabled: true
@@ -11,6 +13,7 @@ voters:
   storage: 100Gi
   storageClass: "" # The default class.
   serviceAccount: "" # For example, one with an IAM role for the bucket.
+  priorityClass: "" # With the CSI driver, the default is system-cluster-critical, so that the last commits of a machine have a quorum.
   settings: {} # Further flags of `remora node`, such as "capacity: 90G".
   resources:
     requests: { cpu: 250m, memory: 256Mi }
@@ -24,7 +27,7 @@ mountd:
   enabled: true
   kubeletDirectory: /var/lib/kubelet
   users: [] # The ids of further users whose sidecars it serves, besides sidecar.user.
-  priorityClass: "" # With the CSI driver, the default is a class of the highest user priority, which preempts no pod.
+  priorityClass: "" # With the CSI driver, the default is system-node-critical. A lower class stops together with the workloads.
   resources:
     requests: { cpu: 10m, memory: 32Mi }
   nodeSelector: { kubernetes.io/os: linux }
@@ -38,7 +41,7 @@ csi:
     enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.
     name: "" # The name of the release. To change the next two values later, delete the StorageClass before `helm upgrade`.
     reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day.
-    parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "true".
+    parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "false".
   # The volumes that the pods of a namespace may mount inline without a Secret. "*" matches all. For example:
   #   serving: ["weights:ro"]
   namespaces: {}
@@ -46,7 +49,7 @@ csi:
   keySecret: "" # For the cache nodes; the voters' key by default. Prefer a credential with the role cache.
   directory: /var/lib/remora-csi # On each machine. It holds the cache and all uncommitted data.
   cacheSize: 40Gi
-  settings: {} # Further flags of the cache nodes.
+  settings: {} # Further flags of the cache nodes. free-space is 15%, the highest default eviction threshold of the kubelet.
   cacheResources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 2Gi }

@@ -27,6 +27,8 @@ def guide(language):
 
 def name_of(one):
     """An object's kind. "DaemonSet" is the helper, so the two others go by their names."""
+    if one["metadata"].get("labels", {}).get("app.kubernetes.io/component") == "zone":
+        return f"{one['kind']} for zones"
     return one["metadata"]["name"] if one["metadata"]["name"] in ("remora-cache", "remora-csi") else one["kind"]
 
 

@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import shutil
+import signal
 import socket
 import ssl
 import struct
@@ -19,9 +20,10 @@ import nodes
 import yaml
 
 API, MACHINE, DNS = "10.96.0.1", "10.96.0.2", "10.96.0.10"
-PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "containerd", "podman", "helm", "/usr/lib/cni/bridge")
+ZONE = "north-1a"
+PROGRAMS = ("dbus-daemon", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "containerd", "podman", "helm", "/usr/lib/cni/bridge")
 CONTROLLERS = ("daemonset,deployment,replicaset,statefulset,job,endpoint,garbagecollector,serviceaccount,root-ca-cert-publisher,"
-               "persistentvolume-binder,pvc-protection,pv-protection")
+               "persistentvolume-binder,pvc-protection,pv-protection,resourcequota")
 WAIT_S = 5 * nodes.READY_S
 # The kubelet would set these for the whole kernel.
 SYSCTLS = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1, "kernel/keys/root_maxkeys": 1000000,
@@ -54,7 +56,26 @@ class Cluster:
         self.directory, self.holder = directory, holder
         self.context = ssl.create_default_context()
         self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE  # It has made its certificate itself.
-        self.environment = {"PATH": os.environ["PATH"], "HOME": directory, "KUBECONFIG": f"{directory}/config"}
+        self.environment = {"PATH": os.environ["PATH"], "HOME": directory, "KUBECONFIG": f"{directory}/config",
+                            "DBUS_SYSTEM_BUS_ADDRESS": f"unix:path={directory}/bus"}
+        self.logind = self.kubelet = None
+
+    def start(self, *command):
+        with open(f"{self.directory}/{command[0]}.log", "ab") as log:
+            return subprocess.Popen(self.inside(*command), env=self.environment, stdout=log, stderr=log)
+
+    def boot(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "logind.py")
+        self.logind = subprocess.Popen(self.inside("/usr/bin/python3", program, self.environment["DBUS_SYSTEM_BUS_ADDRESS"]), stdout=subprocess.PIPE)
+        assert self.logind.stdout.readline() == b"ready\n"
+        self.kubelet = self.start("kubelet", f"--kubeconfig={self.directory}/config", f"--config={self.directory}/kubelet.yaml", "--hostname-override=here",
+                                  f"--node-ip={MACHINE}", f"--node-labels=topology.kubernetes.io/zone={ZONE}")
+
+    def shut_down(self):
+        """The kubelet stops its pods as it does before a power-off. The control plane keeps running."""
+        for nsenter, number in (self.logind, signal.SIGUSR1), (self.kubelet, signal.SIGKILL):
+            os.kill(int(subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(nsenter.pid)])), number)
+            nsenter.wait(WAIT_S)
 
     def inside(self, *command):
         return ["nsenter", f"--target={self.holder}", "--net", "--mount", f"--pid=/proc/{self.holder}/ns/pid_for_children", *command]
@@ -133,7 +154,8 @@ def write_settings(directory):
     del machine["staticPodPath"]
     machine.update(address=MACHINE, clusterDNS=[DNS], clusterDomain="cluster.local", resolvConf="", syncFrequency="10s", volumeStatsAggPeriod="10s",
                    makeIPTablesUtilChains=False, imageGCHighThresholdPercent=100, crashLoopBackOff={"maxContainerRestartPeriod": "2s"},
-                   featureGates={"KubeletCrashLoopBackOffMax": True}, volumePluginDir=f"{directory}/plugins")
+                   featureGates={"KubeletCrashLoopBackOffMax": True}, volumePluginDir=f"{directory}/plugins",
+                   shutdownGracePeriod="90s", shutdownGracePeriodCriticalPods="30s")
     client = {"apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": {"token": "token"}}],
               "clusters": [{"name": "test", "cluster": {"server": f"https://{API}", "insecure-skip-tls-verify": True}}],
               "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}
@@ -180,11 +202,8 @@ def cluster(podman, images):
         assert holder.stdout.readline() == b"ready\n"
         stack.enter_context(in_network_of(holder.pid))
         one = Cluster(directory, holder.pid)
-
-        def start(*command):
-            with open(f"{directory}/{command[0]}.log", "wb") as log:
-                subprocess.Popen(one.inside(*command), env=one.environment, stdout=log, stderr=log)
-
+        start = one.start
+        start("dbus-daemon", "--session", f"--address={one.environment['DBUS_SYSTEM_BUS_ADDRESS']}")
         start("etcd", f"--data-dir={directory}/etcd", "--unsafe-no-fsync", "--heartbeat-interval=500", "--election-timeout=2500")
         start("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", f"--bind-address={API}", "--secure-port=443", f"--advertise-address={MACHINE}",
               "--endpoint-reconciler-type=none", f"--cert-dir={directory}/certificates", f"--token-auth-file={directory}/tokens",
@@ -202,7 +221,7 @@ def cluster(podman, images):
         start("kube-controller-manager", client, "--secure-port=0", "--leader-elect=false", f"--controllers={CONTROLLERS}",
               f"--root-ca-file={directory}/certificates/apiserver.crt")
         start("kube-scheduler", client, "--secure-port=0", "--leader-elect=false")
-        start("kubelet", client, f"--config={directory}/kubelet.yaml", "--hostname-override=here", f"--node-ip={MACHINE}")
+        one.boot()
         stack.enter_context(nodes.Threads(one.serve_dns))
         one.wait_for("default", lambda: one.request("GET", "/apis/storage.k8s.io/v1/csinodes/here") and one.items("default", "serviceaccounts"))
         yield one

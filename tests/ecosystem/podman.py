@@ -28,8 +28,8 @@ class Podman:
             with subprocess.Popen(["tar", "-C", directory, "-c", "."], stdout=subprocess.PIPE) as archive:
                 self("import", "-", BASE, stdin=archive.stdout)
 
-    def build(self, dockerfile, name):
-        self("build", "--format=docker", "--isolation=chroot", "--network=host", f"--file={dockerfile}", f"--tag={name}", TOP)
+    def build(self, dockerfile, name, context=TOP):
+        self("build", "--format=docker", "--isolation=chroot", "--network=host", f"--file={dockerfile}", f"--tag={name}", context)
 
 
 def address_of(i):

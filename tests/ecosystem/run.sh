@@ -5,7 +5,7 @@
 set -eu
 cd "$(dirname "$0")/../.."
 . ./node/packages.sh
-install_packages containerd containernetworking-plugins debootstrap g++ iproute2 openssl podman runc
+install_packages containerd containernetworking-plugins dbus-daemon debootstrap g++ iproute2 openssl podman procps python3-dbus python3-gi runc
 if ! command -v micromamba >/dev/null; then
     echo "$0: micromamba is missing; https://mamba.readthedocs.io tells how to install it" >&2
     exit 1

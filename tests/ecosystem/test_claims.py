@@ -49,6 +49,11 @@ def remora(cluster, *words, **options):
     return result.stdout.decode()
 
 
+def call(cluster, method):
+    with nodes.Api(f"{cluster.directory}/lib/remora-csi/remora.csi/run/remora.sock") as api:
+        return api.call(method)
+
+
 def voter_disk(cluster, i):
     os.mkdir(path := f"{cluster.directory}/disk-{i}")
     os.chown(path, 7410, 7410)
@@ -56,19 +61,25 @@ def voter_disk(cluster, i):
             "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": path}}}
 
 
-@pytest.fixture(scope="module")
-def cluster(engine, tmp_path_factory):
-    directory = tmp_path_factory.mktemp("provisioner")
+@contextlib.contextmanager
+def installed(engine, directory, source, *values, images=()):
+    """A new cluster with the chart at `source`."""
     subprocess.run(["tar", "-cf", directory / "image.tar", "-C", os.path.dirname(shutil.which("csi-provisioner")), "csi-provisioner"], check=True)
     engine("import", "--change", 'ENTRYPOINT ["/csi-provisioner"]', directory / "image.tar", PROVISIONER)
-    with kube.cluster(engine, [IMAGE, PROVISIONER]) as one:
+    with kube.cluster(engine, [IMAGE, PROVISIONER, *images]) as one:
         one.ctr("images", "tag", IMAGE, CURRENT, NEXT)
         one.apply(HOME, *(voter_disk(one, i) for i in range(3)))
-        one.run("helm", "install", "remora", chart.CHART, *VALUES)
+        one.run("helm", "install", "remora", source, *VALUES, *values)
         for component, n in ("voter", 3), ("mountd", 1), ("cache", 1), ("csi", 1), ("provisioner", 1):
             wait_ready(one, component, n)
         for volume in "data", "weights":
             remora(one, "volume", "create", volume)
+        yield one
+
+
+@pytest.fixture(scope="module")
+def cluster(engine, tmp_path_factory):
+    with installed(engine, tmp_path_factory.mktemp("provisioner"), chart.CHART) as one:
         yield one
 
 
@@ -90,11 +101,12 @@ class Namespace:
     def logs(self, pod):
         return self.cluster.logs(self.name, pod)
 
-    def start(self, name, script, *volumes, mount=None, **security):
+    def start(self, name, script, *volumes, mount=None, image=CURRENT, **security):
         """The volumes are at /0, /1 and so on."""
         spec = example("claim-training.yaml", script)[-1]["spec"]["template"]["spec"]
         spec.update(restartPolicy="Never", volumes=[{"name": f"v{i}", **volume} for i, volume in enumerate(volumes)])
         spec["securityContext"].update(security)
+        spec["containers"][0]["image"] = image
         spec["containers"][0]["volumeMounts"] = [{"name": f"v{i}", "mountPath": f"/{i}", **(mount or {})} for i in range(len(volumes))]
         self.cluster.request("POST", f"/api/v1/namespaces/{self.name}/pods", {"metadata": {"name": name}, "spec": spec})
 
@@ -111,8 +123,7 @@ class Namespace:
         self.delete("pods")
         self.wait_for(lambda: not self.pods())
         self.wait_for(lambda: " fuse.remora " not in self.cluster.run("cat", "/proc/self/mounts"))
-        with nodes.Api(f"{self.cluster.directory}/lib/remora-csi/remora.csi/run/remora.sock") as api:
-            self.wait_for(lambda: not api.call("view.list")["views"])
+        self.wait_for(lambda: not call(self.cluster, "view.list")["views"])
 
 
 def example(name, script=None):
@@ -127,8 +138,11 @@ def inline(secret=None, read_only=False, **attributes):
     return {"csi": {"driver": "remora.csi", "readOnly": read_only, "volumeAttributes": attributes, "nodePublishSecretRef": secret and {"name": secret}}}
 
 
-def claim(cluster, namespace, mode):
+def claim(cluster, namespace, mode, **parameters):
     wanted = example("claim-training.yaml")[0]
+    if parameters:
+        cluster.request("POST", "/apis/storage.k8s.io/v1/storageclasses", {"metadata": {"name": namespace}, "provisioner": "remora.csi", "parameters": parameters})
+        wanted["spec"]["storageClassName"] = namespace
     wanted["spec"]["accessModes"] = [mode]
     cluster.request("POST", f"/api/v1/namespaces/{namespace}/persistentvolumeclaims", wanted)
     bound = cluster.wait_for(namespace, lambda: cluster.items(namespace, "persistentvolumeclaims")[0]["spec"].get("volumeName"))
@@ -143,7 +157,7 @@ def test_the_ranks_of_a_job_share_a_claim_and_a_later_pod_reads_it(cluster):
     space = Namespace(cluster, "training")
     ranks = """until getent hosts train-0.train; do sleep 1; done
                echo $JOB_COMPLETION_INDEX > /runs/tmp-$JOB_COMPLETION_INDEX; mv /runs/tmp-$JOB_COMPLETION_INDEX /runs/rank-$JOB_COMPLETION_INDEX
-               until cat /runs/rank-0 /runs/rank-1; do sleep 1; done; sync /runs"""
+               until cat /runs/rank-0 /runs/rank-1; do sleep 1; done"""
     cluster.apply(space.name, *example("claim-training.yaml", ranks))
     space.wait_for(lambda: cluster.request("GET", "/apis/batch/v1/namespaces/training/jobs/train")["status"].get("succeeded") == 2)
     space.start("reader", f"cat /0/rank-*; {WAIT}", {"persistentVolumeClaim": {"claimName": "runs"}}, runAsUser=2000)
@@ -156,6 +170,11 @@ def test_the_ranks_of_a_job_share_a_claim_and_a_later_pod_reads_it(cluster):
     space.end()
     space.delete("persistentvolumeclaims/runs")
     space.wait_for(lambda: volume not in remora(cluster, "volume", "list"))
+
+
+def test_the_nodes_have_the_zone_of_their_machine(cluster):
+    zones = {one["name"]: one["zone"] for one in call(cluster, "cluster.members")["members"]}
+    assert {zones[name] for name in ("here", "remora-0", "remora-1", "remora-2")} == {kube.ZONE}
 
 
 def test_servers_follow_a_tag(cluster):
@@ -194,7 +213,7 @@ def test_inline_volumes_are_authorized_and_errors_become_events(cluster, tmp_pat
 
 def test_a_pod_ends_after_a_reload_has_deleted_its_sub_path(cluster):
     space = Namespace(cluster, "subpath")
-    volume, name = claim(cluster, space.name, "ReadWriteOnce")
+    volume, name = claim(cluster, space.name, "ReadWriteOnce", shared="false")
     remora(cluster, "put", name, "-", "/part/f", input=b"here\n")
     space.start("reader", f"cat /0/f; while test -e /0/f; do sleep 1; done; echo gone; {WAIT}", volume, mount={"subPath": "part"})
     space.wait_for(lambda: space.logs("reader") == "here\n")
@@ -211,7 +230,7 @@ def test_a_pod_stays_until_its_changes_are_committed(cluster):
             return b"\nremora_unmounted_uncommitted_views 1\n" in connection.getresponse().read()
 
     space = Namespace(cluster, "quorum")
-    volume, name = claim(cluster, space.name, "ReadWriteOnce")
+    volume, name = claim(cluster, space.name, "ReadWriteOnce", shared="false")
     space.start("writer", "trap 'echo last > /0/f; exit' TERM; echo ready; sleep infinity & wait", volume)
     space.wait_for(lambda: space.logs("writer") == "ready\n")
     majority = parts(cluster, "voter")[:2]
@@ -248,7 +267,7 @@ def test_a_hundred_mounts_fit_into_the_memory_limits(cluster):
         return [one["containerID"] for component in ("cache", "csi") for one in parts(cluster, component)[0]["status"]["containerStatuses"]]
 
     space, before = Namespace(cluster, "crowd"), containers()
-    space.start("crowd", "for i in $(seq 0 99); do head -c 1M /dev/urandom > /$i/crowd-$i; done", *[inline(volume="data", uid="1000")] * 100)
+    space.start("crowd", "for i in $(seq 0 99); do head -c 1M /dev/urandom > /$i/crowd-$i; done", *[inline(volume="data", uid="1000", gid=str(i)) for i in range(100)])
     space.output("crowd")
     space.end()
     assert remora(cluster, "ls", "data").count("crowd-") == 100

@@ -135,7 +135,7 @@ def test_an_open_file_survives_restarts_and_is_committed_when_the_pod_is_deleted
 
 
 def test_a_voter_of_the_chart_becomes_ready(machine, founder):
-    stateful_set = chart.render("voters.replicas=1")["StatefulSet"]
+    stateful_set = chart.render("voters.replicas=1,zoneLabel=")["StatefulSet"]
     pod = pod_of(machine, stateful_set, founder)
     pod["volumes"].append({"name": "data", "emptyDir": {}})
     settings = {one["name"]: one for one in pod["containers"][0]["env"]}
@@ -168,7 +168,7 @@ def test_three_voters_and_a_sidecar_use_a_bucket_the_hub_and_metrics(machine, fo
     hub_port = nodes.free_ports(1)[0]
     with buckets.Minio() as server, importlib.import_module("hub_server").Hub() as hub, contextlib.ExitStack() as pods:
         hub.publish("owner/model", {"config.json": b"{}"})
-        values = ["voters.topologyKey=", "metrics.enabled=true", "hub.enabled=true", f"hub.port={hub_port}", f"hub.upstream={hub.url}",
+        values = ["voters.topologyKey=,zoneLabel=", "metrics.enabled=true", "hub.enabled=true", f"hub.port={hub_port}", f"hub.upstream={hub.url}",
                   "bucket.url=s3://bucket/volumes", f"bucket.region={server.region}", f"bucket.endpoint={server.url}"]
         for name, address in VOTERS.items():
             pod = at_address(machine, chart.render(*values)["StatefulSet"], founder, address)

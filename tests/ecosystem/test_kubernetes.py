@@ -105,13 +105,19 @@ def test_a_release_without_the_helper_stays_in_its_namespace_unless_it_asks_for_
     assert "CSIDriver" in chart.render("mountd.enabled=false,csi.enabled=true")
 
 
-def test_no_workload_preempts_the_parts_of_a_machine():
-    def classes(objects):
-        return {objects[name]["spec"]["template"]["spec"]["priorityClassName"] for name in ("DaemonSet", "remora-cache", "remora-csi")}
+@pytest.mark.parametrize("name", ["DaemonSet", "remora-cache", "remora-csi"])
+def test_the_parts_of_a_machine_outlive_its_workloads(name):
+    pod = chart.render("metrics.enabled=true")[name]["spec"]["template"]
+    assert (pod["spec"]["priorityClassName"], pod["spec"]["tolerations"]) == ("system-node-critical", [{"operator": "Exists"}])
+    assert pod["metadata"]["annotations"]["cluster-autoscaler.kubernetes.io/enable-ds-eviction"] == "false"
+    assert chart.render("mountd.priorityClass=mine")[name]["spec"]["template"]["spec"]["priorityClassName"] == "mine"
 
-    default, chosen = chart.render(), chart.render("mountd.priorityClass=mine")
-    assert classes(default) == {default["PriorityClass"]["metadata"]["name"]}
-    assert classes(chosen) == {"mine"} and "PriorityClass" not in chosen
+
+@pytest.mark.parametrize("value, account", [("bucket.url=", "remora-node"), ("bucket.url=s3://b/p", "default"), ("voters.serviceAccount=mine", "mine")])
+def test_the_voters_read_their_zone_with_the_account_that_has_their_bucket(value, account):
+    objects = chart.render(value)
+    assert objects["StatefulSet"]["spec"]["template"]["spec"]["serviceAccountName"] == account
+    assert {one["name"] for one in objects["ClusterRoleBinding for zones"]["subjects"]} == {"remora-node", account}
 
 
 def test_the_driver_of_a_remote_cluster_needs_only_its_own_secret():

@@ -13,7 +13,7 @@ RUN install -s -D -t /image/usr/local/bin build/release/node/remora build/releas
 
 FROM $BASE
 RUN apt-get update -q && \
-    apt-get install -y -q --no-install-recommends ca-certificates libcurl4 libczmq4 libexpat1 libfuse3-3 libjansson4 libleveldb1d libmicrohttpd12 \
+    apt-get install -y -q --no-install-recommends ca-certificates curl libcurl4 libczmq4 libexpat1 libfuse3-3 libjansson4 libleveldb1d libmicrohttpd12 \
         libnghttp2-14 libprotobuf-c1 libsodium23 libssl3 libxxhash0 libzmq5 libzstd1 && \
     rm -rf /var/lib/apt/lists/*
 # The user is numeric so that Kubernetes can verify that it is not root. New container volumes inherit the owner and mode of these

@@ -73,8 +73,14 @@ storageClassName: {{ quote . }}
 {{ if and (eq (toString $wanted) "auto" | ternary .Values.mountd.enabled $wanted) (or .Values.voters.enabled (.Values.csi).join) }}true{{ end }}
 {{- end }}
 
+{{/* The kubelet and Karpenter stop critical pods last, and the kubelet never evicts them. */}}
 {{- define "remora.priorityClass" -}}
-{{ default (and (include "remora.hasCsi" .) (include "remora.driver" .)) .Values.mountd.priorityClass | quote }}
+{{ .Values.mountd.priorityClass | default (and (include "remora.hasCsi" .) "system-node-critical") | quote }}
+{{- end }}
+
+{{/* The cluster autoscaler would evict the pods of a DaemonSet together with the workloads. */}}
+{{- define "remora.daemonAnnotations" -}}
+{ cluster-autoscaler.kubernetes.io/enable-ds-eviction: "false" }
 {{- end }}
 
 {{- define "remora.driver" -}}

@@ -6,7 +6,11 @@
 {{- $cacheLabels := include "remora.labels" (list . "cache") }}
 {{- $driverLabels := include "remora.labels" (list . "csi") }}
 {{- $settings := dict "advertise" "tcp://$(POD_IP):7410" "join" (include "remora.csiJoin" .) "name" "$(MACHINE)" "cache-size" $csi.cacheSize
-                      "mountd" "/run/remora-mountd/mountd.sock" "keep-mounts" true }}
+                      "mountd" "/run/remora-mountd/mountd.sock" "keep-mounts" true "free-space" "15%" }}
+{{- $hasZones := include "remora.hasZones" . }}
+{{- if $hasZones }}
+{{- $_ := set $settings "config" "/run/remora/zone.conf" }}
+{{- end }}
 {{- $diskSecret := default .Values.encryption.secret .Values.encryption.sidecarSecret }}
 {{- if $diskSecret }}
 {{- $_ := set $settings "encrypt-key" "/etc/remora-disk/disk.key" }}
@@ -21,18 +25,17 @@ spec:
   podInfoOnMount: true # The driver checks the namespace of a pod with an inline volume.
   fsGroupPolicy: None # The kubelet would change the group of every file.
   volumeLifecycleModes: [Persistent, Ephemeral]
-{{- if not .Values.mountd.priorityClass }}
 ---
-# A workload that preempted the helper and the cache node would end all mounts of the machine. Some platforms reserve the built-in
-# class system-node-critical for their own namespace.
-apiVersion: scheduling.k8s.io/v1
-kind: PriorityClass
+# GKE admits critical pods only in a namespace that has a quota for them.
+apiVersion: v1
+kind: ResourceQuota
 metadata:
-  name: {{ $driver }}
+  name: {{ .Release.Name }}-critical
   labels: {{ $driverLabels }}
-value: 1000000000
-preemptionPolicy: Never
-{{- end }}
+spec:
+  hard: { pods: 1M }
+  scopeSelector:
+    matchExpressions: [{ scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical] }]
 ---
 # The cache node of each machine. It sees nothing of the kubelet's directory.
 apiVersion: apps/v1
@@ -46,7 +49,7 @@ spec:
   template:
     metadata:
       labels: {{ $cacheLabels }}
-      annotations: {{ include "remora.annotations" . }}
+      annotations: {{ merge (include "remora.annotations" . | fromYaml) (include "remora.daemonAnnotations" . | fromYaml) | toJson }}
     spec:
       {{- include "remora.csiPlacement" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ get $csi.settings "shutdown-timeout" | int | max 25 | add 15 }}
@@ -61,6 +64,11 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/remora }
             - { name: socket, mountPath: /run/remora }
+        {{- if $hasZones }}
+        {{- include "remora.zoneContainer" . | nindent 8 }}
+          resources: {{ toJson $csi.cacheResources }}
+      serviceAccountName: {{ .Release.Name }}-node
+        {{- end }}
       containers:
         - name: remora
           image: {{ include "remora.image" . }}
@@ -82,6 +90,9 @@ spec:
             - { name: disk-key, mountPath: /etc/remora-disk, readOnly: true }
             {{- end }}
       volumes:
+        {{- if $hasZones }}
+        {{- include "remora.zoneVolume" . | nindent 8 }}
+        {{- end }}
         - { name: data, hostPath: { path: {{ print $directory "/data" | quote }}, type: DirectoryOrCreate } }
         - { name: socket, hostPath: { path: {{ print $directory "/run" | quote }}, type: DirectoryOrCreate } }
         - { name: mountd, hostPath: { path: /run/remora-pods, type: DirectoryOrCreate } }
@@ -102,6 +113,7 @@ spec:
   template:
     metadata:
       labels: {{ $driverLabels }}
+      annotations: {{ include "remora.daemonAnnotations" . }}
     spec:
       {{- include "remora.csiPlacement" . | nindent 6 }}
       # Root owns the kubelet's directories, and the group may use the node's socket.

@@ -15,6 +15,7 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
+      annotations: {{ include "remora.daemonAnnotations" . }}
     spec:
       automountServiceAccountToken: false
       priorityClassName: {{ include "remora.priorityClass" . }}

@@ -14,6 +14,10 @@
 {{- if .Values.encryption.secret }}
 {{- $_ := set $settings "encrypt-key" "/etc/remora-disk/disk.key" }}
 {{- end }}
+{{- $hasZones := include "remora.hasZones" . }}
+{{- if $hasZones }}
+{{- $_ := set $settings "config" "/run/remora/zone.conf" }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if and .spec.replicas (ne (int .spec.replicas) (int $voters.replicas)) }}
 {{- fail (printf "voters.replicas cannot be changed: the cluster was bootstrapped with %d" (int .spec.replicas)) }}
@@ -60,7 +64,8 @@ spec:
       annotations: {{ include "remora.annotations" . }}
     spec:
       terminationGracePeriodSeconds: {{ get $voters.settings "shutdown-timeout" | int | max 25 | add 15 }}
-      serviceAccountName: {{ quote $voters.serviceAccount }}
+      serviceAccountName: {{ include "remora.voterAccount" . | quote }}
+      priorityClassName: {{ $voters.priorityClass | default (and (include "remora.hasCsi" .) "system-cluster-critical") | quote }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
@@ -74,6 +79,10 @@ spec:
             - topologyKey: {{ quote . }}
               labelSelector:
                 matchLabels: {{ $labels }}
+      {{- end }}
+      {{- if $hasZones }}
+      initContainers: {{- include "remora.zoneContainer" . | nindent 8 }}
+          resources: {{ toJson $voters.resources }}
       {{- end }}
       containers:
         - name: remora
@@ -108,6 +117,9 @@ spec:
             - { name: disk-key, mountPath: /etc/remora-disk, readOnly: true }
             {{- end }}
       volumes:
+        {{- if $hasZones }}
+        {{- include "remora.zoneVolume" . | nindent 8 }}
+        {{- end }}
         - { name: socket, emptyDir: { medium: Memory } }
         - { name: key, secret: { secretName: {{ include "remora.keySecret" . | quote }}, defaultMode: 0440 } }
         {{- with .Values.bucket.keySecret }}

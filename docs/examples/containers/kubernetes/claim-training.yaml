@@ -36,10 +36,7 @@ spec:
           command:
             - sh
             - -ec
-            # A Job completes before its volumes are unpublished. With `sync`, it succeeds only if its data is committed.
-            - |
-              torchrun --nnodes 2 --node-rank $JOB_COMPLETION_INDEX --master-addr train-0.train train.py /runs
-              sync /runs
+            - exec torchrun --nnodes 2 --node-rank $JOB_COMPLETION_INDEX --master-addr train-0.train train.py /runs
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: runs, mountPath: /runs }

@@ -40,7 +40,7 @@ csi:
   storageClass:
     enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.
     name: "" # The name of the release. To change the next two values later, delete the StorageClass before `helm upgrade`.
-    reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day.
+    reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day, and is then erased from the bucket.
     parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "false".
   # The volumes that the pods of a namespace may mount inline without a Secret. "*" matches all. For example:
   #   serving: ["weights:ro"]
@@ -84,7 +84,7 @@ bucket:
   region: ""
   endpoint: "" # For a server other than AWS.
   secret: "" # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Only the voters get it.
-  keySecret: "" # A Secret with the entry bucket.key, for volumes created with --encrypt. Only the voters get it.
+  keySecret: "" # A Secret with the entry bucket.key, for new claims and volumes created with --encrypt. Only the voters get it.
 
 # Voters, sidecars and cache nodes encrypt their disks (docs/guides/encryption.md). Set this at the first installation. Their storage
 # classes and csi.directory must use ext4 with the feature `encrypt`.

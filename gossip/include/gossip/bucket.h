@@ -18,6 +18,7 @@ void gossip_bucket_collect_code(struct replica_codec *c, struct gossip_bucket_co
 struct gossip_bucket_probed {
     uint64_t epoch;           /* 0: the first */
     struct replica_id key_id; /* of the voters' bucket key; zero without `encrypts` */
+    bool has_key;             /* At least one voter has a bucket key. */
 };
 
 enum gossip_bucket_request_kind {

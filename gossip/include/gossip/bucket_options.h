@@ -11,7 +11,9 @@ struct gossip_bucket_options {
     uint32_t url_ms;       /* how long a presigned URL is valid; 15 min */
     uint32_t archive_ms;   /* between recovery points, while the volume changes; 5 s */
     uint32_t owner_ms;     /* between the signs of life that the owner writes to the bucket; 20 s */
-    uint32_t collect_ms;   /* between garbage collections; 1 h */
+    uint32_t
+        idle_ms; /* An idle PVC waits so much longer between them; 30 min. 0: no volume counts as idle. */
+    uint32_t collect_ms; /* between garbage collections; 1 h */
     uint32_t
         grace_ms; /* An object is not retired when it is younger, and not deleted sooner after that; 1 h. */
     /* Returns a counter that grows while orders move bytes. NULL: this node cannot tell a slow order from a stalled one. */

@@ -27,12 +27,24 @@
 #define GOSSIP_HISTORY_DEFAULT       UINT64_MAX /* as history_ms: each node's own setting applies */
 #define GOSSIP_HISTORY_MS_MAX        (36500ull * 24 * 3600 * 1000) /* 100 years, well within the range of an hlc */
 
+/* Kubernetes names the volume of a PersistentVolumeClaim so. Such volumes come in thousands, so they make fewer bucket
+ * requests while they are idle, and deleted ones expire early in a full registry. */
+#define GOSSIP_PVC_PREFIX "pvc-"
+
+/* What happens to the objects of a deleted volume. The numbers are stored. */
+enum gossip_erasure {
+    GOSSIP_ERASURE_NONE,
+    GOSSIP_ERASURE_SCHEDULED, /* They are erased when the volume expires. */
+    GOSSIP_ERASURE_RUNNING, /* The volume has expired, and stays in the registry only until they are erased. */
+};
+
 /* Where a volume's data lives. The address, the epoch and the encryption are set once. */
 struct gossip_volume_bucket {
     char address[GOSSIP_BUCKET_ADDRESS_MAX + 1]; /* without a trailing slash; "": the volume has no bucket */
     uint64_t epoch; /* of this volume's ownership of the prefix: 1, or one more with each recovery */
     bool is_fenced; /* Another volume has taken the prefix over, so this one is read-only for good. */
     struct gossip_bucket_encryption encryption; /* A key enables GOSSIP_FEATURE_SAFEGUARDS. */
+    enum gossip_erasure erasure;                /* A proposal does not carry it. */
 };
 
 /* Switches of a volume. Each of them enables GOSSIP_FEATURE_SAFEGUARDS. */
@@ -73,6 +85,7 @@ struct gossip_settings {
 /* Whether text, of n bytes, can name a volume: 1–64 of [A-Za-z0-9-_.], but neither "." nor "..", because
  * names become those of local directories. */
 bool gossip_volume_name_valid(const char *text, size_t n);
+bool gossip_volume_is_pvc(const struct gossip_volume *volume);
 
 /* How this node begins. */
 enum gossip_begin {
@@ -139,6 +152,7 @@ enum gossip_control_request_kind {
      * gossip_control_verdict then returns the winner. INDETERMINATE also if `base` has expired. With token 0
      * there is no answer. */
     GOSSIP_CONTROL_DECIDE,
+    GOSSIP_CONTROL_DROP, /* Removes the volume `erased` from the registry. NOTFOUND unless its erasure is running. */
 };
 struct gossip_control_request {
     enum gossip_control_request_kind kind;
@@ -158,6 +172,8 @@ struct gossip_control_request {
     /* CREATE with a bucket: the id of a replica that this store has recovered, and of which it becomes the only voter for
      * now. Zero: the volume is empty. */
     struct replica_id recovered;
+    bool erases; /* DELETE: schedules the erasure of its objects, which enables GOSSIP_FEATURE_DISPOSAL */
+    struct replica_id erased; /* With `erases` and DROP: the id of the named volume */
     /* DECIDE */
     struct replica_id attempt; /* random, not zero */
     uint64_t base;             /* a gossip_control_index at which the attempt was known to be undecided */

@@ -6,8 +6,10 @@
 #include "bucket/check/bucket_check.h"
 #include "bucket/gc/bucket_audit.h"
 #include "bucket/gc/bucket_collect.h"
+#include "bucket/gc/bucket_erase.h"
 #include "bucket/gc/bucket_wipe.h"
 #include "bucket/owner/bucket_deputy.h"
+#include "bucket/owner/bucket_idle.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/owner/bucket_probe.h"
 #include "bucket/owner/bucket_witness.h"
@@ -27,14 +29,19 @@
 
 #define MINUTE_MS (60 * 1000)
 
-static const struct bucket_part *const PARTS[] = {
-    /* In the order in which they tick and are closed. */
-    &bucket_owner_part,    &bucket_deputy_part,  &bucket_witness_part,  &bucket_points_part,
-    &bucket_early_part,    &bucket_upload_part,  &bucket_register_part, &bucket_read_urls_part,
-    &bucket_data_key_part, &bucket_probe_part,   &bucket_backlog_part,  &bucket_backlog_drain_part,
-    &bucket_stage_part,    &bucket_audit_part,   &bucket_check_part,    &bucket_losses_part,
-    &bucket_wipe_part,     &bucket_collect_part, &bucket_append_part,   &bucket_job_part,
-    &bucket_recover_part, /* last, because it writes to the map */
+static const struct bucket_part
+    *const
+        PARTS[] =
+            {
+                /* In the order in which they tick and are closed. */
+                &bucket_owner_part,    &bucket_deputy_part,    &bucket_witness_part,
+                &bucket_points_part,   &bucket_early_part,     &bucket_upload_part,
+                &bucket_register_part, &bucket_read_urls_part, &bucket_data_key_part,
+                &bucket_probe_part,    &bucket_backlog_part,   &bucket_backlog_drain_part,
+                &bucket_stage_part,    &bucket_audit_part,     &bucket_check_part,
+                &bucket_losses_part,   &bucket_wipe_part,      &bucket_collect_part,
+                &bucket_append_part,   &bucket_idle_part,      &bucket_erase_part,
+                &bucket_job_part,      &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 
@@ -46,6 +53,7 @@ void gossip_bucket_options_default(struct gossip_bucket_options *options)
                                               .url_ms = 15 * MINUTE_MS,
                                               .archive_ms = 5000,
                                               .owner_ms = 20000,
+                                              .idle_ms = 30 * MINUTE_MS,
                                               .collect_ms = 60 * MINUTE_MS,
                                               .grace_ms = 60 * MINUTE_MS,
                                               .final_ms = 24 * 60 * MINUTE_MS};
@@ -137,6 +145,7 @@ struct bucket_volume *bucket_find(struct gossip_bucket *bucket, const struct rep
         return NULL;
     }
     volume->id = *id;
+    volume->idle.active_ms = bucket->time.now_ms;
     bucket->volumes[bucket->volumes_n++] = volume;
     bucket->update->again = true;
     return volume;

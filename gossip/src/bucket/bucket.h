@@ -15,7 +15,7 @@
  *   owner/           who owns a prefix, who archives, and the probe of a new bucket
  *   point/           recovery points
  *   recover/         a volume from its newest point
- *   gc/              garbage collection, and the wipe after a purge
+ *   gc/              garbage collection, the wipe after a purge, and the erasure of a deleted volume
  *   check/           fsck and verify
  *   format/          keys and records
  *
@@ -58,6 +58,10 @@ struct bucket_volume {
     struct {
         uint64_t seq, retry_ms;
     } appends; /* the last look at whether that feature is needed: write/bucket_append.h */
+    struct {
+        uint64_t active_ms, check_until_ms;
+    } idle;               /* owner/bucket_idle.h */
+    uint64_t erase_at_ms; /* gc/bucket_erase.h. 0: no attempt is planned; UINT64_MAX: one is running */
     bool needs_repair, has_failed_repair; /* of the automatic check: check/bucket_check.h */
 };
 
@@ -94,6 +98,7 @@ struct gossip_bucket {
     struct replica_list probes;
     struct bucket_recoveries *recoveries;
     struct replica_list jobs; /* bucket_job.h */
+    size_t erasures_n;        /* that are running */
     uint64_t advances;        /* counts work other than traffic, for the nodes that wait for this one */
     bool is_stopping;         /* The node is shutting down. */
 };

@@ -1,5 +1,6 @@
 /* The interfaces through which the swarm and the writer, which are lower layers, reach this module. */
 #include "bucket/backlog/bucket_backlog.h"
+#include "bucket/owner/bucket_idle.h"
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
 #include "bucket/write/bucket_conflicts.h"
@@ -92,5 +93,6 @@ const struct quorum_bucket_ops bucket_interfaces_quorum = {
     .stage_insist = bucket_stage_insist,
     .stage_note_written = bucket_stage_written_note,
     .early_add = bucket_early_add,
+    .admit = bucket_idle_admit,
     .reseed = bucket_backlog_reseed,
 };

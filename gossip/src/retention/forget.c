@@ -17,9 +17,10 @@
 #define FORGET_AFTER_MS 3600000 /* for people who notice that something is wrong */
 #define FORGET_STEP_MS  20      /* between pieces, so that commits are applied in between */
 
-/* One that is gone, and has been for long enough. */
+/* One that is gone, and has been for long enough. A crowded table does not wait for an hour, because new volumes need the room. */
 static struct attached_volume *find_gone(struct gossip_retention *retention, uint64_t now_ms)
 {
+    const uint64_t after_ms = retention->table->n > GOSSIP_VOLUMES_MAX ? FORGET_LOOK_MS : FORGET_AFTER_MS;
     for (size_t i = 0; i < retention->table->n; i++) {
         struct attached_volume *attached = retention->table->items[i];
         if (gossip_control_volume(retention->control, &attached->id) != NULL ||
@@ -27,7 +28,7 @@ static struct attached_volume *find_gone(struct gossip_retention *retention, uin
             attached->gone_ms = 0;
         else if (attached->gone_ms == 0)
             attached->gone_ms = now_ms;
-        else if (now_ms >= attached->gone_ms + FORGET_AFTER_MS)
+        else if (now_ms >= attached->gone_ms + after_ms)
             return attached;
     }
     return NULL;

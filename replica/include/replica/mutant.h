@@ -322,6 +322,11 @@
     X(POINT_ON_STALE_BASE, "no increment extends a base that a later one has superseded")                    \
     X(POINT_WITHOUT_CHECK, "a recovery point counts only if no later epoch is listed after it")              \
     X(CLEAN_WITHOUT_POINT, "a superseded base is deleted only after another point")                          \
+    X(ERASE_WITHOUT_CHECK, "an erasure lists the claims before each batch")                                  \
+    X(ERASE_DATA_FIRST, "an erasure deletes the recovery points before the data")                            \
+    X(ERASE_IN_ONE_BATCH, "an erasure deletes the newest point and its owner object last")                   \
+    X(UNDELETE_WHILE_ERASING, "a volume whose erasure has begun cannot be undeleted")                        \
+    X(IDLE_COMMIT_UNCHECKED, "the first commit after idleness checks the owner")                             \
     X(CLAIM_WITHOUT_LIST, "a claim wins only if no rival is listed after it")                                \
     X(ANNOUNCE_WITHOUT_CHECK, "the claims are listed between an announcement and its deletion")
 #define REPLICA_MUTANT_TABLE_LOCK(X)                                                                         \

@@ -239,6 +239,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_POINT_WITHOUT_CHECK] = "test_bucket_owner/a_point_after_a_recovery_does_not_count",
     [REPLICA_MUTANT_CLEAN_WITHOUT_POINT] =
         "test_bucket_points/an_old_base_stays_until_there_is_a_later_point",
+    [REPLICA_MUTANT_ERASE_WITHOUT_CHECK] = "test_bucket_erase/a_recovery_at_any_moment_gets_all_or_nothing",
+    [REPLICA_MUTANT_ERASE_DATA_FIRST] = "test_bucket_erase/a_recovery_at_any_moment_gets_all_or_nothing",
+    [REPLICA_MUTANT_ERASE_IN_ONE_BATCH] = "test_bucket_erase/only_the_keys_of_the_volume_are_erased",
+    [REPLICA_MUTANT_UNDELETE_WHILE_ERASING] = "test_bucket_erase/an_erasure_outlasts_an_outage",
+    [REPLICA_MUTANT_IDLE_COMMIT_UNCHECKED] = "test_bucket_idle/the_first_commit_checks_the_owner",
     [REPLICA_MUTANT_CLAIM_WITHOUT_LIST] = "test_bucket_owner/of_two_claims_at_once_at_most_one_wins",
     [REPLICA_MUTANT_ANNOUNCE_WITHOUT_CHECK] =
         "test_bucket_owner/the_old_owner_deletes_nothing_after_a_recovery",

@@ -402,6 +402,7 @@ void oracle_bucket_look(struct world *world, size_t node, size_t volume)
         return;
     if (entry->bucket.epoch > 0 && !watched->data.bucket.is_fenced)
         watched->data.bucket = entry->bucket;
+    watched->data.is_erasing |= entry->bucket.erasure == GOSSIP_ERASURE_RUNNING;
     if (entry->configuration.voters_n < watched->data.voters_min)
         watched->data.voters_min = entry->configuration.voters_n;
     if (watched->nodes[node].backlog.n > 0)

@@ -1,5 +1,6 @@
 /* What a request may do to the bucket. No name gets a second body. A data object is deleted only after an announcement,
- * and no DELETE takes anything that the owner retains, or that the newest recovery point needs. */
+ * and no DELETE takes anything that the owner retains, or that the newest recovery point needs. The erasure of an
+ * expired volume may delete its own points, and anything else once the prefix has neither a point nor another volume. */
 #include "oracle/bucket.h"
 
 #include <stdarg.h>
@@ -151,11 +152,28 @@ static void check_unneeded(struct place place, const void *context)
     }
 }
 
+static bool may_erase(struct world_bucket *bucket, const struct name *name)
+{
+    uint64_t erased_epoch = 0, kept_epoch = 0;
+    struct bucket_key newest;
+    for (size_t i = 0; i < bucket->worlds_n; i++)
+        for (struct place place = {bucket->worlds[i], 0}; place.volume < place.world->oracle->volumes_n;
+             place.volume++) {
+            const struct data_watched *data = &place_watched(place)->data;
+            uint64_t *epoch = data->is_erasing ? &erased_epoch : &kept_epoch;
+            if (strcmp(data->bucket.address, name->address) == 0 && data->bucket.epoch > *epoch)
+                *epoch = data->bucket.epoch;
+        }
+    if (name->is_record && name->record.kind == BUCKET_KEY_POINT)
+        return name->record.epoch <= erased_epoch;
+    return erased_epoch > kept_epoch && oracle_bucket_point_newest(bucket, name->address, &newest) == NULL;
+}
+
 void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size)
 {
     const struct name name = split_path(path, address_size);
     struct bucket_key newest;
-    if (bucket->is_tampered)
+    if (bucket->is_tampered || may_erase(bucket, &name))
         return;
     if (name.is_data) {
         mark_all(bucket, WORLD_MARK_BUCKET_DELETED);

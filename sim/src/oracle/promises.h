@@ -69,6 +69,7 @@ struct backlog_seen {
 struct data_watched {
     struct gossip_volume_bucket bucket; /* epoch 0: it has none */
     bool is_taken_over;                 /* The bucket has a claim of a later epoch. */
+    bool is_erasing;                    /* Some node has seen that in the registry. */
     size_t voters_min;                  /* the fewest that it has had */
     struct hash_table winners;          /* target → its newest committed version */
     struct hash_table files;            /* content id → how many of those reference it */

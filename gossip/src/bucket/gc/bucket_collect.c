@@ -3,6 +3,7 @@
 
 #include "bucket/format/bucket_wire.h"
 #include "bucket/gc/bucket_round.h"
+#include "bucket/owner/bucket_idle.h"
 #include "bucket/owner/bucket_owner.h"
 #include "retention/retention.h"
 
@@ -222,11 +223,12 @@ static int tick_collector(struct gossip_bucket *bucket, struct bucket_volume *vo
         return REPLICA_E_NOMEM;
     if (collector->due_ms == 0)
         collector->due_ms = bucket->time.now_ms + (collect_ms < FIRST_MS ? collect_ms : FIRST_MS);
+    const uint64_t due_ms = collector->due_ms + bucket_idle_search_delay_ms(bucket, volume, collect_ms);
     if (collector->round == NULL &&
-        (collector->callers_n > 0 || collector->run != NULL || bucket->time.now_ms >= collector->due_ms))
+        (collector->callers_n > 0 || collector->run != NULL || bucket->time.now_ms >= due_ms))
         rv = begin_round(bucket, volume);
     else if (collector->round == NULL)
-        gossip_update_wake(bucket->update, collector->due_ms);
+        gossip_update_wake(bucket->update, due_ms);
     if (rv == 0 && collector->round != NULL)
         rv = bucket_round_continue(collector->round);
     if (rv == 0 && collector->round != NULL && collector->round->stage == ROUND_DONE)

@@ -8,6 +8,7 @@
 #include "bucket/owner/bucket_owner.h"
 
 #include "bucket/format/bucket_record.h"
+#include "bucket/owner/bucket_idle.h"
 #include "bucket/owner/bucket_witness.h"
 #include "replica/mutant.h"
 
@@ -29,6 +30,7 @@ struct bucket_owner {
     uint64_t signed_epoch; /* of the last sign that this voter has begun */
     bool is_signing, is_fencing;
     bool is_withdrawal; /* The last sign that this voter has begun is one. */
+    uint32_t delay_ms;  /* The last sign is valid for so much longer, because the volume was idle. */
     uint64_t sign_at_ms, fence_at_ms;
     char error[BUCKET_REASON_MAX];
 };
@@ -191,6 +193,8 @@ static int on_signed(struct gossip_bucket *bucket, void *context, const struct b
     const uint32_t period_ms = bucket->options.owner_ms;
     const bool is_outdated = owner->signed_epoch != bucket_entry(bucket, owner->volume)->bucket.epoch;
     owner->is_signing = false;
+    if (answer->code != 0)
+        owner->delay_ms = 0;
     if (is_outdated)
         owner->sign_at_ms = 0;
     else if (answer->code != 0)
@@ -209,8 +213,8 @@ static int on_checked(struct gossip_bucket *bucket, void *context, const struct 
     struct bucket_owner *owner = context;
     if (answer->code != 0 || bucket->is_stopping)
         return on_signed(bucket, owner, answer);
-    return bucket_owner_sign(bucket, bucket_entry(bucket, owner->volume), !owner->is_withdrawal, on_signed,
-                             owner);
+    return bucket_owner_sign(bucket, bucket_entry(bucket, owner->volume), !owner->is_withdrawal,
+                             owner->delay_ms, on_signed, owner);
 }
 
 /* A deleted volume withdraws its sign once, and writes signs again if it is undeleted. */
@@ -218,10 +222,14 @@ static int sign_when_due(struct gossip_bucket *bucket, struct bucket_owner *owne
 {
     if (owner->is_signing)
         return 0;
-    if (is_deleted == owner->is_withdrawal && bucket->time.now_ms < owner->sign_at_ms) {
-        gossip_update_wake(bucket->update, owner->sign_at_ms);
+    const uint32_t delay_ms = is_deleted ? 0 : bucket_idle_sign_delay_ms(bucket, owner->volume);
+    if (delay_ms == 0 || owner->sign_at_ms == 0)
+        owner->delay_ms = 0;
+    if (is_deleted == owner->is_withdrawal && bucket->time.now_ms < owner->sign_at_ms + owner->delay_ms) {
+        gossip_update_wake(bucket->update, owner->sign_at_ms + owner->delay_ms);
         return 0;
     }
+    owner->delay_ms = delay_ms;
     owner->is_signing = true;
     owner->signed_epoch = bucket_entry(bucket, owner->volume)->bucket.epoch;
     owner->is_withdrawal = is_deleted;

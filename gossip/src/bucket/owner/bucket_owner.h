@@ -37,9 +37,9 @@ int bucket_owner_claim(struct gossip_bucket *bucket, const struct gossip_volume 
 int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_volume *entry,
                             bucket_done_fn *done, void *context);
 
-/* Writes a sign of life for the entry's epoch, or withdraws all earlier ones. */
+/* Writes a sign of life for the entry's epoch that is valid for extra_ms longer than usual, or withdraws all earlier ones. */
 int bucket_owner_sign(struct gossip_bucket *bucket, const struct gossip_volume *entry, bool is_alive,
-                      bucket_done_fn *done, void *context);
+                      uint32_t extra_ms, bucket_done_fn *done, void *context);
 
 /* bucket_owner.c */
 

@@ -164,6 +164,8 @@ int bucket_owner_claim_only(struct gossip_bucket *bucket, const struct gossip_vo
     struct claim *claim = bucket_job_new(bucket, sizeof *claim, entry, done, context);
     if (claim != NULL && (entry->deleted || gossip_control_volume(bucket->control, &entry->id) == NULL))
         claim->use = USE_NONE; /* It cannot be reloaded. */
+    if (claim != NULL && entry->bucket.erasure == GOSSIP_ERASURE_RUNNING)
+        claim->use = USE_EARLIER; /* It must not claim the emptied prefix again. */
     return bucket_job_run(bucket, claim, run_claim);
 }
 
@@ -202,7 +204,7 @@ static int run_succession(struct gossip_bucket *bucket, void *job, const struct 
     struct replica_buffer *ids = &succession->announced;
     BUCKET_TASK (job) {
         BUCKET_AWAIT(job, bucket_owner_claim_only(bucket, &succession->job.entry, bucket_job_resume, job));
-        BUCKET_AWAIT(job, bucket_owner_sign(bucket, &succession->job.entry, true, bucket_job_resume, job));
+        BUCKET_AWAIT(job, bucket_owner_sign(bucket, &succession->job.entry, true, 0, bucket_job_resume, job));
         BUCKET_AWAIT(job, bucket_job_list(bucket, job, BUCKET_KEY_DELETION, NULL, visit_announcement,
                                           bucket_job_resume));
         while (succession->n > 0) {

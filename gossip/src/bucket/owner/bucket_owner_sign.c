@@ -4,7 +4,7 @@
 
 struct signing {
     struct bucket_job job;
-    bool is_alive;
+    uint64_t valid_ms;
     struct bucket_key last;
 };
 
@@ -20,11 +20,10 @@ static int put_sign(struct gossip_bucket *bucket, void *job, const struct bucket
 {
     const struct signing *signing = job;
     const uint64_t wall_ms = bucket->time.wall_ms;
-    struct bucket_key key = {
-        .kind = BUCKET_KEY_SIGN,
-        .epoch = signing->job.entry.bucket.epoch,
-        .time = wall_ms > signing->last.time ? wall_ms : signing->last.time + 1,
-        .value = signing->is_alive ? (uint64_t)BUCKET_OWNER_SIGN_PERIODS * bucket->options.owner_ms : 0};
+    struct bucket_key key = {.kind = BUCKET_KEY_SIGN,
+                             .epoch = signing->job.entry.bucket.epoch,
+                             .time = wall_ms > signing->last.time ? wall_ms : signing->last.time + 1,
+                             .value = signing->valid_ms};
     struct replica_buffer body = {.size = 0};
     (void)answer;
     gossip_random_id(&bucket->random, &key.id);
@@ -33,12 +32,13 @@ static int put_sign(struct gossip_bucket *bucket, void *job, const struct bucket
 
 /* Only signs from the future can sort after the new one, so the listing is usually empty. */
 int bucket_owner_sign(struct gossip_bucket *bucket, const struct gossip_volume *entry, bool is_alive,
-                      bucket_done_fn *done, void *context)
+                      uint32_t extra_ms, bucket_done_fn *done, void *context)
 {
     struct signing *signing = bucket_job_new(bucket, sizeof *signing, entry, done, context);
     if (signing == NULL)
         return REPLICA_E_NOMEM;
-    signing->is_alive = is_alive;
+    signing->valid_ms =
+        is_alive ? (uint64_t)BUCKET_OWNER_SIGN_PERIODS * bucket->options.owner_ms + extra_ms : 0;
     return bucket_job_list(bucket, &signing->job, BUCKET_KEY_SIGN,
                            &(struct bucket_key){.kind = BUCKET_KEY_SIGN,
                                                 .epoch = entry->bucket.epoch,

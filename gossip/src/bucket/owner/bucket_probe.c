@@ -32,7 +32,7 @@ struct bucket_probe {
     uint64_t began_ms, deadline_ms;
     struct replica_id waiting[TARGETS_MAX];
     size_t waiting_n, passed_n;
-    bool is_new_volume;
+    bool is_new_volume, has_key;
     uint64_t epoch; /* for the volume; not 0 while the voters of the prefix's predecessor are asked */
 
     struct bucket_caller caller;
@@ -187,7 +187,8 @@ static int continue_listing(struct gossip_bucket *bucket, struct bucket_probe *p
 static int on_result(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct bucket_probe *probe = context;
-    if (answer->code != 0)
+    if (answer->code != 0 &&
+        (probe->step != STEP_KEY_ID || probe->encrypts || answer->code != REPLICA_E_DENIED))
         note_failure(probe, answer->code, answer->reason);
     switch (probe->step) {
     case STEP_LIST:
@@ -201,7 +202,7 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
                          "the server returned data that differs from what was written");
         return run_step(bucket, probe, STEP_DELETE);
     case STEP_DELETE:
-        return probe->encrypts ? run_step(bucket, probe, STEP_KEY_ID) : send_verdict(bucket, probe);
+        return run_step(bucket, probe, STEP_KEY_ID);
     case STEP_KEY_ID:
         if (answer->size == sizeof probe->key_id)
             memcpy(&probe->key_id, answer->data, answer->size);
@@ -240,8 +241,8 @@ int bucket_probe_serve(struct gossip_bucket *bucket, struct bucket_volume *volum
 
 static void answer_request(struct gossip_bucket *bucket, struct bucket_probe *probe)
 {
-    const struct gossip_bucket_probed probed = {probe->epoch,
-                                                probe->encrypts ? probe->key_id : (struct replica_id){{0}}};
+    const struct gossip_bucket_probed probed = {
+        probe->epoch, probe->encrypts ? probe->key_id : (struct replica_id){{0}}, probe->has_key};
     if (probe->code == 0 && probe->passed_n == 0)
         note_failure(
             probe, REPLICA_E_UNAVAILABLE,
@@ -316,6 +317,7 @@ static void count_passed(const struct gossip_bucket *bucket, struct bucket_probe
     if (probe->encrypts && problem != NULL)
         explain(bucket, probe, voter, REPLICA_E_DENIED, problem, strlen(problem));
     probe->key_id = key_id;
+    probe->has_key |= !replica_id_is_zero(&key_id);
     probe->passed_n++;
 }
 

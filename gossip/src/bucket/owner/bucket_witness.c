@@ -147,7 +147,7 @@ static int begin_trial(struct gossip_bucket *bucket, const struct gossip_volume 
         bucket->time.now_ms < witness->join_until_ms && !bucket->is_stopping)
         return 0;
     witness->is_due = false;
-    if (witnesses_n == 0 || entry->deleted) {
+    if (witnesses_n == 0 || (entry->deleted && entry->bucket.erasure == GOSSIP_ERASURE_NONE)) {
         set_verdict(bucket, witness, voters_n == 1 ? VERDICT_AGREED : VERDICT_UNDECIDED);
         return 0;
     }

@@ -3,6 +3,7 @@
  * round that begins after its call. */
 #include "bucket/point/bucket_point_state.h"
 
+#include "bucket/owner/bucket_idle.h"
 #include "bucket/owner/bucket_owner.h"
 
 #include "replica/mutant.h"
@@ -204,7 +205,8 @@ static int tick_points(struct gossip_bucket *bucket, struct bucket_volume *volum
     else if (!is_archiver)
         points->is_loaded = false;
     if (rv == 0 && is_archiver && points->is_loaded && !points->is_cleaning && !bucket->is_stopping &&
-        has_come(bucket, points->clean_at_ms)) {
+        has_come(bucket, points->clean_at_ms +
+                             bucket_idle_search_delay_ms(bucket, volume, bucket->options.grace_ms / 2))) {
         points->is_cleaning = true;
         rv = bucket_point_clean_start(bucket, points, on_cleaned);
     }

@@ -180,7 +180,7 @@ static int run_stop(struct gossip_bucket *bucket, void *job, const struct bucket
         }
         if (!stop->has_running_voter) {
             BUCKET_AWAIT(job, bucket_owner_check(bucket, volume, bucket_job_resume, job));
-            BUCKET_AWAIT(job, bucket_owner_sign(bucket, entry, false, bucket_job_resume, job));
+            BUCKET_AWAIT(job, bucket_owner_sign(bucket, entry, false, 0, bucket_job_resume, job));
         }
     }
     return bucket_job_succeed(bucket, job, NULL);

@@ -101,7 +101,7 @@ __attribute__((format(printf, 4, 5))) static int fail(struct gossip_bucket *buck
     va_end(arguments);
     quorum_answer_code(bucket->update, recovery->token, code, reason, false);
     if (recovery->has_claimed && code != REPLICA_E_INDETERMINATE)
-        rv = bucket_owner_sign(bucket, &recovery->entry, false, NULL, NULL);
+        rv = bucket_owner_sign(bucket, &recovery->entry, false, 0, NULL, NULL);
     end(bucket, recovery);
     return rv;
 }
@@ -396,7 +396,8 @@ static int take_ownership(struct gossip_bucket *bucket, void *context, const str
         return fail(
             bucket, recovery, REPLICA_E_REFUSED,
             "the volume that owns %s is alive: its last heartbeat is from %s. Stop its cluster, or wait "
-            "about a minute if that has crashed. --force takes the prefix over, which may fork the volume",
+            "about a minute if that has crashed (31 minutes for an idle Kubernetes claim). --force takes the "
+            "prefix over, which may fork the volume",
             recovery->request.address, format_time(ownership->sign_ms).text);
     if (recovery->replica == NULL)
         return bucket_point_find(bucket, &recovery->entry, take_point, recovery);

@@ -13,6 +13,7 @@
  *   control_log.c        the log and Raft's hard state, in memory and on disk
  *   control_registry.c   the state machine: volumes by id and by name, and what became of recent proposals
  *   control_apply.c      what each kind of proposal does to it
+ *   control_expiry.c     how deleted volumes leave it
  *   control_record.c     records: volumes, proposals, outcomes
  *   control_place.c      the voters of a new volume
  *   control_copy.c       copies of the registry for everybody who is not a member, …
@@ -526,8 +527,17 @@ int control_amnesia_message(struct gossip_control *control, const struct gossip_
 /* control_apply.c: an entry; sets update->failed without memory. */
 void control_apply(struct gossip_control *control, uint64_t index, uint64_t term,
                    const struct control_proposal *proposal, struct gossip_update *update);
-bool control_apply_expired(const struct control_registry *registry,
-                           uint64_t time_ms); /* whether EXPIRE has work */
+
+/* control_expiry.c */
+/* Removes the volumes that an EXPIRE ends. Returns one whose erasure has to begin instead, or NULL. */
+const struct gossip_volume *control_expiry_apply(struct gossip_control *control,
+                                                 const struct control_proposal *proposal,
+                                                 struct gossip_update *update);
+void control_expiry_remove(struct gossip_control *control, struct replica_id id,
+                           struct gossip_update *update);
+/* The leader calls the first periodically, and the second before it appends the creation of a volume. */
+void control_expiry_propose(struct gossip_control *control, struct gossip_update *update);
+void control_expiry_make_room(struct gossip_control *control, struct gossip_update *update);
 
 /* control_place.c: an odd number of voters for a new volume. */
 void control_place(const struct gossip_control *control, struct control_proposal *proposal);

@@ -109,10 +109,15 @@ static struct effect delete_volume(struct gossip_control *control, uint64_t inde
                                    const struct control_proposal *proposal, struct gossip_update *update)
 {
     const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
+    const bool erases = proposal->features != 0;
     struct gossip_volume volume;
-    if (existing == NULL)
+    if (existing == NULL || (erases && !replica_id_equal(&existing->id, &proposal->volume)))
         return (struct effect){.code = REPLICA_E_NOTFOUND};
     volume = *existing;
+    if (erases && volume.bucket.address[0] != '\0' && !volume.bucket.is_fenced) {
+        volume.features |= GOSSIP_FEATURE_DISPOSAL;
+        volume.bucket.erasure = GOSSIP_ERASURE_SCHEDULED;
+    }
     volume.deleted = true;
     volume.deleted_ms = proposal->time_ms;
     volume.index = index;
@@ -132,12 +137,15 @@ static struct effect undelete_volume(struct gossip_control *control, uint64_t in
                              : (struct effect){REPLICA_E_EXISTS, taken->id};
     if (taken != NULL)
         return (struct effect){REPLICA_E_EXISTS, taken->id};
+    if (existing->bucket.erasure == GOSSIP_ERASURE_RUNNING && !REPLICA_MUTANT(UNDELETE_WHILE_ERASING))
+        return (struct effect){.code = REPLICA_E_NOTFOUND};
     owner = gossip_bucket_address_owner(control, existing->bucket.address);
     if (owner != NULL && !existing->bucket.is_fenced)
         return (struct effect){REPLICA_E_REFUSED, owner->id};
     volume = *existing;
     volume.deleted = false;
     volume.deleted_ms = 0;
+    volume.bucket.erasure = GOSSIP_ERASURE_NONE;
     volume.index = index;
     write_change(control, &volume, update);
     return (struct effect){0, volume.id};
@@ -203,29 +211,28 @@ static struct effect look_up(const struct gossip_control *control, const struct 
     return existing == NULL ? (struct effect){.code = REPLICA_E_NOTFOUND} : (struct effect){0, existing->id};
 }
 
-static bool volume_expired(const struct gossip_volume *volume, uint64_t time_ms)
+/* Copies pull volumes by their indexes, which must differ. An entry can therefore begin only one erasure. */
+static void expire(struct gossip_control *control, uint64_t index, const struct control_proposal *proposal,
+                   struct gossip_update *update)
 {
-    return volume->deleted && time_ms >= volume->deleted_ms &&
-           time_ms - volume->deleted_ms >= GOSSIP_DELETED_KEPT_MS;
+    const struct gossip_volume *next = control_expiry_apply(control, proposal, update);
+    if (next == NULL)
+        return;
+    struct gossip_volume volume = *next;
+    volume.bucket.erasure = GOSSIP_ERASURE_RUNNING;
+    volume.index = index;
+    write_change(control, &volume, update);
 }
 
-bool control_apply_expired(const struct control_registry *registry, uint64_t time_ms)
+static struct effect drop_volume(struct gossip_control *control, const struct control_proposal *proposal,
+                                 struct gossip_update *update)
 {
-    for (size_t i = 0; i < registry->n; i++)
-        if (volume_expired(registry->by_id[i], time_ms))
-            return true;
-    return false;
-}
-
-static void expire(struct gossip_control *control, uint64_t time_ms, struct gossip_update *update)
-{
-    for (size_t i = control->registry.n; i > 0; i--) {
-        struct replica_id id = control->registry.by_id[i - 1]->id;
-        if (!volume_expired(control->registry.by_id[i - 1], time_ms))
-            continue;
-        control_registry_erase_volume(&id, update);
-        control_registry_remove(&control->registry, &id);
-    }
+    const struct gossip_volume *existing = control_registry_find(&control->registry, &proposal->volume);
+    if (existing == NULL || existing->bucket.erasure != GOSSIP_ERASURE_RUNNING ||
+        strcmp(existing->name, proposal->name) != 0)
+        return (struct effect){.code = REPLICA_E_NOTFOUND};
+    control_expiry_remove(control, proposal->volume, update);
+    return (struct effect){0, proposal->volume};
 }
 
 static struct effect change(struct gossip_control *control, uint64_t index,
@@ -249,6 +256,8 @@ static struct effect change(struct gossip_control *control, uint64_t index,
         return change_voters(control, index, proposal, update);
     case CONTROL_SET:
         return set_volume(control, index, proposal, update);
+    case CONTROL_DROP:
+        return drop_volume(control, proposal, update);
     case CONTROL_DECIDE:
     case CONTROL_NOOP:
     case CONTROL_EXPIRE:
@@ -297,7 +306,7 @@ void control_apply(struct gossip_control *control, uint64_t index, uint64_t term
     registry->index = registry->complete = index;
     registry->term = term;
     if (proposal->kind == CONTROL_EXPIRE)
-        expire(control, proposal->time_ms, update);
+        expire(control, index, proposal, update);
     if (proposal->kind == CONTROL_MEMBERS) {
         (void)control_members_next(&registry->members, proposal, &registry->members);
         control_members_refresh(control);

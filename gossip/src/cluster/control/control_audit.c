@@ -84,14 +84,17 @@ bool control_audit_hear(struct gossip_control *control, const struct replica_id 
 }
 
 /* A deleted volume stays in the registry for a day. A volume that was live more recently cannot have
- * expired. */
+ * expired, unless it is a PVC and the registry may have been full. */
 void control_audit_removing(struct gossip_control *control, const struct gossip_volume *volume,
                             struct gossip_update *update)
 {
     struct control_audit *audit = &control->audit;
     const uint64_t live_ms =
         volume->created_ms > audit->confirmed_ms ? volume->created_ms : audit->confirmed_ms;
-    if (volume->deleted || (!control->copy.replaces && control->wall_ms >= live_ms + GOSSIP_DELETED_KEPT_MS))
+    const bool may_have_expired =
+        control->wall_ms >= live_ms + GOSSIP_DELETED_KEPT_MS ||
+        (gossip_volume_is_pvc(volume) && control->copy.staged_n > GOSSIP_VOLUMES_MAX / 2);
+    if (volume->deleted || (!control->copy.replaces && may_have_expired))
         return;
     if (replica_grow(&audit->lost, audit->lost_n, &audit->lost_capacity, sizeof *audit->lost) != 0) {
         update->failed = true;

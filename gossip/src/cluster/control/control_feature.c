@@ -155,6 +155,8 @@ int control_feature_check(const struct gossip_control *control, const struct con
     switch (proposal->kind) {
     case CONTROL_SET:
         return check_set(control, proposal, ret_older);
+    case CONTROL_DELETE:
+        return proposal->features == 0 ? 0 : check_set(control, proposal, ret_older);
     case CONTROL_CHANGE:
         return check_voters(control, proposal, ret_older);
     case CONTROL_DECIDE: /* Once the feature is in use, one downgraded member must not block undecided attempts. */

@@ -245,14 +245,6 @@ static void check_quorum(struct gossip_control *control, struct gossip_update *u
         control_raft_follow(control, control->term, NULL, update);
 }
 
-static void propose_expiry(struct gossip_control *control, struct gossip_update *update)
-{
-    struct control_proposal proposal = {.kind = CONTROL_EXPIRE};
-    if (control->registry.index == control_log_last(&control->log) &&
-        control_apply_expired(&control->registry, control->wall_ms))
-        control_replicate_append(control, &proposal, update);
-}
-
 void control_raft_timer(struct gossip_control *control, struct gossip_update *update)
 {
     if (!control->visible || !control->keeps_log || control->is_checking ||
@@ -261,7 +253,7 @@ void control_raft_timer(struct gossip_control *control, struct gossip_update *up
     if (control->role == CONTROL_LEADING && control->now_ms >= control->quorum_ms) {
         check_quorum(control, update);
         if (control->role == CONTROL_LEADING)
-            propose_expiry(control, update);
+            control_expiry_propose(control, update);
     }
     if (control->role == CONTROL_LEADING && control->now_ms >= control->heartbeat_ms)
         control_replicate_all(control, true, update);

@@ -23,6 +23,11 @@ bool gossip_volume_name_valid(const char *text, size_t n)
     return !dots && control_record_name_valid(text, n);
 }
 
+bool gossip_volume_is_pvc(const struct gossip_volume *volume)
+{
+    return strncmp(volume->name, GOSSIP_PVC_PREFIX, strlen(GOSSIP_PVC_PREFIX)) == 0;
+}
+
 bool control_record_code_valid(int code)
 {
     switch (code) {
@@ -194,6 +199,9 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
         code_bucket(c, &volume->bucket);
     if ((volume->features & GOSSIP_FEATURE_SAFEGUARDS) != 0 && replica_codec_has_more(c, true))
         replica_codec_uint(c, &volume->safeguards, UINT32_MAX);
+    if ((volume->features & GOSSIP_FEATURE_DISPOSAL) != 0 && replica_codec_has_more(c, true))
+        replica_codec_uint(c, &volume->bucket.erasure, GOSSIP_ERASURE_RUNNING);
+    replica_codec_require(c, volume->deleted || volume->bucket.erasure == GOSSIP_ERASURE_NONE);
     replica_codec_end(c);
     replica_codec_require(c, !replica_id_is_zero(&volume->id) && volume->name[0] != '\0' &&
                                  volume->version > 0 && volume->index > 0 &&
@@ -203,6 +211,9 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
 /* A setting without its feature would bypass the upgrade rule. */
 static bool settings_allowed(const struct control_proposal *proposal)
 {
+    if (proposal->kind == CONTROL_DROP ||
+        (proposal->features != 0 && (proposal->kind == CONTROL_DELETE || proposal->kind == CONTROL_EXPIRE)))
+        return proposal->features == GOSSIP_FEATURE_DISPOSAL;
     if (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_SET)
         return proposal->features == 0 ||
                (proposal->kind == CONTROL_CHANGE && proposal->features == GOSSIP_FEATURE_LIFETIMES);
@@ -230,6 +241,7 @@ static bool proposal_complete(const struct control_proposal *proposal)
         return proposal->voters_n <= GOSSIP_CONTROL_MEMBERS_MAX &&
                (proposal->voters_n > 0) == (proposal->change == CONTROL_CHANGE_JOIN);
     case CONTROL_SET:
+    case CONTROL_DROP:
         return proposal->name[0] != '\0' && !replica_id_is_zero(&proposal->volume) && proposal->features != 0;
     case CONTROL_DECIDE:
     case CONTROL_NOOP:

@@ -26,6 +26,7 @@ enum control_kind {
     /* Older nodes cannot read the following kinds. control_feature.c keeps them out of a log with such a member. */
     CONTROL_SET,    /* a volume's features and settings */
     CONTROL_DECIDE, /* a verdict; the id of the proposal is the attempt */
+    CONTROL_DROP,   /* removes a volume whose erasure has ended */
     CONTROL_KINDS
 };
 
@@ -61,7 +62,7 @@ struct control_proposal {
     enum gossip_phase phase; /* … so that no epoch is decided twice */
     struct replica_vector cut; /* to finish, as is … */
     uint64_t floor;
-    /* CREATE, SET */
+    /* CREATE, SET. With GOSSIP_FEATURE_DISPOSAL, a DELETE schedules an erasure, and an EXPIRE makes room. */
     uint32_t features;
     struct gossip_settings settings;
     uint64_t verdict; /* DECIDE */

@@ -47,7 +47,7 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         [GOSSIP_CONTROL_CREATE] = CONTROL_CREATE, [GOSSIP_CONTROL_RENAME] = CONTROL_RENAME,
         [GOSSIP_CONTROL_DELETE] = CONTROL_DELETE, [GOSSIP_CONTROL_UNDELETE] = CONTROL_UNDELETE,
         [GOSSIP_CONTROL_LOOKUP] = CONTROL_LOOKUP, [GOSSIP_CONTROL_VOTERS] = CONTROL_CHANGE,
-        [GOSSIP_CONTROL_SET] = CONTROL_SET};
+        [GOSSIP_CONTROL_SET] = CONTROL_SET,       [GOSSIP_CONTROL_DROP] = CONTROL_DROP};
     struct control_proposal proposal = {.kind = KINDS[request->kind],
                                         .base = control->registry.index,
                                         .version = request->version,
@@ -70,6 +70,10 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         if (!is_name(request->new_name))
             return REPLICA_E_INVALID;
         memcpy(proposal.new_name, request->new_name, strlen(request->new_name));
+    }
+    if (request->kind == GOSSIP_CONTROL_DROP || (request->kind == GOSSIP_CONTROL_DELETE && request->erases)) {
+        proposal.features = GOSSIP_FEATURE_DISPOSAL;
+        proposal.volume = request->erased;
     }
     if (!gives_valid_name(&proposal))
         return REPLICA_E_INVALID;
@@ -282,6 +286,9 @@ static int propose(struct gossip_control *control, const struct control_proposal
         *ret_older = control->self;
         return REPLICA_E_REFUSED;
     }
+    if (proposal.kind == CONTROL_CREATE &&
+        control_registry_find_name(&control->registry, proposal.name) == NULL)
+        control_expiry_make_room(control, update);
     control_replicate_append(control, &proposal, update);
     return 0;
 }
@@ -513,6 +520,8 @@ static bool may_propose(const struct gossip_principal *from, const struct contro
 {
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
         return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
+    if ((proposal->features & GOSSIP_FEATURE_DISPOSAL) != 0 && from->role != GOSSIP_ROLE_VOTER)
+        return false;
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
            may_set_safeguards(from, proposal) &&

@@ -8,7 +8,8 @@
 #include "replica/volume.h"
 #include "volume/replication/audit.h"
 
-#define ATTACHED_MAX GOSSIP_VOLUMES_MAX /* volumes one node replicates; each holds some KB */
+/* The volumes that one node replicates, including those that have left the registry and are not erased yet. */
+#define ATTACHED_MAX ((size_t)2 * GOSSIP_VOLUMES_MAX)
 /* nodes remembered that read a volume; beyond, the one remembered first is forgotten */
 #define READERS_MAX 64
 #define MARKS_MAX   64 /* unsynced batches remembered one by one; beyond, the newest two merge */

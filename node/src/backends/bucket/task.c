@@ -142,7 +142,8 @@ static void count_result(const struct node_bucket_task *task)
     struct node_bucket_ledger *ledger = &task->orders->ledger;
     if (task->code == 0 ? !is_local : task->code == REPLICA_E_NOTFOUND && is_lookup)
         node_bucket_ledger_add_outcome(ledger, task->order, S3_OK, "");
-    else if (task->error.cause != S3_OK)
+    else if (task->error.cause != S3_OK &&
+             operation != GOSSIP_BUCKET_KEY_ID) /* A node need not have a key. */
         node_bucket_ledger_add_outcome(ledger, task->order, task->error.cause, task->error.message);
 }
 

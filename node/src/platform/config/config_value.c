@@ -429,5 +429,7 @@ int node_config_value_apply(struct node_config *config, const struct setting *se
     free(copy);
     if (code == 0 && (strcmp(setting->name, "history") == 0 || strcmp(setting->name, "history-share") == 0))
         config->history_given = true;
+    if (code == 0 && strcmp(setting->name, "bucket-owner-interval") == 0)
+        config->bucket.idle_ms = 0;
     return code;
 }

@@ -104,18 +104,36 @@ static void examine_volume(struct api_call *call, struct api_doctor_buckets *buc
     api_volume_bucket_ask_status(call, &volume->id, on_status, asked);
 }
 
+static void examine_erasure(struct api_call *call, struct api_doctor_buckets *buckets,
+                            const struct gossip_volume *volume)
+{
+    const struct node_bucket_counters *counters = node_orders_counters(api_node(call->api), &volume->id);
+    doctor_say(buckets->report, "buckets", DOCTOR_WARNING,
+               "if this lasts, run `remora doctor` on its voters and fix the cause; they give up 30 days "
+               "after the deletion",
+               "the objects of the deleted volume %s are not erased from %s yet%s%s", volume->name,
+               volume->bucket.address, counters->is_failing ? ": " : "",
+               counters->is_failing ? counters->last_error : "");
+}
+
 void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets *buckets)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct gossip_volume *oldest = NULL; /* of those that are being erased */
     api_task_wait(call);
     buckets->findings_before = buckets->report->n;
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (volume->bucket.erasure == GOSSIP_ERASURE_RUNNING &&
+            (oldest == NULL || volume->deleted_ms < oldest->deleted_ms))
+            oldest = volume;
         if (volume->deleted || volume->bucket.address[0] == '\0')
             continue;
         buckets->volumes_n++;
         examine_volume(call, buckets, volume);
     }
+    if (oldest != NULL)
+        examine_erasure(call, buckets, oldest);
     if (buckets->waiting_n == 0)
         conclude_buckets(call, buckets);
 }

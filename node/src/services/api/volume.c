@@ -1,5 +1,6 @@
 /* The registry of volumes. Changes go through the control log; a caller that was answered finds them in this
  * node's copy. */
+#include "gossip/answer.h"
 #include "gossip/scope.h"
 #include "services/api/methods.h"
 #include "services/api/tag_list.h"
@@ -21,6 +22,7 @@ struct naming {
         new_name[GOSSIP_VOLUME_NAME_MAX + 2]; /* one longer than legal, to be refused by its text */
     struct replica_id id;                     /* of DELETE: the name is gone afterwards */
     uint32_t version;                         /* that CREATE asks for; 0: any */
+    bool erases, is_claim;
 };
 
 static const struct gossip_control *control_of(const struct api_call *call)
@@ -107,6 +109,11 @@ static void reply_changed(struct api_call *call)
     else if (call->code == REPLICA_E_REFUSED && naming->version != 0 && call->answer_n == 0)
         api_call_fail(call, call->code, "a volume \"%s\" already exists, and its version is not %u", name,
                       (unsigned)naming->version);
+    else if (call->code == REPLICA_E_DENIED && naming->erases)
+        api_call_fail(
+            call, call->code,
+            "this node's credential may not erase the volume \"%s\"; use a node that has the cluster key",
+            name);
     else if (call->code == REPLICA_E_DENIED)
         api_call_fail(call, call->code,
                       "this node's credential may not create, rename or delete the volume \"%s\"", name);
@@ -123,7 +130,10 @@ static void reply_changed(struct api_call *call)
  * With a bucket:  look the name up ─▶ probe ─▶ create
  *                                       └─ fails ─▶ look the name up again
  * An existing volume needs no probe. The second look-up finds a volume that another caller has created meanwhile, and
- * whose objects have made the probe fail. */
+ * whose objects have made the probe fail.
+ *
+ * A claim is probed again with encryption if any voter has a bucket key, so that a voter without the key causes an error
+ * instead of plaintext. While the control log has an older member, a claim is created without the feature `disposal`. */
 
 struct creating {
     struct naming naming; /* first, because reply_changed takes the state for it */
@@ -160,10 +170,9 @@ static void reply_created(struct api_call *call)
 
 static void look_up_name(struct api_call *call)
 {
-    const struct creating *creating = call->state;
+    const struct naming *naming = call->state;
     const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_CONTROL,
-        .control = {.kind = GOSSIP_CONTROL_LOOKUP, .name = creating->naming.name}};
+        .kind = GOSSIP_PEER_CONTROL, .control = {.kind = GOSSIP_CONTROL_LOOKUP, .name = naming->name}};
     api_request_await(call, &request);
 }
 
@@ -177,10 +186,19 @@ static void create_with_bucket(struct api_call *call)
         API_AWAIT(call, look_up_name(call));
         if (call->code == REPLICA_E_NOTFOUND || (call->code == 0 && volume == NULL)) {
             API_AWAIT(call, api_volume_bucket_probe(call, NULL, &creating->bucket));
+            if (call->code == 0 && creating->naming.is_claim && !creating->bucket.encrypts &&
+                GOSSIP_ANSWER(struct gossip_bucket_probed, call->answer, call->answer_n).has_key) {
+                creating->bucket.encrypts = true;
+                API_AWAIT(call, api_volume_bucket_probe(call, NULL, &creating->bucket));
+            }
             if (call->code == 0) {
+                creating->request.control.features |= creating->naming.is_claim ? GOSSIP_FEATURE_DISPOSAL : 0;
                 creating->request.control.settings.bucket =
                     api_volume_bucket_probed(&creating->bucket, call->answer, call->answer_n);
                 API_AWAIT(call, api_request_await(call, &creating->request));
+                creating->request.control.features &= ~GOSSIP_FEATURE_DISPOSAL;
+                if (call->code == REPLICA_E_REFUSED && creating->naming.is_claim)
+                    API_AWAIT(call, api_request_await(call, &creating->request));
                 return;
             }
             creating->probe_code = call->code;
@@ -212,7 +230,8 @@ static int read_creation(struct api_call *call, struct creating *creating)
     uint64_t version = 0, voters = 0;
     if (API_PARAMS(call, API_NAME("name", name, sizeof creating->naming.name, API_REQUIRED),
                    API_UINT("version", &version, 2), API_UINT("voters", &voters, GOSSIP_VOTERS_MAX),
-                   API_BOOL("if_missing", &request->if_missing)) != 0 ||
+                   API_BOOL("if_missing", &request->if_missing),
+                   API_BOOL("claim", &creating->naming.is_claim)) != 0 ||
         api_volume_settings_read_new(call, request) != 0)
         return REPLICA_E_INVALID;
     if (voters != 0 && voters % 2 == 0)
@@ -253,16 +272,12 @@ void api_volume_create(struct api_call *call)
 static void change_name(struct api_call *call, struct gossip_control_request change)
 {
     struct naming *naming = api_call_state(call, sizeof *naming, free);
-    const struct gossip_volume *volume;
     API_TASK (call) {
         if (API_PARAMS(call, API_NAME("name", naming->name, sizeof naming->name, API_REQUIRED)) != 0 ||
             (change.kind == GOSSIP_CONTROL_RENAME &&
              API_PARAMS(call,
                         API_NAME("new_name", naming->new_name, sizeof naming->new_name, API_REQUIRED)) != 0))
             return;
-        volume = gossip_control_volume_by_name(control_of(call), naming->name);
-        if (change.kind == GOSSIP_CONTROL_DELETE && volume != NULL)
-            naming->id = volume->id;
         change.name = naming->name;
         change.new_name = naming->new_name[0] != '\0' ? naming->new_name : NULL;
         API_AWAIT(call, api_request_await(call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_CONTROL,
@@ -278,7 +293,31 @@ void api_volume_rename(struct api_call *call)
 
 void api_volume_delete(struct api_call *call)
 {
-    change_name(call, (struct gossip_control_request){.kind = GOSSIP_CONTROL_DELETE});
+    struct naming *naming = api_call_state(call, sizeof *naming, free);
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_CONTROL, .control.kind = GOSSIP_CONTROL_DELETE};
+    const struct gossip_volume *volume;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_NAME("name", naming->name, sizeof naming->name, API_REQUIRED),
+                       API_BOOL("erase", &naming->erases), API_BOOL("claim", &naming->is_claim)) != 0)
+            return;
+        if (naming->erases || naming->is_claim) { /* This node's copy of the registry may be stale. */
+            API_AWAIT(call, look_up_name(call));
+            if (call->code != 0) {
+                reply_changed(call);
+                return;
+            }
+        }
+        volume = gossip_control_volume_by_name(control_of(call), naming->name);
+        request.control.name = naming->name;
+        if (volume != NULL) {
+            request.control.erased = naming->id = volume->id;
+            request.control.erases =
+                volume->bucket.address[0] != '\0' &&
+                (naming->erases || (naming->is_claim && (volume->features & GOSSIP_FEATURE_DISPOSAL) != 0));
+        }
+        API_AWAIT(call, api_request_await(call, &request));
+        reply_changed(call);
+    }
 }
 
 void api_volume_undelete(struct api_call *call)

@@ -161,5 +161,8 @@ void api_volume_bucket_pack(struct api_pack *out, const struct gossip_volume *vo
     api_pack_map(out, "bucket");
     api_volume_bucket_pack_keys(out, &volume->bucket);
     api_pack_bool(out, "fenced", volume->bucket.is_fenced);
+    if (volume->bucket.erasure != GOSSIP_ERASURE_NONE)
+        api_pack_cstr(out, "erasure",
+                      volume->bucket.erasure == GOSSIP_ERASURE_RUNNING ? "running" : "scheduled");
     api_pack_end(out);
 }

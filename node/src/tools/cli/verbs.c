@@ -159,6 +159,7 @@ static const struct cli_option VOLUME_RENAME[] = {{'y', "yes", CLI_FLAG, NULL, "
 static const struct cli_option VOLUME_DELETE[] = {
     {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
     {0, "allow-missing", CLI_FLAG, NULL, "succeed if the volume does not exist"},
+    {0, "erase", CLI_FLAG, NULL, "erase its objects from the bucket when it can no longer be undeleted"},
     END,
 };
 static const struct cli_option STATUS[] = {

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define NAME_PREFIX "pvc-" /* as Kubernetes names a claim's volume. The driver deletes no other volume. */
+#define NAME_PREFIX GOSSIP_PVC_PREFIX /* The driver deletes no other volume. */
 /* On the root, in decimal. Unprivileged pods cannot change it. */
 #define CAPACITY_XATTR "trusted.remora.capacity"
 #define ROOT_MODE      0777 /* The driver does not know the users of the pods. */
@@ -116,8 +116,9 @@ enum csi_status csi_controller_create(struct csi_call *call, const void *message
     if (status != CSI_OK)
         return status;
     derive_name(request->name, name);
-    status = csi_call_node(call, "volume.create",
-                           FIELDS(field_text("name", name), field_bool("if_missing", true)));
+    status = csi_call_node(
+        call, "volume.create",
+        FIELDS(field_text("name", name), field_bool("if_missing", true), field_bool("claim", true)));
     if (status != CSI_OK)
         return status;
     if (prepare_root(call, name, &capacity) != CSI_OK)
@@ -137,7 +138,8 @@ enum csi_status csi_controller_delete(struct csi_call *call, const void *message
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request has no volume id");
     if (!is_provisioned_name(request->id))
         return CSI_OK;
-    status = csi_call_node(call, "volume.delete", FIELDS(field_text("name", request->id)));
+    status = csi_call_node(call, "volume.delete",
+                           FIELDS(field_text("name", request->id), field_bool("claim", true)));
     if (status == CSI_OK)
         node_log(NODE_LOG_INFO, "csi_deleted", "volume=%s", request->id);
     return status == CSI_NOT_FOUND ? CSI_OK : status;

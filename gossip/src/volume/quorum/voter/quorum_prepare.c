@@ -16,7 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPORT_MS 1000 /* between words to the writer about a closure that is not here yet */
+#define REPORT_MS     1000 /* between words to the writer about a closure that is not here yet */
+#define OWNER_POLL_MS 10   /* while a proposal waits for the check of an idle volume's owner */
 
 /* What a writer hears of its proposal. */
 struct verdict {
@@ -404,6 +405,12 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         rv = REPLICA_E_READONLY;
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
+    if (rv == 0 && replica_closure_is_filled(&prepare->closure) && !prepare->has_stamp &&
+        (rv = quorum->bucket_ops->admit(quorum->bucket, volume)) == REPLICA_E_BUSY) {
+        prepare->report_at_ms = time.now_ms + OWNER_POLL_MS;
+        gossip_update_wake(update, prepare->report_at_ms);
+        return 0;
+    }
     if (rv == REPLICA_E_AGAIN) {
         attached->voting->busy = true;
         update->again = true;

@@ -52,8 +52,9 @@ struct quorum_bucket_ops {
     void (*stage_insist)(struct gossip_bucket *bucket, struct bucket_volume *volume);
     int (*stage_note_written)(struct bucket_volume *volume, const struct replica_content_id *content);
     int (*early_add)(struct gossip_bucket *bucket, const struct replica_id *id, uint64_t number,
-                     const struct replica_span *span);                          /* bucket_early_add */
-    void (*reseed)(struct gossip_bucket *bucket, struct bucket_volume *volume); /* bucket_backlog_reseed */
+                     const struct replica_span *span);                             /* bucket_early_add */
+    int (*admit)(struct gossip_bucket *bucket, const struct gossip_volume *entry); /* bucket_idle_admit */
+    void (*reseed)(struct gossip_bucket *bucket, struct bucket_volume *volume);    /* bucket_backlog_reseed */
 };
 
 /* DELETED or READONLY, with a constant reason, if nothing may be added to the volume's bucket; otherwise 0. */

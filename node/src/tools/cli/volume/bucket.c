@@ -104,10 +104,13 @@ void cli_bucket_tell_deleted(const struct cli *cli, const char *name, const stru
     const struct cli_value *bucket = cli_value_get(volume, "bucket");
     if (bucket == NULL || cli_value_bool(bucket, "fenced"))
         return;
-    cli_say(cli,
-            "its objects stay in the bucket until you delete them; `remora volume recover %s --from %s` "
-            "reads them",
-            name, cli_value_label(bucket, "url"));
+    if (cli_value_has(bucket, "erasure"))
+        cli_say(cli, "after that, its objects are erased from %s", cli_value_label(bucket, "url"));
+    else
+        cli_say(cli,
+                "its objects stay in the bucket until you delete them; `remora volume recover %s --from %s` "
+                "reads them",
+                name, cli_value_label(bucket, "url"));
 }
 
 static void print_bucket(const struct cli *cli, const struct cli_value *status)

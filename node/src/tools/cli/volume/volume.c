@@ -177,9 +177,13 @@ int cli_verb_volume_delete(struct cli *cli)
     int code = cli_confirm(cli, "Delete the volume", name), error;
     if (code == 0)
         code = cli_connect(cli);
+    if (code == 0 && cli_flag(cli, "erase"))
+        code = cli_settings_require_feature(cli, "disposal", "--erase");
     if (code != 0)
         return code;
-    error = cli_call_try(cli, "volume.delete", FIELDS(field_text("name", name)), &volume);
+    error =
+        cli_call_try(cli, "volume.delete",
+                     FIELDS(field_text("name", name), field_bool("erase", cli_flag(cli, "erase"))), &volume);
     if (error == REPLICA_E_NOTFOUND && cli_flag(cli, "allow-missing")) {
         cli_say(cli, "there is no volume %s", name);
         cli_print_json(cli, FIELDS(field_text("name", name), field_bool("missing", true)));

@@ -1,0 +1,265 @@
+#include "bucket/gc/bucket_erase.h"
+
+#include "bucket/format/bucket_page.h"
+#include "bucket/owner/bucket_owner.h"
+#include "bucket/owner/bucket_witness.h"
+#include "replica/mutant.h"
+#include "replica/number.h"
+
+#include <assert.h>
+
+#define ERASURES_MAX  16 /* at once on a node; further ones wait */
+#define PASSES_MAX    8  /* over one directory, in case the server keeps what it says that it has deleted */
+#define RETRY_PERIODS 15 /* of owner_ms between attempts */
+#define TRIAL_POLL_MS 50
+
+/* In the order of their erasure. */
+static const char *const DIRECTORIES[] = {
+    "points/", "metadata/", REPLICA_CATALOG_DATA, "deletions/", "alive/", BUCKET_KEY_TRIAL, "owners/"};
+#define DIRECTORIES_N (sizeof DIRECTORIES / sizeof DIRECTORIES[0])
+
+struct erasure {
+    struct bucket_job job;
+    struct bucket_volume *volume;
+    size_t directory;
+    unsigned passes;
+    struct pass {
+        struct bucket_key_text after;
+        bool has_more, has_deleted;
+        struct bucket_key last; /* It is deleted only when it is alone. Epoch 0: there is none. */
+    } pass;
+    struct replica_buffer keys; /* the batch */
+    size_t keys_n;
+    /* The highest epoch that this volume has won, and the lowest one that prevails over the claims of others. */
+    uint64_t won_epoch, needed_epoch;
+};
+
+/* Ownership */
+
+/* After `cluster recover`, the registry can have a later epoch than the volume has claimed. */
+static bool is_own(const struct erasure *erasure, const struct bucket_key *claim)
+{
+    return replica_id_equal(&claim->id, &erasure->job.entry.id) &&
+           claim->epoch <= erasure->job.entry.bucket.epoch;
+}
+
+/* A rival's claim in this volume's epoch has lost, unless it has an `owner` object too. */
+static void visit_claim(struct gossip_bucket *bucket, void *job, const struct bucket_listed *listed)
+{
+    struct erasure *erasure = job;
+    const struct bucket_key *key = &listed->key;
+    const bool has_won = key->kind == BUCKET_KEY_OWNER;
+    (void)bucket;
+    if (!is_own(erasure, key))
+        erasure->needed_epoch =
+            replica_max(erasure->needed_epoch, key->epoch + (has_won && key->epoch < UINT64_MAX));
+    else if (has_won)
+        erasure->won_epoch = key->epoch;
+}
+
+static int list_claims(struct gossip_bucket *bucket, struct erasure *erasure)
+{
+    erasure->won_epoch = 0;
+    erasure->needed_epoch = 1;
+    return bucket_job_list(bucket, &erasure->job, BUCKET_KEY_CLAIM, NULL, visit_claim, bucket_job_resume);
+}
+
+static bool is_owner(const struct erasure *erasure)
+{
+    return erasure->won_epoch >= erasure->needed_epoch;
+}
+
+/* Batches */
+
+static void add_key(struct erasure *erasure, const char *key)
+{
+    replica_pack_cstr(&erasure->keys, key);
+    erasure->keys_n++;
+}
+
+static void release_last(struct erasure *erasure)
+{
+    if (erasure->pass.last.epoch != 0)
+        add_key(erasure, bucket_key_format(&erasure->pass.last).text);
+}
+
+/* A DELETE of several keys is not atomic. Without the newest point, a recovery would silently get an older state. Without
+ * the `owner` object, the next attempt could not finish. */
+static bool goes_last(const struct erasure *erasure, const struct bucket_key *key)
+{
+    return (key->kind == BUCKET_KEY_POINT || (key->kind == BUCKET_KEY_OWNER && is_own(erasure, key))) &&
+           bucket_key_is_newer_point(key, &erasure->pass.last) && !REPLICA_MUTANT(ERASE_IN_ONE_BATCH);
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static int visit_key(void *job, const struct gossip_bucket_listed *listed)
+{
+    struct erasure *erasure = job;
+    const char *text = listed->key;
+    struct bucket_key key;
+    struct replica_id id;
+    const bool is_record = bucket_key_parse(text, strlen(text), &key);
+    if (!starts_with(text, DIRECTORIES[erasure->directory]))
+        return REPLICA_E_MALFORMED;
+    if (is_record && key.epoch > erasure->job.entry.bucket.epoch)
+        return REPLICA_E_EXISTS;
+    if (is_record && goes_last(erasure, &key)) {
+        release_last(erasure);
+        erasure->pass.last = key;
+    } else if (is_record || bucket_page_parse_object(text, &id) ||
+               (starts_with(text, BUCKET_KEY_TRIAL) &&
+                replica_id_parse(text + strlen(BUCKET_KEY_TRIAL), &id) == 0)) {
+        add_key(erasure, text);
+    }
+    return 0;
+}
+
+static int list_page(struct gossip_bucket *bucket, struct erasure *erasure)
+{
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_LIST, &erasure->job.entry, DIRECTORIES[erasure->directory]);
+    if (order != NULL)
+        memcpy(order->other_key, erasure->pass.after.text, sizeof order->other_key);
+    return bucket_call_shell(bucket, order, bucket_job_resume, erasure);
+}
+
+/* Errors: EXISTS (a key has a later epoch), MALFORMED. */
+static int read_batch(struct erasure *erasure, const struct bucket_answer *page)
+{
+    struct pass *pass = &erasure->pass;
+    replica_buffer_clear(&erasure->keys);
+    erasure->keys_n = 0;
+    const int rv = bucket_page_read(page, pass->after.text, visit_key, erasure, &pass->has_more);
+    if (!pass->has_more && !pass->has_deleted && erasure->keys_n == 0)
+        release_last(erasure);
+    return rv;
+}
+
+static int delete_batch(struct gossip_bucket *bucket, struct erasure *erasure)
+{
+    struct gossip_bucket_order *order =
+        bucket_call_new_order(GOSSIP_BUCKET_DELETE, &erasure->job.entry, NULL);
+    assert(erasure->job.entry.deleted);
+    assert(erasure->keys_n <= GOSSIP_BUCKET_BATCH_MAX);
+    erasure->pass.has_deleted = true;
+    if (order != NULL) {
+        replica_pack_array(&order->bytes, erasure->keys_n);
+        replica_buffer_append(&order->bytes, erasure->keys.data, erasure->keys.size);
+        order->bytes.failed |= erasure->keys.failed;
+    }
+    return bucket_call_shell(bucket, order, bucket_job_resume, erasure);
+}
+
+/* Only a pass that has found nothing shows that a directory is empty. */
+static void end_pass(struct erasure *erasure)
+{
+    erasure->passes = erasure->pass.has_deleted ? erasure->passes + 1 : 0;
+    erasure->directory += !erasure->pass.has_deleted;
+    erasure->pass = (struct pass){.has_more = false};
+}
+
+/* Attempts */
+
+static int drop_volume(struct gossip_bucket *bucket, struct bucket_job *job)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_CONTROL,
+        .control = {.kind = GOSSIP_CONTROL_DROP, .name = job->entry.name, .erased = job->entry.id}};
+    return bucket_call_peer(bucket, &request, bucket_job_finish, job);
+}
+
+static int run_erasure(struct gossip_bucket *bucket, void *job, const struct bucket_answer *answer)
+{
+    struct erasure *erasure = job;
+    int rv;
+    BUCKET_TASK (job) {
+        BUCKET_AWAIT(job, list_claims(bucket, erasure));
+        if (!is_owner(erasure))
+            return drop_volume(bucket, job);
+        /* The claims may be a copy on another server. The trial has to delete its object before the volume is dropped. */
+        while ((rv = bucket_witness_verdict(bucket, erasure->volume)) == REPLICA_E_AGAIN ||
+               bucket_job_is_running(bucket, erasure->volume->witness))
+            BUCKET_AWAIT(job, bucket_job_sleep(bucket, job, TRIAL_POLL_MS));
+        if (rv != 0)
+            return bucket_job_fail(bucket, job, rv, "this voter may use another server than the others");
+        while (erasure->directory < DIRECTORIES_N) {
+            BUCKET_AWAIT(job, list_page(bucket, erasure));
+            rv = read_batch(erasure, answer);
+            if (rv == REPLICA_E_EXISTS)
+                break;
+            if (rv != 0 || erasure->passes == PASSES_MAX)
+                return bucket_job_fail(bucket, job, REPLICA_E_IO, BUCKET_PAGE_MALFORMED);
+            if (erasure->keys_n > 0) {
+                if (!REPLICA_MUTANT(ERASE_WITHOUT_CHECK))
+                    BUCKET_AWAIT(job, list_claims(bucket, erasure));
+                if (!is_owner(erasure))
+                    break;
+                if (bucket_entry(bucket, erasure->volume)->bucket.erasure != GOSSIP_ERASURE_RUNNING)
+                    return bucket_job_fail(bucket, job, REPLICA_E_STALE,
+                                           "the cluster was recovered meanwhile");
+                BUCKET_AWAIT(job, delete_batch(bucket, erasure));
+            }
+            if (!erasure->pass.has_more)
+                end_pass(erasure);
+        }
+    }
+    return drop_volume(bucket, job);
+}
+
+static uint64_t retry_ms(const struct gossip_bucket *bucket)
+{
+    return (uint64_t)RETRY_PERIODS * bucket->options.owner_ms;
+}
+
+/* The live voters begin one after the other, because the first one may not reach the bucket. */
+static uint64_t first_attempt_ms(const struct gossip_bucket *bucket,
+                                 const struct gossip_configuration *configuration)
+{
+    uint64_t at_ms = bucket->time.now_ms;
+    for (const struct replica_id *voter = configuration->voters; !replica_id_equal(voter, &bucket->self);
+         voter++)
+        at_ms += gossip_member_is_alive(bucket->member, voter) ? retry_ms(bucket) : 0;
+    return at_ms;
+}
+
+static void close_erasure(struct gossip_bucket *bucket, void *job)
+{
+    struct erasure *erasure = job;
+    replica_buffer_close(&erasure->keys);
+    erasure->volume->erase_at_ms = bucket->time.now_ms + retry_ms(bucket);
+    bucket->erasures_n--;
+    if (bucket->update != NULL)
+        bucket->update->again = true;
+}
+
+/* A volume that has expired early may still be withdrawing its sign of life, so the erasure waits until it is silent. */
+static int tick_erasure(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, volume);
+    if (entry->bucket.erasure != GOSSIP_ERASURE_RUNNING || bucket->is_stopping ||
+        bucket->erasures_n == ERASURES_MAX ||
+        !gossip_configuration_is_voter(&entry->configuration, &bucket->self) ||
+        !bucket_owner_is_silent(bucket, volume))
+        return 0;
+    if (volume->erase_at_ms == 0)
+        volume->erase_at_ms = first_attempt_ms(bucket, &entry->configuration);
+    if (bucket->time.now_ms < volume->erase_at_ms) {
+        gossip_update_wake(bucket->update, volume->erase_at_ms);
+        return 0;
+    }
+    struct erasure *erasure = bucket_job_new(bucket, sizeof *erasure, entry, NULL, volume);
+    if (erasure == NULL)
+        return REPLICA_E_NOMEM;
+    erasure->job.close = close_erasure;
+    erasure->volume = volume;
+    erasure->directory = REPLICA_MUTANT(ERASE_DATA_FIRST) ? 2 : 0;
+    volume->erase_at_ms = UINT64_MAX;
+    bucket->erasures_n++;
+    return bucket_job_run(bucket, erasure, run_erasure);
+}
+
+const struct bucket_part bucket_erase_part = {.tick = tick_erasure};

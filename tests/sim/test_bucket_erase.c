@@ -1,0 +1,283 @@
+/* The erasure of a deleted volume's objects, beside recoveries, crashes and other users of the bucket. */
+#include "gossip/bucket_recover.h"
+#include "point_support.h"
+
+#include <stdio.h>
+
+#define LARGE   (2 * TEST_BUCKET_DIRECT_BYTES)
+#define WAIT_MS 3600000
+#define ID      "0123456789abcdef0123456789abcdef"
+
+static int ask(struct test_bucket *test, enum gossip_control_request_kind kind, bool erases)
+{
+    const struct gossip_control_request request = {
+        .kind = kind, .name = "models", .erases = erases, .erased = test->three.volume};
+    return world_call_wait(test->three.world, world_cluster_control(test->three.world, 1, &request));
+}
+
+/* The volume has two files in different points, and is deleted. */
+static struct world *begin(struct test_bucket *test, uint64_t seed, uint32_t page_keys)
+{
+    struct world_bucket_options bucket;
+    struct world_options options;
+    world_bucket_options_default(&bucket);
+    bucket.page_keys = page_keys;
+    world_options_default(&options);
+    options.seed = seed;
+    options.nodes = 3;
+    options.bucket = world_bucket_new(&bucket);
+    test_bucket_begin(test, &options);
+    for (size_t i = 0; i < 2; i++) {
+        test_bucket_publish(test, 0, i == 0 ? "first" : "last", LARGE, i);
+        assert_int_equal(test_point_flush(test, 0), 0);
+    }
+    assert_int_equal(ask(test, GOSSIP_CONTROL_DELETE, true), 0);
+    world_run_for(test->three.world, 1000 /* ms */);
+    return test->three.world;
+}
+
+static void pass_time(struct world *world, uint64_t ms)
+{
+    for (size_t node = 0; node < 3; node++)
+        world_clock_set(world, node, (int64_t)ms);
+}
+
+static bool is_dropped(void *world)
+{
+    return gossip_control_volumes(gossip_peer_control(world_peer(world, 1))) == 0;
+}
+
+static bool is_held_or_dropped(void *world)
+{
+    return world_bucket_held(world) > 0 || is_dropped(world);
+}
+
+static void run_until(struct world *world, bool (*done)(void *))
+{
+    const bool is_done = world_run_until(world, done, world, WAIT_MS);
+    test_sound(world);
+    assert_true(is_done);
+}
+
+static void end_with(struct test_bucket *test, size_t objects)
+{
+    run_until(test->three.world, is_dropped);
+    world_run_for(test->three.world, 1000 /* ms */);
+    assert_int_equal(world_bucket_count(test->bucket, "s3://"), objects);
+    test_bucket_end(test);
+}
+
+/* Holds one request, after so many have passed. */
+static int hold_one(void *passing, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)node;
+    return order->operation != GOSSIP_BUCKET_HEAD && (*(int *)passing)-- == 0 ? WORLD_BUCKET_HOLD
+                                                                              : WORLD_BUCKET_PASS;
+}
+
+static void an_undeleted_volume_is_not_erased(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    const size_t objects = world_bucket_count(test.bucket, "s3://");
+    (void)state;
+    pass_time(world, GOSSIP_DELETED_KEPT_MS - 60000);
+    world_run_for(world, 5000 /* ms */);
+    assert_int_equal(world_bucket_count(test.bucket, "s3://"), objects);
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_DROP, false), REPLICA_E_NOTFOUND);
+    pass_time(world, 0);
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_UNDELETE, false), 0);
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_DELETE, false), 0);
+    world_run_for(world, 2000 /* ms */);
+    pass_time(world, GOSSIP_DELETED_KEPT_MS);
+    end_with(&test, world_bucket_count(test.bucket, "s3://"));
+}
+
+static const char *const FOREIGN[] = {"/notes",           "/data/notes",
+                                      "/data/" ID ".bak", "/data/data/" ID,
+                                      "/inner/data/" ID,  "-2/data/" ID,
+                                      "/owners/notes",    "/owners/owners/0000000000000001-" ID ".owner",
+                                      "/points/0",        "/.remora-check-notes"};
+#define FOREIGN_N (sizeof FOREIGN / sizeof *FOREIGN)
+
+static int check_order(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    const struct test_bucket *test = context;
+    const struct replica_buffer *keys = &order->bytes;
+    (void)node;
+    if (order->operation == GOSSIP_BUCKET_DELETE && memcmp(keys->data + keys->size - 6, ".owner", 6) == 0)
+        assert_int_equal(world_bucket_count(test->bucket, "s3://"), FOREIGN_N + 1);
+    return WORLD_BUCKET_PASS;
+}
+
+/* Nested volumes, neighbours and users' objects stay. Unregistered uploads and lost claims go, and the owner goes last. */
+static void only_the_keys_of_the_volume_are_erased(void **state)
+{
+    struct test_bucket test;
+    char path[WORLD_BUCKET_PATH_SIZE];
+    (void)state;
+    for (uint32_t page_keys = 1; page_keys <= 9; page_keys *= 3) {
+        struct world *world = begin(&test, 1, page_keys);
+        for (size_t i = 0; i < FOREIGN_N; i++) {
+            snprintf(path, sizeof path, TEST_BUCKET "%s", FOREIGN[i]);
+            world_bucket_write(test.bucket, path, "", 0);
+        }
+        world_bucket_write(test.bucket, TEST_BUCKET_DATA ID, "", 0);
+        world_bucket_write(test.bucket, TEST_BUCKET "/.remora-check-" ID, "", 0);
+        world_bucket_write(test.bucket, TEST_BUCKET "/owners/0000000000000001-" ID ".claim", "", 0);
+        world_bucket_set_filter(world, check_order, &test);
+        pass_time(world, GOSSIP_DELETED_KEPT_MS);
+        end_with(&test, FOREIGN_N);
+    }
+}
+
+static void a_prefix_of_doubtful_ownership_stays(void **state)
+{
+    static const char *const RIVALS[] = {TEST_BUCKET "/owners/0000000000000002-" ID ".claim",
+                                         TEST_BUCKET "/owners/0000000000000001-" ID ".owner", NULL};
+    struct test_bucket test;
+    char own[WORLD_BUCKET_PATH_SIZE];
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+        snprintf(own, sizeof own, "%s", world_bucket_object(test.bucket, TEST_BUCKET "/owners/", 1)->path);
+        if (RIVALS[i] != NULL)
+            world_bucket_write(test.bucket, RIVALS[i], "", 0);
+        else
+            assert_true(world_bucket_remove(test.bucket, own));
+        pass_time(world, GOSSIP_DELETED_KEPT_MS);
+        end_with(&test, world_bucket_count(test.bucket, "s3://"));
+    }
+}
+
+static int miss_trials(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    (void)node;
+    return order->operation == GOSSIP_BUCKET_HEAD ? REPLICA_E_NOTFOUND : WORLD_BUCKET_PASS;
+}
+
+/* The voter's endpoint may lead to a backup of the bucket. The registry gives up after 30 days. */
+static void a_voter_with_another_server_erases_nothing(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    const size_t objects = world_bucket_count(test.bucket, "s3://");
+    (void)state;
+    world_bucket_set_filter(world, miss_trials, NULL);
+    for (size_t node = 0; node < 3; node++) {
+        world_node_crash(world, node, true);
+        world_node_boot(world, node);
+    }
+    world_run_for(world, 10000 /* ms */);
+    pass_time(world, 29 * GOSSIP_DELETED_KEPT_MS);
+    assert_false(world_run_until(world, is_dropped, world, 40000 /* ms */));
+    pass_time(world, 30 * GOSSIP_DELETED_KEPT_MS);
+    end_with(&test, objects);
+}
+
+static void an_erasure_outlasts_an_outage(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, 2 /* keys in a page */);
+    (void)state;
+    world_bucket_faults(test.bucket)->is_down = true;
+    pass_time(world, GOSSIP_DELETED_KEPT_MS);
+    assert_false(world_run_until(world, is_dropped, world, 10000 /* ms */));
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_UNDELETE, false), REPLICA_E_NOTFOUND);
+    *world_bucket_faults(test.bucket) = (struct world_bucket_faults){.error_percent = 5, .mute_percent = 5};
+    end_with(&test, 0);
+}
+
+/* The held request arrives after the crash. In odd runs, the archiver does not return. */
+static void an_erasure_continues_after_a_crash(void **state)
+{
+    bool is_held = true;
+    (void)state;
+    for (int at = 0; is_held; at++) {
+        struct test_bucket test;
+        struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+        int passing = at;
+        world_bucket_set_filter(world, hold_one, &passing);
+        pass_time(world, GOSSIP_DELETED_KEPT_MS);
+        run_until(world, is_held_or_dropped);
+        is_held = passing < 0;
+        for (size_t node = 0; node < 3; node++)
+            world_node_crash(world, node, false);
+        for (size_t node = (size_t)at % 2; node < 3; node++)
+            world_node_boot(world, node);
+        world_bucket_release(world);
+        end_with(&test, 0);
+    }
+}
+
+static struct world_call *start_recovery(struct world *world)
+{
+    static const struct gossip_bucket_recovery RECOVERY = {.name = "again", .address = TEST_BUCKET};
+    static const struct gossip_bucket_request REQUEST = {.kind = GOSSIP_BUCKET_RECOVER,
+                                                         .recovery = &RECOVERY};
+    return world_call_request(world, 0,
+                              &(struct gossip_peer_request){.kind = GOSSIP_PEER_BUCKET, .bucket = &REQUEST});
+}
+
+/* Each side stalls at one request, the erasure first. It then runs to its end, and the recovery follows. Returns whether
+ * the recovery has succeeded. */
+static bool race(int erasure_at, int recovery_at)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    struct world *other = test_bucket_other_cluster(&test, 2 /* seed */, 3 /* nodes */);
+    world_bucket_set_filter(world, hold_one, &erasure_at);
+    world_bucket_set_filter(other, hold_one, &recovery_at);
+    pass_time(world, GOSSIP_DELETED_KEPT_MS);
+    run_until(world, is_held_or_dropped);
+    struct world_call *recovery = start_recovery(other);
+    while (world_call_code(recovery) == WORLD_PENDING && world_bucket_held(other) == 0) {
+        world_run_for(other, 10 /* ms */);
+        test_sound(other);
+    }
+    world_bucket_release(world);
+    run_until(world, is_dropped);
+    world_bucket_set_filter(other, NULL, NULL);
+    world_bucket_release(other);
+    const bool is_recovered = world_call_wait(other, recovery) == 0;
+    world_destroy(&world);
+    test.three.world = other;
+    if (is_recovered) {
+        test.three.volume =
+            gossip_control_volume_by_name(gossip_peer_control(world_peer(other, 0)), "again")->id;
+        assert_int_equal(world_view_open(other, 0, &test.three.volume, &test.three.views[0]), 0);
+        test_bucket_see(&test, 0, "first", LARGE, 0);
+        test_bucket_see(&test, 0, "last", LARGE, 1);
+        assert_int_equal(test_point_flush(&test, 0), 0);
+        assert_true(test_point_has(&test, "last"));
+    }
+    test_bucket_end(&test);
+    return is_recovered;
+}
+
+static void a_recovery_at_any_moment_gets_all_or_nothing(void **state)
+{
+    int at = 0, recovery_at = 0;
+    (void)state;
+    while (race(at, -1))
+        at++;
+    assert_true(at > 0);
+    while (!race(at - 1 /* the deletion of the newest point */, recovery_at))
+        recovery_at++;
+    assert_true(recovery_at > 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_undeleted_volume_is_not_erased),
+        cmocka_unit_test(only_the_keys_of_the_volume_are_erased),
+        cmocka_unit_test(a_prefix_of_doubtful_ownership_stays),
+        cmocka_unit_test(a_voter_with_another_server_erases_nothing),
+        cmocka_unit_test(an_erasure_outlasts_an_outage),
+        cmocka_unit_test(an_erasure_continues_after_a_crash),
+        cmocka_unit_test(a_recovery_at_any_moment_gets_all_or_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

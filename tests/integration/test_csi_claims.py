@@ -225,6 +225,7 @@ class Claims(unittest.TestCase):
     def test_the_members_of_an_fs_group_can_write_also_after_a_restart(self):
         self.voter.cli("put", self.volume, "-", "/old/f", input=b"")
         target = self.publish(group="2000", **DEFAULT)
+        os.listdir(target)  # A mount can be resumed only after INIT.
         self.node.kill()
         self.machine.start_node()
         self.assertEqual(as_member(1000, target, "umask 077; mkdir new; touch new/f key; chmod 600 key"), "")

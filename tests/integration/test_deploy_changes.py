@@ -132,6 +132,7 @@ class Deploys(Following):
             self.assertTrue(read(f"{top}/data/1/1500") == data)
         self.assertEqual(sum(len(names) for _, _, names in os.walk(top)), files)
 
+    @remora.full("a voter that stalls for seconds sends the whole tree")
     def test_a_server_receives_only_the_change(self):
         self.check_traffic("on", LAYERED)
 

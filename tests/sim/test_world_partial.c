@@ -315,6 +315,28 @@ static void a_moved_tag_comes_as_a_patch(void **state)
     end_scene(&scene);
 }
 
+static void a_tag_comes_whole_once_its_base_has_expired(void **state)
+{
+    struct scene scene = {.forgets_soon = true};
+    (void)state;
+    begin(&scene);
+    open_on_layer(&scene, "t");
+    assert_int_equal(await_path(&scene, NULL), 0);
+    change_files(&scene, 0);
+    assert_int_equal(test_tag_change(&scene.three, 0, REPLICA_TAG_MOVE), 0);
+    for (size_t node = 0; node < READER; node++) { /* The voters' views would keep the history. */
+        struct replica_views *views = gossip_peer_views(world_peer(scene.world, node));
+        for (size_t i = 0; i < replica_view_table_count(views); i++) {
+            const struct replica_id view = replica_view_info(replica_view_table_at(views, i))->options.id;
+            assert_int_equal(world_view_reload(scene.world, node, &view), 0);
+        }
+    }
+    world_run_for(scene.world, 2 * (uint64_t)EXPIRY_MS);
+    follow_tag(&scene, 20);
+    assert_true(layer_of(&scene)->slices > 2);
+    end_scene(&scene);
+}
+
 static void a_patch_does_not_undo_a_purge(void **state)
 {
     struct scene scene = {0};
@@ -343,6 +365,7 @@ int main(void)
         cmocka_unit_test(the_reader_of_a_tag_notices_a_purge),
         cmocka_unit_test(a_late_slice_does_not_undo_a_purge),
         cmocka_unit_test(a_moved_tag_comes_as_a_patch),
+        cmocka_unit_test(a_tag_comes_whole_once_its_base_has_expired),
         cmocka_unit_test(a_patch_does_not_undo_a_purge),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

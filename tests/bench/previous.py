@@ -4,6 +4,7 @@ native build if REMORA is that of the archive.
 Each release has its own cluster and its own command line. The time is that of all nodes and commands."""
 import contextlib
 import os
+import pathlib
 import subprocess
 import sys
 import time
@@ -12,6 +13,7 @@ from typing import Any
 
 import remora
 from measure import Cost, process_s
+from one_node import fill
 from yardsticks import make_file, make_files
 
 GOAL = Cost(1.05)
@@ -125,4 +127,43 @@ def small_files(bench: Any) -> None:
     compare(bench, "small files in a mount", act, mounts=True, count=count)
 
 
-ROWS = {"cpu-commits": commits, "cpu-put": large_put, "cpu-transfer": large_transfer, "cpu-mount": small_files}
+def compare_shards(bench: Any, name: str, goal: Cost, count: int, size: int, files: int = 0) -> None:
+    """A cache writes unrelated shards in a mount and commits them, and another cache fetches them."""
+    previous = os.environ.get("REMORA_PREVIOUS")
+    if not previous:
+        print(f"{name}: skipped, because REMORA_PREVIOUS is not set", file=sys.stderr)
+        return
+    with one_core(), cluster_of(remora.REMORA, 1, False, caches=2) as ours, cluster_of(previous, 1, False, caches=2) as theirs:
+        for nodes in ours, theirs:
+            fill(nodes[0], "w", files)
+            command(nodes[1], "mount", "w", mount_point(nodes[1]), "--commit", "manual")
+            command(nodes[2], "log", "w")  # It waits for all metadata.
+        with bench.work(name, goal, size=count * size) as work:
+            for i in work.pairs():
+                shards = [os.urandom(size) for _ in range(count)]
+                turns = [(ours, work.ours(*ours)),
+                         (theirs, work.yardstick("previous release", *theirs, servers_s=lambda: sum(map(process_s, theirs))))]
+                for nodes, measured in reversed(turns) if i % 2 else turns:
+                    step = pathlib.Path(mount_point(nodes[1]), f"step-{i}")
+                    step.mkdir()
+                    with measured:
+                        for number, shard in enumerate(shards):
+                            (step / f"shard-{number}").write_bytes(shard)
+                        command(nodes[1], "commit", mount_point(nodes[1]))
+                        command(nodes[2], "warm", "w", f"/step-{i}", "--wait")
+
+
+def unrelated_shards(bench: Any) -> None:
+    """CPU time of sending 256 MiB that have no base, beside REMORA_PREVIOUS"""
+    compare_shards(bench, "unrelated large shards", Cost(1.03), 2, bench.scaled(128 << 20))
+    compare_shards(bench, "unrelated shards of 2 MiB", Cost(1.03), bench.scaled(128), 2 << 20)
+
+
+def crowded_volume(bench: Any) -> None:
+    """CPU time of committing a shard to a volume of 1,000,000 files, beside REMORA_PREVIOUS"""
+    files = bench.scaled(1_000_000)
+    compare_shards(bench, f"a shard among {files:,} files", Cost(1.03), 1, 16 << 20, files)
+
+
+ROWS = {"cpu-unrelated": unrelated_shards, "cpu-crowded": crowded_volume,
+        "cpu-commits": commits, "cpu-put": large_put, "cpu-transfer": large_transfer, "cpu-mount": small_files}

@@ -36,7 +36,8 @@ static void apply_changes(struct replica_difference_coder *coder, const uint8_t 
 
 static void round_trip(struct replica_difference_coder *coder, const uint8_t *data, size_t n)
 {
-    const struct replica_bases bases = {.n = 1, .ids = {{.root = {1}, .length = SIZE - n % 1000}}};
+    const struct replica_bases bases = {
+        .n = 1, .matched = n % 2, .ids = {{.root = {1}, .length = SIZE - n % 1000}}};
     struct replica_difference_match match = {0};
     const uint8_t *encoded, *rebuilt;
     memcpy(files[0], files[1], SIZE);

@@ -11,7 +11,7 @@ import remora
 DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs/reference/cli.md")
 VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms",
           "features", "history_ms", "free_history", "require_encryption", "shared_tags", "audit", "bucket"}
-COMMIT = {"token", "commit", "paths", "bytes", "saved_bytes", "lost", "unseen"}
+COMMIT = {"token", "commit", "paths", "bytes", "saved_bytes", "whole_files", "whole_reason", "lost", "unseen"}
 COUNT = {"files", "directories", "bytes"}
 
 

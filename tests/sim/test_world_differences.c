@@ -4,6 +4,7 @@
 #include "gossip/bases.h"
 #include "gossip/permits.h"
 #include "peer/peer.h"
+#include "transfer/swarm_recent.h"
 #include "transfer/swarm_wire.h"
 #include "world/inside.h"
 
@@ -244,6 +245,96 @@ static void only_named_bases_are_permitted(void **state)
     assert_int_equal(permits->table.n, 0);
 }
 
+/* Sketches. Each content is offered before its writer can serve it, as a slow put does. */
+
+static struct replica_content_id offer_in(const struct replica_id *volume, const struct replica_id *view,
+                                          const char *path)
+{
+    struct replica_content_id id;
+    const struct gossip_peer_request offer = {
+        .kind = GOSSIP_PEER_OFFER, .volume = *volume, .offered = &id, .offered_n = 1};
+    for (size_t i = (size_t)path[0]; i < LARGE; i += 200)
+        weights[i]++;
+    replica_merkle_content(weights, LARGE, &id);
+    assert_int_equal(world_edit_put(t.world, TRAINER, view, path, weights, LARGE), 0);
+    assert_int_equal(world_call_wait(t.world, world_call_request(t.world, TRAINER, &offer)), 0);
+    assert_int_equal(world_view_commit(t.world, TRAINER, view), 0);
+    return id;
+}
+
+static struct replica_content_id offer(const char *path)
+{
+    return offer_in(&t.volume, &t.views[TRAINER], path);
+}
+
+static void a_late_server_finds_its_base_by_contents_after_restarts(void **state)
+{
+    (void)state;
+    offer("a/1/2/3/4/model");
+    load("a/1/2/3/4/model", LARGE);
+    offer("b/5/6/7/8/weights");
+    world_run_for(t.world, 5000);
+    for (size_t node = 0; node < NODES; node++) {
+        world_node_crash(t.world, node, true);
+        world_node_boot(t.world, node);
+    }
+    world_run_for(t.world, 5000);
+    offer("c/9/8/7/6/shard");
+    assert_in_range(status_of(VOTER).received_bytes, 1, LARGE / 50);
+    assert_in_range(load("c/9/8/7/6/shard", LARGE), 1, LARGE / 50);
+}
+
+static void a_sketch_matches_nothing_in_another_volume(void **state)
+{
+    struct replica_id volume, view;
+    struct replica_sketch sketch;
+    const struct gossip_peer *voter = world_peer(t.world, VOTER);
+    (void)state;
+    assert_int_equal(world_cluster_create(t.world, TRAINER, "secret", &volume), 0);
+    assert_int_equal(world_view_open(t.world, TRAINER, &volume, &view), 0);
+    const struct replica_content_id secret = offer_in(&volume, &view, "model");
+    swarm_recent_get_sketch(swarm_recent_find(voter->swarm, NULL, &secret), &sketch);
+    assert_int_equal(gossip_bases_match(voter, &volume, &sketch).length, LARGE);
+    assert_int_equal(gossip_bases_match(voter, &t.volume, &sketch).length, 0);
+    offer("model");
+    assert_int_equal(status_of(VOTER).saved_received_bytes, 0);
+    assert_int_equal(status_of(TRAINER).whole_bytes[REPLICA_WHOLE_RECEIVER_LACKS_BASE], 0);
+}
+
+static void a_missing_base_is_counted_and_leaves_no_record(void **state)
+{
+    const struct replica_content_id first = offer("a");
+    const struct replica_sketch_key key = replica_sketch_key(&first);
+    const struct gossip_peer *trainer = world_peer(t.world, TRAINER);
+    struct replica_buffer value = {0};
+    (void)state;
+    world_run_for(t.world, 5000);
+    assert_int_equal(replica_contents_remove(trainer->contents, &first), 0);
+    assert_int_equal(replica_kv_get(trainer->log, &key, sizeof key, &value), REPLICA_E_NOTFOUND);
+    offer("b");
+    assert_int_equal(status_of(TRAINER).whole_bytes[REPLICA_WHOLE_SENDER_LACKS_BASE], LARGE);
+    load("b", LARGE);
+    assert_int_equal(status_of(VOTER).whole_bytes[REPLICA_WHOLE_RECEIVER_LACKS_BASE], LARGE);
+}
+
+static void a_busy_volume_displaces_only_its_own_sketches(void **state)
+{
+    const struct replica_content_id kept = offer("model");
+    const struct gossip_swarm *swarm = world_peer(t.world, TRAINER)->swarm;
+    static struct replica_content_id ids[SWARM_RECENT_MAX];
+    struct gossip_peer_request many = {.kind = GOSSIP_PEER_OFFER, .volume = {{1}}, .offered_n = 64};
+    (void)state;
+    for (size_t i = 0; i < SWARM_RECENT_MAX; i++) {
+        replica_u64_encode(i, ids[i].root);
+        ids[i].length = LARGE;
+    }
+    for (many.offered = ids; many.offered < ids + SWARM_RECENT_MAX; many.offered += many.offered_n)
+        assert_int_equal(world_call_wait(t.world, world_call_request(t.world, TRAINER, &many)), 0);
+    assert_non_null(swarm_recent_find(swarm, NULL, &kept));
+    assert_null(swarm_recent_find(swarm, NULL, &ids[0]));
+    assert_non_null(swarm_recent_find(swarm, NULL, &ids[1]));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -259,6 +350,10 @@ int main(void)
         TEST(only_the_chunks_whose_differences_failed_travel_whole),
         TEST(a_base_of_another_volume_is_ignored),
         TEST(only_named_bases_are_permitted),
+        TEST(a_late_server_finds_its_base_by_contents_after_restarts),
+        TEST(a_sketch_matches_nothing_in_another_volume),
+        TEST(a_missing_base_is_counted_and_leaves_no_record),
+        TEST(a_busy_volume_displaces_only_its_own_sketches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

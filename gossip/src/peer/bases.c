@@ -1,10 +1,11 @@
-/* Finds the path of a content, and from there the candidates for its base. */
+/* Finds the candidates for the base of a content, from its path or its sketch. */
 #include "gossip/bases.h"
 
 #include "gossip/partial.h"
-#include "peer/peer.h"
+#include "peer/written.h"
 #include "replica/map_bases.h"
 #include "replica/view_written.h"
+#include "transfer/swarm_recent.h"
 #include "volume/quorum/partial/quorum_partial.h"
 #include "volume/quorum/voter/quorum_voter.h"
 
@@ -128,4 +129,46 @@ bool peer_bases_of(void *context, const struct replica_id *volume, const struct 
     search(peer, attached->volume, naming.path, &bases);
     ret_bases->n = bases.n;
     return true;
+}
+
+struct replica_content_id peer_bases_namesake(const struct gossip_peer *peer, const struct replica_id *volume,
+                                              const struct replica_content_id *content,
+                                              struct replica_path path)
+{
+    struct replica_volume *replica = attached_volume_replica(&peer->table, volume);
+    struct replica_content_id found = {.length = 0};
+    if (replica != NULL)
+        search(peer, replica, path,
+               &(struct replica_map_bases){
+                   .content = *content, .ids = &found, .max = 1, .wants_namesakes = true});
+    return found;
+}
+
+struct replica_content_id gossip_bases_match(const struct gossip_peer *peer, const struct replica_id *volume,
+                                             const struct replica_sketch *sketch)
+{
+    const struct recent_match match =
+        swarm_recent_match(peer->swarm, (struct recent_query){.volume = volume, .sketch = sketch});
+    return match.covered > 0 ? match.likely : (struct replica_content_id){.length = 0};
+}
+
+void peer_bases_note_fetched(struct gossip_peer *peer, const struct replica_id *volume,
+                             const struct replica_content_id *content)
+{
+    const struct recent_file *file = swarm_recent_find(peer->swarm, volume, content);
+    if (file != NULL && file->base.length > 0 && !file->is_superseded)
+        retention_usage_rank_base(&peer->retention, content, true);
+}
+
+void peer_bases_supersede(void *context, const struct replica_content_id *content)
+{
+    struct gossip_peer *peer = context;
+    retention_usage_rank_base(&peer->retention, content, false);
+}
+
+const char *gossip_bases_reason_name(enum replica_whole_reason reason)
+{
+    static const char NAMES[REPLICA_WHOLE_REASONS][24] = {"sender_lacks_base", "receiver_lacks_base",
+                                                          "too_different", "fast_link", "bucket"};
+    return NAMES[reason];
 }

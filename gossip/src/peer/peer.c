@@ -14,10 +14,11 @@
 #include "gossip/peer_locks.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
+#include "peer/written.h"
 #include "replica/error.h"
 #include "retention/holdings.h"
 #include "retention/purge.h"
-#include "transfer/swarm.h"
+#include "transfer/swarm_recent.h"
 #include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/quorum_limits.h"
 #include "volume/replication/bundle.h"
@@ -306,6 +307,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .defers = defers,
                                                .is_small_append = is_small_append,
                                                .bases = peer_bases_of,
+                                               .superseded = peer_bases_supersede,
                                                .siblings = peer_siblings_of,
                                                .may_prefetch = may_prefetch,
                                                .caches = caches};
@@ -328,6 +330,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     if (rv == 0)
         rv = gossip_swarm_new(&options->swarm, peer->contents, peer->member, &directory, &peer->self,
                               options->seed, &peer->swarm);
+    if (rv == 0)
+        rv = swarm_recent_open(peer->swarm, peer->log, &peer->running, options->seed);
     if (rv == 0)
         rv = make_bucket(peer, options);
     if (rv == 0)
@@ -356,7 +360,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->quorum.early.swarm = peer->swarm;
     peer->quorum.early.evict = make_space;
     peer->quorum.partials.fetch = peer_request_fetch;
-    peer->quorum.make_space_context = peer;
+    peer->quorum.saved.explain = peer_written_explain;
+    peer->quorum.make_space_context = peer->quorum.saved.context = peer;
     rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : make_retention(peer, options);
 }

@@ -6,6 +6,7 @@
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
 #include "gossip/answer.h"
+#include "peer/written.h"
 #include "replica/error.h"
 #include "retention/purge.h"
 #include "runtime/own_token.h"
@@ -128,12 +129,9 @@ static int offer(struct gossip_peer *peer, const struct gossip_peer_event *event
 {
     const struct gossip_peer_request *request = event->request;
     struct bucket_volume *volume = bucket_find(peer->bucket, &request->volume);
-    for (size_t i = 0; i < request->offered_n; i++) {
-        retention_usage_write(&peer->retention, &request->volume, &request->offered[i]);
-        if (volume != NULL && request->has_base &&
-            bucket_stage_written_note_base(volume, &request->offered[i]) != 0)
+    for (size_t i = 0; i < request->offered_n; i++)
+        if (peer_written_note(peer, &request->volume, &request->offered[i], request->has_base) != 0)
             return REPLICA_E_NOMEM;
-    }
     if (volume == NULL)
         quorum_offer_send(&peer->quorum, &request->volume, request->offered, request->offered_n, event->time,
                           update);

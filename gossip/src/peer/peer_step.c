@@ -11,6 +11,7 @@
 
 #include "bucket/write/bucket_stage.h"
 #include "cluster/control/control.h"
+#include "peer/written.h"
 #include "replica/error.h"
 #include "replica/span.h"
 #include "retention/purge.h"
@@ -114,6 +115,7 @@ static int to_swarm(struct gossip_peer *peer, enum gossip_swarm_event_kind kind,
                                    .following = event->following,
                                    .is_buffered = event->is_buffered,
                                    .saved_bytes = event->saved_bytes,
+                                   .is_link_faster = event->is_link_faster,
                                    .code = event->code,
                                    .bytes = event->bytes};
     if (note != NULL) {
@@ -208,6 +210,7 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
             update->again = true;
             return 0;
         }
+        peer_bases_note_fetched(peer, &note->volume, &note->content);
         rv = to_replication(peer, GOSSIP_REPLICATION_EVENT_HAVE, event, note, update);
         return rv != 0 ? rv : to_quorum(peer, GOSSIP_QUORUM_EVENT_HAVE, event, note, update);
     case GOSSIP_NOTE_PIECE:
@@ -421,13 +424,9 @@ static int settled(struct gossip_peer *peer, const struct gossip_peer_event *eve
 {
     const bool is_content = event->code == 0 && event->blob.kind == REPLICA_BLOB_CONTENT;
     const struct replica_view *view = replica_view_find(peer->views, &event->view);
-    if (is_content && view != NULL)
-        retention_usage_write(&peer->retention, &replica_view_info(view)->options.volume,
-                              &event->blob.content);
-    struct bucket_volume *volume = is_content && view != NULL && event->has_base
-                                       ? bucket_find(peer->bucket, &replica_view_info(view)->options.volume)
-                                       : NULL;
-    if (volume != NULL && bucket_stage_written_note_base(volume, &event->blob.content) != 0)
+    if (is_content && view != NULL &&
+        peer_written_note(peer, &replica_view_info(view)->options.volume, &event->blob.content,
+                          event->has_base) != 0)
         return REPLICA_E_NOMEM;
     if (!is_content ||
         replica_contents_state(peer->contents, &event->blob.content) >= REPLICA_CONTENTS_FILLED ||

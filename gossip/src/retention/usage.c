@@ -263,6 +263,22 @@ void retention_usage_write(struct gossip_retention *retention, const struct repl
         visit_stored(retention, &all, reject_segment);
 }
 
+static void keep_segment(struct gossip_retention *retention, const struct cache_segment *segment,
+                         const struct gossip_cache_read *read)
+{
+    (void)read;
+    if (cache_table_find(&retention->usage.cache.table, segment) != NULL && !is_foreign(retention, segment))
+        cache_warm(&retention->usage.cache, segment);
+}
+
+void retention_usage_rank_base(struct gossip_retention *retention, const struct replica_content_id *content,
+                               bool is_needed)
+{
+    const struct gossip_cache_read all = {.content = *content, .n = content->length};
+    if (is_caching(retention) && !retention_evict_is_oversize(retention, content->length))
+        visit_stored(retention, &all, is_needed ? keep_segment : reject_segment);
+}
+
 void retention_usage_warm(struct gossip_retention *retention, const struct replica_id *volume,
                           const struct replica_content_id *content, struct replica_range range)
 {

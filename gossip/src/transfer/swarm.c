@@ -1,6 +1,7 @@
 /* The module swarm: making, stepping, and what it shows of itself. */
 #include "transfer/swarm.h"
 #include "transfer/swarm_import.h"
+#include "transfer/swarm_recent.h"
 #include "transfer/swarm_series.h"
 
 #include "replica/error.h"
@@ -46,6 +47,7 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
         return;
     REPLICA_TABLE_EACH (struct swarm_fetch, fetch, &(*swarm)->fetches, node)
         swarm_fetch_destroy(*swarm, fetch);
+    swarm_recent_close(*swarm);
     swarm_series_close(*swarm);
     swarm_news_close(*swarm);
     swarm_import_close(*swarm);
@@ -198,6 +200,7 @@ void gossip_swarm_status(const struct gossip_swarm *swarm, struct gossip_swarm_s
         .failed_differences = swarm->differences.failures,
         .group = swarm->group.status,
     };
+    memcpy(ret_status->whole_bytes, swarm->differences.whole_bytes, sizeof ret_status->whole_bytes);
     REPLICA_TABLE_EACH (const struct swarm_fetch, fetch, &swarm->fetches, node)
         ret_status->stalled += is_stalled(swarm, fetch);
 }

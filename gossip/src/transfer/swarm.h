@@ -791,9 +791,9 @@ void swarm_send_cancel_later(struct swarm_peer *peer, const struct swarm_request
 void swarm_send_refuse(struct gossip_swarm *swarm, const struct replica_id *to,
                        const struct swarm_item *items, size_t n, const struct replica_id *others,
                        size_t others_n, struct gossip_update *update);
-void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
-                    const struct replica_content_id *content, enum swarm_holding state,
-                    const struct replica_id *others, size_t others_n, const struct replica_bases *suggested,
+struct swarm_holdings;
+/* Adds the bitmap, the features and the ids to the map, and sends it. */
+void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to, struct swarm_holdings *map,
                     struct gossip_update *update);
 /* A MAP that offers all of a content that this voter relays from the bucket. It gives no turns. */
 void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,

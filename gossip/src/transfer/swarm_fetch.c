@@ -4,6 +4,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/span.h"
+#include "transfer/swarm_recent.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -151,6 +152,8 @@ static struct swarm_fetch *make_fetch(struct gossip_swarm *swarm, const struct g
     }
     if (fetch->large == NULL)
         return fetch;
+    const struct recent_file *file = swarm_recent_add(swarm, &swarm->volumes[volume], content);
+    fetch->large->may_match = file != NULL && file->volume->files.n > 1;
     fetch->large->is_heir = replica_span_is_heir(swarm->contents, content);
     if (swarm->wanted_chunks == 0)
         swarm->job_chunks = 0;

@@ -109,7 +109,7 @@ bool swarm_holder_needs_connect(const struct swarm_holder *holder)
         return true;
     REPLICA_LIST_EACH (const struct swarm_holder, other, &holder->fetch->holders, in_fetch) {
         near = near || !other->far;
-        connected += other->zone == holder->zone && is_connected(other);
+        connected += other->zone == holder->zone && is_connected(other) && !other->refers;
     }
     if (holder->far && near)
         return connected < SWARM_DEGREE_FAR;
@@ -251,6 +251,8 @@ struct swarm_holder *swarm_holder_add(struct gossip_swarm *swarm, struct swarm_f
         holder->volume = volume;
         insert_holder(fetch, holder);
     } else if (state == SWARM_WHOLE && holder->state != SWARM_BAD) {
+        /* A writer offers a content before it can serve it, so its first MAP may have lacked the sketch and the bases. */
+        holder->connected &= holder->state != SWARM_LACKS;
         holder->state = SWARM_WHOLE;
     }
     if (state == SWARM_WHOLE ||

@@ -477,7 +477,8 @@ static bool awaits_maps(const struct gossip_swarm *swarm, const struct swarm_fet
     if (swarm->now_ms >= fetch->import->began_ms + swarm->options.request_ms_min / 2)
         return false;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (is_before_bucket(holder) && !holder->is_lessee && holder->heard_ms == 0 && !holder->peer->dead &&
+        if ((is_before_bucket(holder) || fetch->large->may_match) && !holder->is_lessee &&
+            holder->heard_ms == 0 && !holder->peer->dead &&
             (holder->connecting || replica_list_is_linked(&holder->ready)))
             return true;
     return false;

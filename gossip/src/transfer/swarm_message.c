@@ -59,6 +59,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     if (REPLICA_DECODE(reader->data, reader->size, swarm_wire_map, &map) != 0)
         return REPLICA_E_MALFORMED;
     swarm_peer_heard(swarm, &from->store, false);
+    swarm_bases_on_sketch(swarm, from, &map);
     fetch = swarm_fetch_find(swarm, &map.content);
     holder = fetch == NULL || fetch->large == NULL ? NULL : swarm_holder_find(fetch, &from->store);
     if (holder == NULL)
@@ -71,7 +72,9 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
         holder->imports = (map.features & SWARM_FEATURE_IMPORTS) != 0;
         holder->may_read =
             swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
-        swarm_bases_on_suggested(swarm, holder, &map.bases);
+        swarm_bases_on_map(swarm, holder, &map);
+        if (holder->refers) /* Its connection no longer counts, so another may be opened. */
+            swarm_holder_ready_all(swarm, fetch);
         swarm_zone_heard(swarm, fetch, &from->store, (map.features & SWARM_FEATURE_FETCHES) != 0);
         swarm_holder_set_wished(swarm, holder, false); /* it may have begun anew, and know of none */
         holder->peer->pool.is_wished = false;

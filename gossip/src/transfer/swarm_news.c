@@ -143,7 +143,8 @@ static void tell_round(struct gossip_swarm *swarm, struct swarm_large *large, st
         if (!hears_news(holder)) {
             holder->news_told = large->news_n;
         } else if (maps) {
-            swarm_send_map(swarm, &holder->peer->store, &large->fetch->content, SWARM_PARTIAL, NULL, 0, NULL,
+            swarm_send_map(swarm, &holder->peer->store,
+                           &(struct swarm_holdings){.content = large->fetch->content, .state = SWARM_PARTIAL},
                            update);
             count_as_told(swarm, holder);
         } else if (!is_told_all(holder) && !can_wait(swarm, holder)) {

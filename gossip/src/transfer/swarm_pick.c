@@ -471,5 +471,6 @@ bool swarm_pick(struct gossip_swarm *swarm, struct swarm_holder *holder, uint32_
         swarm_zone_share(swarm, fetch);
     return (pick_for_reader(swarm, holder, from, length, ret_run) ||
             (swarm_fetch_whole(fetch) && pick_whole(swarm, holder, from, length, ret_run))) &&
-           (ret_run->kind != REPLICA_PIECE_CHUNK || swarm_space_admits(swarm, fetch, ret_run));
+           (ret_run->kind != REPLICA_PIECE_CHUNK ||
+            (!swarm_bases_have_better_source(swarm, holder) && swarm_space_admits(swarm, fetch, ret_run)));
 }

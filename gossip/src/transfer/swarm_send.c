@@ -66,6 +66,7 @@ void swarm_send_connect(struct gossip_swarm *swarm, struct swarm_holder *holder,
     set_bitmap(swarm, &connect, fetch->large->have, fetch->large->chunks);
     connect.features = announce_features(swarm, fetch, holder) |
                        (fetch->large->has_inherited ? SWARM_FEATURE_INHERITED : 0) |
+                       (swarm->differences.recent != NULL ? SWARM_FEATURE_SKETCHES : 0) |
                        (swarm_bases_seek(swarm, holder->fetch) ? SWARM_FEATURE_SEEKS : 0);
     REPLICA_ENCODE(new_payload(swarm), swarm_wire_connect, &connect);
     assert(update == swarm->update);
@@ -88,25 +89,20 @@ static void set_stored(struct gossip_swarm *swarm, struct swarm_holdings *map)
     set_bitmap(swarm, map, bits, chunks);
 }
 
-void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to,
-                    const struct replica_content_id *content, enum swarm_holding state,
-                    const struct replica_id *others, size_t others_n, const struct replica_bases *suggested,
+void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to, struct swarm_holdings *map,
                     struct gossip_update *update)
 {
-    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &map->content);
     const struct swarm_large *large = fetch == NULL ? NULL : fetch->large;
-    struct swarm_holdings map = {.content = *content, .state = state, .others = others_of(others, others_n)};
-    if (state == SWARM_PARTIAL && large != NULL)
-        set_bitmap(swarm, &map, large->have, large->chunks);
-    else if (state == SWARM_PARTIAL)
-        set_stored(swarm, &map);
-    map.features = announce_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
-    if (state == SWARM_WHOLE && swarm_serve_is_express(swarm, content))
-        map.features &= ~(uint64_t)SWARM_FEATURE_TURNS;
-    map.ids = large == NULL ? 0 : large->ids_low;
-    if (suggested != NULL)
-        map.bases = *suggested;
-    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, &map);
+    if (map->state == SWARM_PARTIAL && large != NULL)
+        set_bitmap(swarm, map, large->have, large->chunks);
+    else if (map->state == SWARM_PARTIAL)
+        set_stored(swarm, map);
+    map->features |= announce_features(swarm, fetch, fetch == NULL ? NULL : swarm_holder_find(fetch, to));
+    if (map->state == SWARM_WHOLE && swarm_serve_is_express(swarm, &map->content))
+        map->features &= ~(uint64_t)SWARM_FEATURE_TURNS;
+    map->ids = large == NULL ? 0 : large->ids_low;
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, map);
     send(swarm, to, SWARM_MAP, update);
 }
 

@@ -85,12 +85,10 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
                          const uint8_t *bitmap, size_t bitmap_n, uint64_t features, uint32_t ids,
                          struct gossip_update *update)
 {
-    struct replica_id others[SWARM_OTHERS_MAX];
+    struct swarm_holdings map = {.content = *content};
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     enum swarm_holding state = SWARM_LACKS;
     const bool imports = (features & SWARM_FEATURE_IMPORTS) != 0;
-    size_t others_n = 0;
-    struct replica_bases suggested = {0};
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
         enum replica_contents_state here = replica_contents_transfer_state(swarm->contents, content);
@@ -104,9 +102,11 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         }
         if (state != SWARM_WHOLE)
             report_miss(swarm, volume, content, update);
+        map.others.n = swarm_ledger_others(swarm, content, &from->store, map.others.stores);
+        if ((features & SWARM_FEATURE_SKETCHES) != 0)
+            swarm_bases_describe(swarm, volume, &map);
         if (state != SWARM_LACKS && (features & SWARM_FEATURE_SEEKS) != 0 && !swarm->answers_batch)
-            swarm_bases_suggest(swarm, volume, content, &suggested);
-        others_n = swarm_ledger_others(swarm, content, &from->store, others);
+            swarm_bases_suggest(swarm, volume, content, &map.bases);
         if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
         if (state == SWARM_WHOLE && features & SWARM_FEATURE_INHERITED)
@@ -117,7 +117,8 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     if (state == SWARM_PARTIAL && fetch != NULL &&
         !connect_back(swarm, fetch, from, volume, bitmap, bitmap_n, features, ids))
         state = SWARM_LACKS;
-    swarm_send_map(swarm, &from->store, content, state, others, others_n, &suggested, update);
+    map.state = state;
+    swarm_send_map(swarm, &from->store, &map, update);
 }
 
 /* Uploads */
@@ -513,6 +514,7 @@ void swarm_serve_uploaded(struct gossip_swarm *swarm, const struct gossip_swarm_
         swarm->sent_bytes += event->bytes - event->saved_bytes;
         swarm->differences.saved_sent_bytes += event->saved_bytes;
         upload->has_differences = event->saved_bytes > event->bytes / 2;
+        swarm_bases_on_uploaded(swarm, upload, event);
         /* A single chunk can hide in buffers, so only the receiver knows when it has arrived. */
         if (upload->turn && upload->following == 0 && !upload->slow && !upload->heard) {
             pass_place_on(swarm, upload);

@@ -81,6 +81,10 @@ void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map)
         map->is_older = !replica_codec_has_more(c, true);
     if (!map->is_older)
         code_bases(c, &map->bases);
+    if (replica_codec_has_more(c, map->sketch.n > 0)) {
+        replica_codec_uint(c, &map->bases.matched, map->bases.n);
+        replica_sketch_code(c, &map->sketch);
+    }
     replica_codec_end(c);
 }
 
@@ -138,6 +142,8 @@ void swarm_wire_ask(struct replica_codec *c, struct swarm_ask *ask)
             replica_codec_bool(c, &ask->common.reads_through);
         if (replica_codec_has_more(c, ask->common.bases.n > 0))
             code_bases(c, &ask->common.bases);
+        if (replica_codec_has_more(c, ask->common.bases.matched > 0))
+            replica_codec_uint(c, &ask->common.bases.matched, ask->common.bases.n);
     }
     replica_codec_end(c);
 }

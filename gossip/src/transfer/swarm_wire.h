@@ -2,11 +2,11 @@
  *
  *   CONNECT  [volume, content, bitmap, features, ids]
  *                                                   "I fetch this and have these chunks; and you?"
- *   MAP      [content, holding, bitmap, [store…], features, ids, [base…]]
+ *   MAP      [content, holding, bitmap, [store…], features, ids, [base…], matched, sketch]
  *                                                   the answer; stores: others that fetch or have it. Unasked: so
  *                                                   much is left, as others needed the space
  *   HAVE     [content, whole, [chunk…], ids]        what arrived since, to those connected
- *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent, through, [base…]]…]
+ *   ASK      [[volume, content, [piece…], following, answers, run, news, urgent, through, [base…], matched]…]
  *                                                   bytes, please: over the bulk or the data channel. following: a
  *                                                   byte for each piece, the further chunks of its run. answers: it
  *                                                   answers a TURN. run: as in WISH. through: the owner in a cache
@@ -31,6 +31,7 @@
 #define GOSSIP_SRC_SWARM_WIRE_H
 
 #include "replica/codec.h"
+#include "replica/sketch.h"
 #include "transfer/swarm.h"
 
 /* The chunks that have arrived at a message's sender. */
@@ -54,8 +55,9 @@ struct swarm_holdings {
     struct swarm_others others; /* MAP */
     uint64_t features;
     uint32_t ids;
-    struct replica_bases bases; /* MAP */
-    bool is_older;              /* MAP: it ends before the bases. */
+    struct replica_bases bases;   /* MAP */
+    struct replica_sketch sketch; /* MAP */
+    bool is_older;                /* MAP: it ends before the bases. */
 };
 void swarm_wire_connect(struct replica_codec *c, struct swarm_holdings *connect);
 void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map);

@@ -77,7 +77,9 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
 {
     struct remora_commit commit = {.paths = read_number(result, "paths"),
                                    .bytes = read_number(result, "bytes"),
-                                   .saved_bytes = read_number(result, "saved_bytes")};
+                                   .saved_bytes = read_number(result, "saved_bytes"),
+                                   .whole_files = read_number(result, "whole_files")};
+    read_text(result, "whole_reason", commit.whole_reason, sizeof commit.whole_reason);
     read_text(result, "token", commit.token, sizeof commit.token);
     read_text(result, "commit", commit.commit, sizeof commit.commit);
     if (commit.token[0] == '\0' || read_paths(result, "lost", &commit.lost, &commit.lost_n) != 0 ||

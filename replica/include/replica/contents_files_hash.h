@@ -6,7 +6,9 @@
 
 #include "replica/contents_store.h"
 #include "replica/merkle.h"
+#include "replica/sketch.h"
 
+#include <pthread.h>
 #include <stdbool.h>
 
 struct replica_file_reading {
@@ -27,6 +29,9 @@ struct replica_file_reading {
     /* Learns of each chunk after `take`, on any of the threads. id is NULL without ids. May be NULL. */
     void (*observe)(void *observer, uint32_t chunk, const struct replica_hash *id, uint64_t checksum);
     void *observer;
+    struct replica_sketcher
+        *sketcher; /* It gets each chunk before `observe`, under the lock. It may be NULL. */
+    pthread_mutex_t *sketcher_lock;
 };
 
 /* ids: an array of as many as the length has chunks (replica/merkle.h); NULL: they are not hashed.

@@ -16,6 +16,8 @@ struct replica_map_bases {
     struct replica_content_id content; /* of the file; zero while it is being written */
     struct replica_content_id *ids;    /* borrowed; receives the candidates */
     size_t n, max;
+    bool
+        wants_namesakes; /* Only files of the same name from other commits count, whether they are stored or not. */
 };
 
 /* Adds the candidates for a path among the versions up to apply_seq. The number of reads is proportional to the file's length,

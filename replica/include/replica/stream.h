@@ -3,6 +3,7 @@
 #ifndef REPLICA_STREAM_H
 #define REPLICA_STREAM_H
 
+#include "replica/sketch.h"
 #include "replica/span.h"
 
 /* The chunks of a file's first spans. With smaller objects, the latency of a bucket starts to matter. */
@@ -11,8 +12,9 @@
 /* A span whose chunks have been written and hashed. */
 struct replica_stream_notice {
     uint64_t stream;
-    uint64_t draft;        /* 0: the file is an intake (replica/contents_intake.h) */
-    uint32_t first, count; /* chunks of the file */
+    uint64_t draft;               /* 0: the file is an intake (replica/contents_intake.h) */
+    uint32_t first, count;        /* chunks of the file */
+    struct replica_sketch sketch; /* of all that has been hashed so far */
 };
 typedef void replica_stream_notify_fn(void *context, const struct replica_stream_notice *notice);
 

@@ -29,7 +29,7 @@ void differences_encode(struct node *node, const struct gossip_upload *upload, s
                         struct replica_buffer *bytes)
 {
     const struct replica_difference_chunk chunk = {upload->content, piece.index, read_stored,
-                                                   node->disk.contents};
+                                                   node->disk.contents, NULL};
     struct replica_difference_coder *coder = upload->bases.n == 0 ? NULL : new_coder();
     struct replica_difference_match match = {0};
     const uint8_t *encoded;
@@ -42,13 +42,14 @@ void differences_encode(struct node *node, const struct gossip_upload *upload, s
 void differences_write(struct node *node, const struct event *event, struct gossip_peer_event *step)
 {
     const struct replica_difference_chunk chunk = {event->content, event->piece.index, read_stored,
-                                                   node->disk.contents};
+                                                   node->disk.contents, NULL};
     struct replica_difference_coder *coder;
-    struct replica_content_id base;
+    struct replica_bases bases;
+    bool is_permitted = true;
     const uint8_t *rebuilt;
     step->bytes = event->size;
     if (!replica_difference_is_short(&event->content, event->piece, event->size) ||
-        replica_difference_base(event->bytes, event->size, &base) != 0) {
+        replica_difference_bases(event->bytes, event->size, &bases) != 0) {
         step->code = replica_contents_write(node->disk.contents, &event->content, event->piece, event->bytes,
                                             event->size);
         return;
@@ -57,8 +58,9 @@ void differences_write(struct node *node, const struct event *event, struct goss
     step->saved_bytes = step->bytes - event->size;
     step->code = REPLICA_E_STALE;
     coder = new_coder();
-    if (gossip_permits_allow(&node->permits, &step->source, &event->content, &base) &&
-        replica_difference_decode(coder, &chunk, event->bytes, event->size, &rebuilt) == 0)
+    for (size_t i = 0; i < bases.n; i++)
+        is_permitted &= gossip_permits_allow(&node->permits, &step->source, &event->content, &bases.ids[i]);
+    if (is_permitted && replica_difference_decode(coder, &chunk, event->bytes, event->size, &rebuilt) == 0)
         step->code =
             replica_contents_write(node->disk.contents, &event->content, event->piece, rebuilt, step->bytes);
     if (step->code == REPLICA_E_MISMATCH)

@@ -35,4 +35,6 @@ def combine(answers: Sequence[dict[str, Any]]) -> entries.Commit:
         lost=[path for answer in answers for path in answer["lost"]],
         unseen=[path for answer in answers for path in answer.get("unseen", ())],
         saved_bytes=sum(answer.get("saved_bytes", 0) for answer in answers),
+        whole_files=sum(answer.get("whole_files", 0) for answer in answers),
+        whole_reason=next((answer["whole_reason"] for answer in answers if answer.get("whole_files")), ""),
     )

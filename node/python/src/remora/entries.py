@@ -179,6 +179,8 @@ class Commit:
     lost: list[str]
     unseen: list[str] = field(default_factory=list)
     saved_bytes: int = 0  # network traffic that the node saved by sending differences
+    whole_files: int = 0  # large files that it sent whole although they had a likely base
+    whole_reason: str = ""  # why it did so, such as "sender_lacks_base"
 
 
 @dataclass(frozen=True)

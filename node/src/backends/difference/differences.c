@@ -15,7 +15,7 @@
 #include <stdlib.h>
 
 #define MIB          ((uint64_t)1 << 20)
-#define MEMORY_SHARE 64 /* for the cached differences, and again for the coders */
+#define MEMORY_SHARE 64 /* for the cached differences, and again for the indexes and for the coders */
 #define CHUNKS_MIN   (8 * MIB)
 #define CHUNKS_MAX   (1024 * MIB)
 #define NOTES_MAX    MIB /* for the attempts, and for the links */
@@ -27,7 +27,8 @@
 #define MEASURED_MIN 64
 #define RETRY_EVERY  128 /* While the link is faster, one of so many chunks measures the coder again. */
 
-#define DERIVED_MISSES_MAX 8 /* Each miss of a derived content reads and hashes a chunk in vain. */
+#define DERIVED_MISSES_MAX 8  /* Each miss of a derived content reads and hashes a chunk in vain. */
+#define INDEX_LOCKS        16 /* So many bases can be indexed at once. */
 
 /* Keys have no padding. */
 struct chunk_key {
@@ -52,7 +53,9 @@ struct attempt {
 };
 
 struct node_differences {
-    struct difference_cache chunks, attempts, links;
+    struct replica_difference_indexes keeper; /* It is the first field. */
+    pthread_mutex_t index_locks[INDEX_LOCKS];
+    struct difference_cache chunks, indexes, attempts, links;
     _Atomic uint64_t encoded;
     sem_t coders;         /* that may still be taken */
     pthread_mutex_t lock; /* of what follows */
@@ -60,6 +63,23 @@ struct node_differences {
     struct replica_difference_coder *idle[CODERS_MAX];
     size_t idle_n;
 };
+
+static size_t take_index(struct replica_difference_indexes *keeper, const struct replica_content_id *base,
+                         uint8_t *ret_index)
+{
+    struct node_differences *differences = (struct node_differences *)keeper;
+    pthread_mutex_lock(&differences->index_locks[base->root[0] % INDEX_LOCKS]);
+    return difference_cache_get(&differences->indexes, base, ret_index, REPLICA_CHUNK_SIZE);
+}
+
+static void give_index(struct replica_difference_indexes *keeper, const struct replica_content_id *base,
+                       const uint8_t *index, size_t n)
+{
+    struct node_differences *differences = (struct node_differences *)keeper;
+    if (n > 0)
+        difference_cache_put(&differences->indexes, base, index, n);
+    pthread_mutex_unlock(&differences->index_locks[base->root[0] % INDEX_LOCKS]);
+}
 
 int node_differences_new(unsigned cpus, uint64_t memory, struct node_differences **ret_differences)
 {
@@ -69,6 +89,11 @@ int node_differences_new(unsigned cpus, uint64_t memory, struct node_differences
         return REPLICA_E_NOMEM;
     difference_cache_init(&differences->chunks, sizeof(struct chunk_key),
                           replica_clamp(share, CHUNKS_MIN, CHUNKS_MAX));
+    differences->keeper = (struct replica_difference_indexes){take_index, give_index};
+    for (size_t i = 0; i < INDEX_LOCKS; i++)
+        pthread_mutex_init(&differences->index_locks[i], NULL);
+    difference_cache_init(&differences->indexes, sizeof(struct replica_content_id),
+                          differences->chunks.bytes_max);
     difference_cache_init(&differences->attempts, sizeof(struct attempt_key), NOTES_MAX);
     difference_cache_init(&differences->links, sizeof(struct replica_id), NOTES_MAX);
     sem_init(&differences->coders, 0,
@@ -85,6 +110,9 @@ void node_differences_destroy(struct node_differences **differences)
         return;
     node_differences_expire(gone, UINT64_MAX);
     difference_cache_close(&gone->chunks);
+    difference_cache_close(&gone->indexes);
+    for (size_t i = 0; i < INDEX_LOCKS; i++)
+        pthread_mutex_destroy(&gone->index_locks[i]);
     difference_cache_close(&gone->attempts);
     difference_cache_close(&gone->links);
     sem_destroy(&gone->coders);
@@ -96,6 +124,7 @@ void node_differences_destroy(struct node_differences **differences)
 void node_differences_expire(struct node_differences *differences, uint64_t now_ms)
 {
     difference_cache_expire(&differences->chunks, replica_excess(now_ms, CHUNK_MS));
+    difference_cache_expire(&differences->indexes, replica_excess(now_ms, CHUNK_MS));
     difference_cache_expire(&differences->attempts, replica_excess(now_ms, CHUNK_MS));
     difference_cache_expire(&differences->links, replica_excess(now_ms, LINK_MS));
     pthread_mutex_lock(&differences->lock);
@@ -161,13 +190,31 @@ static bool is_link_faster(struct node_differences *differences, const struct go
            link.us < encoding.us;
 }
 
+static struct attempt find_attempt(struct node_differences *differences, const struct gossip_upload *order,
+                                   struct attempt_key *ret_key)
+{
+    struct attempt attempt = {0};
+    *ret_key = (struct attempt_key){order->content, {.n = order->bases.n, .matched = order->bases.matched}};
+    memcpy(ret_key->bases.ids, order->bases.ids, order->bases.n * sizeof *order->bases.ids);
+    (void)difference_cache_get(&differences->attempts, ret_key, &attempt, sizeof attempt);
+    return attempt;
+}
+
+bool node_differences_is_link_faster(struct node_differences *differences, const struct gossip_upload *order)
+{
+    struct attempt_key key;
+    return order->bases.n > 0 &&
+           is_link_faster(differences, order, find_attempt(differences, order, &key).encoding);
+}
+
 /* A derived content is not in the store, so its chunk is first read into `bytes`. */
-static size_t run_coder(struct replica_difference_coder *coder, struct replica_contents *contents,
-                        const struct gossip_upload *order, uint32_t index,
+static size_t run_coder(struct node_differences *differences, struct replica_difference_coder *coder,
+                        struct replica_contents *contents, const struct gossip_upload *order, uint32_t index,
                         struct replica_difference_match *match, uint8_t *bytes)
 {
     struct difference_readers readers = {.contents = contents};
-    const struct replica_difference_chunk chunk = {order->content, index, difference_readers_read, &readers};
+    const struct replica_difference_chunk chunk = {order->content, index, difference_readers_read, &readers,
+                                                   &differences->keeper};
     const uint8_t *encoded;
     size_t n = 0;
     int rv;
@@ -187,15 +234,14 @@ static size_t run_coder(struct replica_difference_coder *coder, struct replica_c
 static size_t try_encoding(struct node_differences *differences, struct replica_contents *contents,
                            const struct gossip_upload *order, uint32_t index, uint8_t *bytes)
 {
-    struct attempt_key key = {order->content, {.n = order->bases.n}};
-    struct attempt attempt = {0};
-    memcpy(key.bases.ids, order->bases.ids, order->bases.n * sizeof *key.bases.ids);
-    (void)difference_cache_get(&differences->attempts, &key, &attempt, sizeof attempt);
+    struct attempt_key key;
+    struct attempt attempt = find_attempt(differences, order, &key);
     if (index % RETRY_EVERY != 0 && is_link_faster(differences, order, attempt.encoding))
         return 0;
     const uint64_t began_us = node_now_us();
     struct replica_difference_coder *coder = take_coder(differences);
-    const size_t n = coder == NULL ? 0 : run_coder(coder, contents, order, index, &attempt.match, bytes);
+    const size_t n =
+        coder == NULL ? 0 : run_coder(differences, coder, contents, order, index, &attempt.match, bytes);
     return_coder(differences, coder);
     if (n > 0)
         add_time(&attempt.encoding, 1, node_now_us() - began_us);
@@ -203,16 +249,24 @@ static size_t try_encoding(struct node_differences *differences, struct replica_
     return n;
 }
 
+/* A receiver that names no matched base may be too old for a difference with several bases. */
+static bool can_rebuild(const struct replica_bases *named, const uint8_t *difference, size_t n)
+{
+    struct replica_bases used;
+    bool can = replica_difference_bases(difference, n, &used) == 0 && (used.n == 1 || named->matched > 0);
+    for (size_t i = 0; can && i < used.n; i++)
+        can = replica_bases_have(named, &used.ids[i]);
+    return can;
+}
+
 size_t node_differences_encode(struct node_differences *differences, struct replica_contents *contents,
                                const struct gossip_upload *order, uint32_t index, uint8_t *bytes)
 {
     const struct chunk_key key = {order->content, index};
     const size_t cached = difference_cache_get(&differences->chunks, &key, bytes, REPLICA_CHUNK_SIZE);
-    struct replica_content_id base;
     size_t n;
     assert(index < replica_merkle_chunks(order->content.length));
-    if (cached > 0 && replica_difference_base(bytes, cached, &base) == 0 &&
-        replica_bases_have(&order->bases, &base))
+    if (cached > 0 && can_rebuild(&order->bases, bytes, cached))
         return cached;
     n = try_encoding(differences, contents, order, index, bytes);
     atomic_fetch_add(&differences->encoded, n > 0);
@@ -244,10 +298,13 @@ void node_differences_permit(struct node_differences *differences, const struct 
 }
 
 static bool is_permitted(struct node_differences *differences, const struct node_differences_piece *piece,
-                         const struct replica_content_id *base)
+                         const struct replica_bases *bases)
 {
+    bool allows = true;
     pthread_mutex_lock(&differences->lock);
-    const bool allows = gossip_permits_allow(&differences->permits, &piece->source, &piece->content, base);
+    for (size_t i = 0; i < bases->n; i++)
+        allows &=
+            gossip_permits_allow(&differences->permits, &piece->source, &piece->content, &bases->ids[i]);
     pthread_mutex_unlock(&differences->lock);
     return allows;
 }
@@ -257,7 +314,7 @@ static int rebuild(struct node_differences *differences, struct replica_contents
 {
     struct difference_readers readers = {.contents = contents};
     const struct replica_difference_chunk chunk = {piece->content, piece->piece.index,
-                                                   difference_readers_read, &readers};
+                                                   difference_readers_read, &readers, NULL};
     struct replica_difference_coder *coder = take_coder(differences);
     const uint8_t *rebuilt;
     int rv = REPLICA_E_STALE;
@@ -272,13 +329,13 @@ static int rebuild(struct node_differences *differences, struct replica_contents
 int node_differences_write(struct node_differences *differences, struct replica_contents *contents,
                            const struct node_differences_piece *piece)
 {
-    struct replica_content_id base;
+    struct replica_bases bases;
     bool is_new;
     int rv;
     if (!replica_difference_is_short(&piece->content, piece->piece, piece->n) ||
-        replica_difference_base(piece->bytes, piece->n, &base) != 0)
+        replica_difference_bases(piece->bytes, piece->n, &bases) != 0)
         return replica_contents_write(contents, &piece->content, piece->piece, piece->bytes, piece->n);
-    if (!is_permitted(differences, piece, &base))
+    if (!is_permitted(differences, piece, &bases))
         return REPLICA_E_STALE;
     is_new = !replica_contents_has(contents, &piece->content,
                                    piece->piece); /* The store need not verify a duplicate. */

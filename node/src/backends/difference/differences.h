@@ -19,6 +19,8 @@ void node_differences_expire(struct node_differences *differences, uint64_t now_
  * has to be sent whole. */
 size_t node_differences_encode(struct node_differences *differences, struct replica_contents *contents,
                                const struct gossip_upload *order, uint32_t index, uint8_t *bytes);
+/* Whether the upload gets whole chunks because its link is faster than the encoder. */
+bool node_differences_is_link_faster(struct node_differences *differences, const struct gossip_upload *order);
 /* Reading and sending whole chunks to that peer took this long on one connection. */
 void node_differences_note_link(struct node_differences *differences, const struct replica_id *peer,
                                 uint32_t chunks, uint64_t us);

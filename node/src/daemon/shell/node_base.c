@@ -12,8 +12,11 @@ bool node_base_is_among(struct replica_contents *contents, const struct replica_
                         size_t bases_n, uint64_t offset, const uint8_t *bytes, size_t n)
 {
     struct difference_readers readers = {.contents = contents, .chunk = bytes};
-    const struct replica_difference_chunk chunk = {
-        {.length = offset + n}, (uint32_t)(offset / REPLICA_CHUNK_SIZE), difference_readers_read, &readers};
+    const struct replica_difference_chunk chunk = {{.length = offset + n},
+                                                   (uint32_t)(offset / REPLICA_CHUNK_SIZE),
+                                                   difference_readers_read,
+                                                   &readers,
+                                                   NULL};
     struct replica_difference_coder *coder;
     bool is_good = false;
     assert(offset % REPLICA_CHUNK_SIZE == 0);

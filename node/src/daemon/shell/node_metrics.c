@@ -7,6 +7,7 @@
 
 #include "backends/bucket/counters.h"
 #include "daemon/shell/node_locks.h"
+#include "gossip/bases.h"
 #include "gossip/bucket_status.h"
 #include "gossip/cache.h"
 #include "gossip/group.h"
@@ -404,6 +405,11 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
                          node_differences_encoded(node->differences));
     node_metrics_counter(page, "remora_differences_failed_total",
                          "Received differences whose base was missing or damaged.", swarm.failed_differences);
+    begin_family(page, "remora_differences_whole_bytes_total", "counter",
+                 "File data that this node sent whole although it had a likely base, by reason.");
+    for (enum replica_whole_reason reason = 0; reason < REPLICA_WHOLE_REASONS; reason++)
+        say(page, "remora_differences_whole_bytes_total{reason=\"%s\"} %llu\n",
+            gossip_bases_reason_name(reason), (unsigned long long)swarm.whole_bytes[reason]);
     node_metrics_counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.",
                          swarm.bad_pieces);
     write_group(page, node, &swarm.group);

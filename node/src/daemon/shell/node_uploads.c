@@ -251,6 +251,7 @@ static void finish(void *context)
         event.saved_bytes =
             node_pieces_saved(&event.content, event.piece, upload->order.following, event.bytes);
     event.bytes += event.saved_bytes;
+    event.is_link_faster = node_differences_is_link_faster(node->differences, &upload->order);
     assert(*count > 0);
     --*count;
     release_place(upload);

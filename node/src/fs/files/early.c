@@ -9,6 +9,8 @@
 #include <string.h>
 
 #define REPORTS_MAX 4096 /* that wait; further spans are left to their commit */
+/* Within this part of its base, a matching sketch ends the stream. Later, too much of what has left would be sent again. */
+#define MATCHED_SHARE 8
 
 struct report {
     struct replica_link link;
@@ -24,7 +26,7 @@ struct examination {
     struct replica_id volume;
     struct replica_content_id previous, bases[GOSSIP_BASES_PROBED_MAX];
     size_t bases_n;
-    bool is_new;
+    bool is_new, is_matched;
 };
 
 struct node_early {
@@ -113,9 +115,14 @@ static bool begin_examination(struct node_early *early, const struct report *rep
     *examination =
         (struct examination){.notice = report->notice, .volume = replica_view_info(view)->options.volume};
     examination->previous = node_route_previous(early->node, &examination->volume, path);
-    if (!status.has_taken && path.size > 0)
+    const struct replica_content_id base =
+        gossip_bases_match(peer, &examination->volume, &report->notice.sketch);
+    examination->is_matched = report->notice.first * REPLICA_CHUNK_SIZE < base.length / MATCHED_SHARE;
+    if (!status.has_taken && !examination->is_matched && path.size > 0)
         examination->bases_n = gossip_bases_find(peer, &examination->volume, path, 0, examination->bases,
-                                                 GOSSIP_BASES_PROBED_MAX);
+                                                 GOSSIP_BASES_PROBED_MAX - 1);
+    if (!status.has_taken && base.length > 0)
+        examination->bases[examination->bases_n++] = base;
     node_workers_submit(node_get_movers(early->node), &early->job);
     return true;
 }
@@ -147,7 +154,7 @@ static void run_examination(struct node_job *job)
     struct examination *examination = &early->examination;
     examination->is_new =
         replica_stream_is_new(early->contents, &examination->notice, &examination->previous);
-    if (examination->is_new && has_base(early->contents, examination)) {
+    if (examination->is_new && (examination->is_matched || has_base(early->contents, examination))) {
         examination->is_new = false;
         early->contents->ops->streams->close(early->contents, examination->notice.stream);
     }

@@ -1,7 +1,7 @@
 /* early: decides which spans of the files that are being written leave this node before their commit (replica/span.h).
  *
  * A span stays if the commit would send less: because the volume has its chunks, or because the file has a good base and
- * travels as differences. Spans are examined one after the other, so the first one decides about the base. */
+ * travels as differences. Spans are examined one after the other, so the first ones decide about the base. */
 #ifndef NODE_FILES_EARLY_H
 #define NODE_FILES_EARLY_H
 

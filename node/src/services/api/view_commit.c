@@ -6,6 +6,7 @@
  * this node and the voters evict cached data in the background. */
 #include "services/api/fs.h"
 
+#include "gossip/bases.h"
 #include "replica/condition.h"
 #include "replica/view_group.h"
 #include "replica/view_leftover.h"
@@ -37,6 +38,9 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
     api_pack_uint(&call->result, "paths", committed.ops);
     api_pack_uint(&call->result, "bytes", committed.bytes);
     api_pack_uint(&call->result, "saved_bytes", committed.saved_bytes);
+    api_pack_uint(&call->result, "whole_files", committed.whole_files);
+    api_pack_cstr(&call->result, "whole_reason",
+                  committed.whole_files == 0 ? "" : gossip_bases_reason_name(committed.whole_reason));
     list = api_pack_value(&call->result, "lost");
     if (!node_lost_report(api_node(call->api), &call->view_id, list)) { /* with those of background commits */
         replica_pack_array(list, committed.lost_n);

@@ -27,9 +27,25 @@ static void print_commit(const struct cli *cli, const struct remora_commit *comm
     cli_print_json(cli, FIELDS(field_text("token", commit->token),
                                field_or_nil(!is_nothing(commit), field_text("commit", commit->commit)),
                                field_uint("paths", commit->paths), field_uint("bytes", commit->bytes),
-                               field_uint("saved_bytes", commit->saved_bytes), field_group(counts),
+                               field_uint("saved_bytes", commit->saved_bytes),
+                               field_uint("whole_files", commit->whole_files),
+                               field_text("whole_reason", commit->whole_reason), field_group(counts),
                                field_texts("lost", commit->lost, commit->lost_n),
                                field_texts("unseen", commit->unseen, commit->unseen_n)));
+}
+
+static const char *describe_whole(const char *reason)
+{
+    static const char *const TEXTS[][2] = {
+        {"sender_lacks_base", "this node lacks the earlier version; give its cache room for two versions"},
+        {"receiver_lacks_base", "a voter lacks the earlier version"},
+        {"too_different", "too much of the data has changed"},
+        {"fast_link", "the network is faster than the comparison"},
+        {"bucket", "the data went straight to the bucket"}};
+    for (size_t i = 0; i < sizeof TEXTS / sizeof *TEXTS; i++)
+        if (strcmp(reason, TEXTS[i][0]) == 0)
+            return TEXTS[i][1];
+    return reason;
 }
 
 static void say_commit(const struct cli *cli, const char *what, const struct cli_count *count,
@@ -49,6 +65,10 @@ static void say_commit(const struct cli *cli, const char *what, const struct cli
                 replica_plural(commit->paths, "path", "paths"), commit->commit, excluded);
     if (commit->saved_bytes > 0)
         cli_say(cli, "differences saved %s of network traffic", CLI_SIZE(commit->saved_bytes));
+    if (commit->whole_files > 0)
+        cli_say(cli, "%llu %s sent whole, not as differences: %s", (unsigned long long)commit->whole_files,
+                replica_plural(commit->whole_files, "file was", "files were"),
+                describe_whole(commit->whole_reason));
 }
 
 int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
@@ -154,5 +174,8 @@ int cli_commit_join(struct remora_commit *all, struct remora_commit *next)
     all->paths += next->paths;
     all->bytes += next->bytes;
     all->saved_bytes += next->saved_bytes;
+    if (next->whole_files > all->whole_files)
+        memcpy(all->whole_reason, next->whole_reason, sizeof all->whole_reason);
+    all->whole_files += next->whole_files;
     return 0;
 }

@@ -4,23 +4,38 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define FORMAT 1
+enum { FORMAT_ONE_BASE = 1, FORMAT_BASES };
+
 /* Repetitions in gaps and values are accidental, and cost more than Huffman codes. So zstd gets little chance to find any. */
 #define CHANGES_MATCH_MIN 7
 #define CHANGES_HASH_LOG  6
 
 static void code_record(struct replica_codec *c, struct difference_record *record)
 {
+    unsigned format = record->bases.n > 1 ? FORMAT_BASES : FORMAT_ONE_BASE;
     replica_codec_begin(c);
-    replica_codec_constant(c, FORMAT);
-    replica_codec_content_id(c, &record->base);
-    REPLICA_CODEC_EACH_OF (c, i, &record->segments_n, DIFFERENCE_SEGMENTS_MAX, 2) {
+    replica_codec_uint(c, &format, FORMAT_BASES);
+    if (format == FORMAT_BASES) {
+        REPLICA_CODEC_EACH (c, i, &record->bases.n, REPLICA_BASES_MAX)
+            replica_codec_content_id(c, &record->bases.ids[i]);
+    } else {
+        record->bases.n = 1;
+        replica_codec_content_id(c, &record->bases.ids[0]);
+    }
+    replica_codec_require(c, format == FORMAT_ONE_BASE || record->bases.n > 1);
+    REPLICA_CODEC_EACH_OF (c, i, &record->segments_n, DIFFERENCE_SEGMENTS_MAX,
+                           format == FORMAT_BASES ? 3 : 2) {
         struct difference_segment *segment = &record->segments[i];
         replica_codec_uint(c, &segment->size, REPLICA_CHUNK_SIZE);
+        if (format == FORMAT_BASES)
+            replica_codec_uint(c, &segment->base, replica_excess(record->bases.n, 1));
+        else
+            segment->base = 0;
         segment->is_literal = !replica_codec_has_value(c, !segment->is_literal);
         if (!segment->is_literal) {
             replica_codec_uint(c, &segment->offset, REPLICA_CONTENT_SIZE_MAX);
-            replica_codec_require(c, segment->offset + segment->size <= record->base.length);
+            replica_codec_require(c,
+                                  segment->offset + segment->size <= record->bases.ids[segment->base].length);
         }
     }
     for (size_t i = 0; i < DIFFERENCE_STREAMS; i++)
@@ -94,15 +109,15 @@ int replica_difference_encode(struct replica_difference_coder *coder,
                               struct replica_difference_match *match, const uint8_t **ret_data, size_t *ret_n)
 {
     const size_t size = difference_size(chunk);
+    coder->places.are_known = coder->places.is_incomplete = false;
     if (!difference_align_choose(coder, chunk, bases, match) ||
-        chunk->read(chunk->context, &chunk->content, chunk->index * REPLICA_CHUNK_SIZE, coder->actual,
-                    size) != 0 ||
-        !difference_align_predict(coder, chunk, match) || !difference_changes_find(coder, size) ||
+        !difference_align_predict(coder, chunk, bases, match) || !difference_changes_find(coder, size) ||
         !pack(coder, difference_size_max(size))) {
-        match->misses++;
+        match->misses += !coder->places.is_incomplete;
         return REPLICA_E_REFUSED;
     }
-    assert(replica_bases_have(bases, &coder->record.base));
+    assert(coder->record.bases.n == 1 || bases->matched > 0);
+    assert(replica_bases_have(bases, &coder->record.bases.ids[0]));
     match->misses = 0;
     *ret_data = coder->encoded.data;
     *ret_n = coder->encoded.size;
@@ -119,12 +134,12 @@ bool replica_difference_is_short(const struct replica_content_id *content, struc
            n < replica_merkle_chunk_size(content->length, piece.index);
 }
 
-int replica_difference_base(const uint8_t *data, size_t n, struct replica_content_id *ret_base)
+int replica_difference_bases(const uint8_t *data, size_t n, struct replica_bases *ret_bases)
 {
     struct difference_record record = {0};
     if (REPLICA_DECODE(data, n, code_record, &record) != 0)
         return REPLICA_E_MALFORMED;
-    *ret_base = record.base;
+    *ret_bases = record.bases;
     return 0;
 }
 
@@ -164,7 +179,8 @@ static int copy_segments(struct replica_difference_coder *coder, const struct re
             memcpy(out, literals, segment->size);
             literals += segment->size;
         } else {
-            rv = chunk->read(chunk->context, &coder->record.base, segment->offset, out, segment->size);
+            rv = chunk->read(chunk->context, &coder->record.bases.ids[segment->base], segment->offset, out,
+                             segment->size);
         }
         out += segment->size;
     }

@@ -6,6 +6,7 @@
 #include "replica/difference.h"
 #include "replica/merkle.h"
 #include "replica/number.h"
+#include "replica/sketch.h"
 
 #include <zstd.h>
 
@@ -22,15 +23,25 @@ enum difference_stream { DIFFERENCE_LITERALS, DIFFERENCE_GAPS, DIFFERENCE_VALUES
 struct difference_segment {
     uint32_t size;
     bool is_literal;
-    uint64_t offset; /* in the base */
+    uint8_t base;    /* its position in the record */
+    uint64_t offset; /* in that base */
 };
 
 struct difference_record {
-    struct replica_content_id base;
+    struct replica_bases bases;
     size_t segments_n;
     struct difference_segment segments[DIFFERENCE_SEGMENTS_MAX];
     const uint8_t *frames[DIFFERENCE_STREAMS]; /* the compressed streams */
     size_t frames_n[DIFFERENCE_STREAMS];
+};
+
+/* Where the anchors of the chunk in hand are in its bases. */
+struct difference_places {
+    bool are_known;
+    bool is_incomplete; /* A base is not fully indexed yet. */
+    struct replica_anchors anchors;
+    const struct replica_content_id *bases[REPLICA_ANCHORS_MAX]; /* NULL: in none */
+    int64_t shifts[REPLICA_ANCHORS_MAX];
 };
 
 struct replica_difference_coder {
@@ -38,6 +49,7 @@ struct replica_difference_coder {
     ZSTD_DCtx *decompressor;
     struct replica_buffer encoded;
     struct difference_record record;
+    struct difference_places places;
     size_t streams_n[DIFFERENCE_STREAMS];
     uint8_t streams[DIFFERENCE_STREAMS][DIFFERENCE_BUFFER];
     uint8_t actual[DIFFERENCE_BUFFER], predicted[DIFFERENCE_BUFFER];
@@ -60,14 +72,18 @@ void difference_masks(const uint8_t *a, const uint8_t *b, size_t stride, size_t 
 void difference_masks_portable(const uint8_t *a, const uint8_t *b, size_t stride, size_t n,
                                uint64_t *ret_masks);
 
+/* difference_locate.c. Fills in the places for `actual`, unless they are known. */
+void difference_locate(struct replica_difference_coder *coder, const struct replica_difference_chunk *chunk,
+                       const struct replica_bases *bases);
+
 /* difference_align.c */
-/* Sets the base and the shift of `match` to those that resemble a sample of the chunk. False: none does. */
+/* Sets the base and the shift of `match` to those that resemble a part of the chunk, and reads `actual`. False: none does. */
 bool difference_align_choose(struct replica_difference_coder *coder,
                              const struct replica_difference_chunk *chunk, const struct replica_bases *bases,
                              struct replica_difference_match *match);
 /* Fills in the segments, the literals and `predicted` for `actual`, and updates the shift. False: too little is in the base. */
 bool difference_align_predict(struct replica_difference_coder *coder,
-                              const struct replica_difference_chunk *chunk,
+                              const struct replica_difference_chunk *chunk, const struct replica_bases *bases,
                               struct replica_difference_match *match);
 
 /* difference_changes.c; n is the size of the chunk. */

@@ -1,7 +1,8 @@
 /* Finds where the bytes of a chunk lie in its base.
  *
  * Hashes of blocks would not work, because hardly any block survives a training step. A search instead looks for a few short needles
- * near the expected place, and accepts a place at which most bytes of the surrounding sample are equal. */
+ * near the expected place, and accepts a place at which most bytes of the surrounding sample are equal. If that fails, anchors
+ * suggest other places (difference_locate.c). */
 #include "data/difference/difference.h"
 
 #define SAMPLES 4 /* of a chunk, to choose its base */
@@ -20,6 +21,9 @@
 #define EAGER_MISSES   8   /* After so many chunks without a difference, … */
 #define SAMPLED_EVERY  16  /* … only some are sampled at the last shift, … */
 #define SEARCHED_EVERY 256 /* … and all bases are searched at doubling distances, up to this one. */
+/* Indexing reads the bases once more, so it begins only after so many unmatched blocks, which a small dense tensor does not have. */
+#define LOCATED_EVERY 64
+#define PLACES_TRIED  3
 
 struct aligner {
     struct replica_difference_coder *coder;
@@ -100,6 +104,28 @@ static bool search(struct aligner *aligner, const uint8_t *sample, size_t at, si
     return false;
 }
 
+/* Tries the places of the next anchors for the block at `at`. */
+static bool follow_anchors(struct aligner *aligner, size_t at)
+{
+    const struct difference_places *places = &aligner->coder->places;
+    struct aligner other = *aligner;
+    if (at + DIFFERENCE_SAMPLE > difference_size(aligner->chunk))
+        return false;
+    for (size_t i = 0, tried = 0; i < places->anchors.n && tried < PLACES_TRIED; i++) {
+        if (places->bases[i] == NULL || places->anchors.offsets[i] < at)
+            continue;
+        other.base = *places->bases[i];
+        other.shift = places->shifts[i];
+        other.loaded = 0;
+        tried++;
+        if (search(&other, aligner->coder->actual + at, at, 0)) {
+            *aligner = other;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Choosing the base */
 
 struct samples {
@@ -164,6 +190,14 @@ bool difference_align_choose(struct replica_difference_coder *coder,
     is_found = has_sample(&aligner, &samples, searches && is_known);
     for (size_t i = 0; searches && !is_found && i < bases->n; i++)
         is_found = try_base(&aligner, &samples, &bases->ids[i]);
+    if ((!is_found && bases->matched == 0) ||
+        chunk->read(chunk->context, &chunk->content, chunk->index * REPLICA_CHUNK_SIZE, coder->actual,
+                    difference_size(chunk)) != 0)
+        return false;
+    if (!is_found)
+        difference_locate(coder, chunk, bases);
+    for (size_t i = 0; !is_found && i < SAMPLES; i++)
+        is_found = match->is_reordered = follow_anchors(&aligner, samples.at[i]);
     if (is_found) {
         match->base = aligner.base;
         match->shift = aligner.shift;
@@ -211,18 +245,46 @@ static bool realign(struct aligner *aligner, size_t at)
     return aligner->shift != before;
 }
 
+/* Looks for a new place after so many unmatched blocks in a row. Searches are repeated at doubling distances. */
+static bool relocate(struct aligner *aligner, const struct replica_bases *bases,
+                     struct replica_difference_match *match, size_t at, size_t unmatched)
+{
+    const bool is_due = (unmatched & (unmatched - 1)) == 0;
+    if (bases->matched > 0 &&
+        (unmatched < LOCATED_EVERY ? is_due && match->is_reordered : unmatched % LOCATED_EVERY == 0)) {
+        difference_locate(aligner->coder, aligner->chunk, bases);
+        if (follow_anchors(aligner, at + DIFFERENCE_SAMPLE)) {
+            match->is_reordered = true;
+            return true;
+        }
+    }
+    return is_due && realign(aligner, at);
+}
+
 static bool add_segment(struct difference_record *record, struct difference_segment segment)
 {
     struct difference_segment *last =
         record->segments_n == 0 ? NULL : &record->segments[record->segments_n - 1];
     if (last != NULL && last->is_literal == segment.is_literal &&
-        (segment.is_literal || last->offset + last->size == segment.offset))
+        (segment.is_literal || (last->base == segment.base && last->offset + last->size == segment.offset)))
         last->size += segment.size;
     else if (record->segments_n < DIFFERENCE_SEGMENTS_MAX)
         record->segments[record->segments_n++] = segment;
     else
         return false;
     return true;
+}
+
+static bool add_copy(const struct aligner *aligner, size_t at, size_t n)
+{
+    struct difference_record *record = &aligner->coder->record;
+    struct difference_segment segment = {.size = (uint32_t)n, .offset = (uint64_t)base_offset(aligner, at)};
+    while (segment.base < record->bases.n &&
+           !replica_content_id_equal(&record->bases.ids[segment.base], &aligner->base))
+        segment.base++;
+    if (segment.base == record->bases.n)
+        replica_bases_add(&record->bases, &aligner->base);
+    return add_segment(record, segment);
 }
 
 static bool add_literal(struct replica_difference_coder *coder, size_t at, size_t n)
@@ -235,29 +297,26 @@ static bool add_literal(struct replica_difference_coder *coder, size_t at, size_
 }
 
 bool difference_align_predict(struct replica_difference_coder *coder,
-                              const struct replica_difference_chunk *chunk,
+                              const struct replica_difference_chunk *chunk, const struct replica_bases *bases,
                               struct replica_difference_match *match)
 {
     const size_t size = difference_size(chunk);
     struct aligner aligner = {coder, chunk, .base = match->base, .shift = match->shift};
-    size_t unmatched = 0; /* blocks in a row; searches are repeated at doubling distances */
-    coder->record.base = match->base;
-    coder->record.segments_n = coder->streams_n[DIFFERENCE_LITERALS] = 0;
+    size_t unmatched = 0; /* blocks in a row */
+    coder->record.bases.n = coder->record.segments_n = coder->streams_n[DIFFERENCE_LITERALS] = 0;
     for (size_t at = 0; at < size;) {
         const size_t block = replica_min(DIFFERENCE_SAMPLE, size - at);
         size_t n = predict_block(&aligner, at, block);
         bool fits;
-        if (n == 0 && (unmatched & (unmatched - 1)) == 0 && realign(&aligner, at))
+        if (n == 0 && relocate(&aligner, bases, match, at, unmatched))
             n = predict_block(&aligner, at, block);
-        fits = n > 0 ? add_segment(&coder->record,
-                                   (struct difference_segment){.size = (uint32_t)n,
-                                                               .offset = (uint64_t)base_offset(&aligner, at)})
-                     : add_literal(coder, at, block);
+        fits = n > 0 ? add_copy(&aligner, at, n) : add_literal(coder, at, block);
         if (!fits || coder->streams_n[DIFFERENCE_LITERALS] > difference_size_max(size))
             return false;
         unmatched = n > 0 ? 0 : unmatched + 1;
         at += n > 0 ? n : block;
     }
+    match->base = aligner.base;
     match->shift = aligner.shift;
     return true;
 }

@@ -46,9 +46,10 @@ struct draft_hashes {
         lock; /* protects the rest; it is taken after the table's lock, and before the backlog's */
     struct draft_group **groups; /* those that were written, sorted by their first chunk */
     uint32_t n;
-    uint64_t queued;  /* chunks so far */
-    uint64_t tickets; /* issued so far */
-    uint64_t stream;  /* replica/span.h; 0: none yet */
+    uint64_t queued;                   /* chunks so far */
+    uint64_t tickets;                  /* issued so far */
+    uint64_t stream;                   /* replica/span.h; 0: none yet */
+    struct replica_sketcher *sketcher; /* of the chunks that were hashed; NULL: none was */
     bool has_ended;
 };
 

@@ -42,11 +42,13 @@ static int check_capacity(struct replica_draft *draft)
 }
 
 /* Errors: BUSY (another program has changed the file), those of hashing. */
-static int hash_file(const struct adoption *adoption, struct replica_hash *ids, uint64_t *ret_checksum)
+static int hash_file(const struct adoption *adoption, struct replica_hash *ids,
+                     struct replica_sketcher *sketcher, uint64_t *ret_checksum)
 {
     struct replica_draft *draft = adoption->draft;
     const struct replica_file_reading reading = {.disk = files_disk(draft->files),
                                                  .fd = draft->fd,
+                                                 .sketcher = sketcher,
                                                  .length = adoption->size,
                                                  .progress = adoption->progress,
                                                  .context = adoption->context};
@@ -62,7 +64,9 @@ static int adopt_file(const struct adoption *adoption, struct replica_content_id
 {
     struct replica_hash *ids = malloc(replica_merkle_chunks(adoption->size) * sizeof *ids);
     char path[FILES_NAME_MAX];
+    struct replica_sketcher sketcher = {0};
     struct store_incoming incoming = {.ids = ids,
+                                      .sketcher = &sketcher,
                                       .length = adoption->size,
                                       .path = path,
                                       .is_exposed = true,
@@ -71,7 +75,7 @@ static int adopt_file(const struct adoption *adoption, struct replica_content_id
     int rv = ids == NULL ? REPLICA_E_NOMEM : check_capacity(adoption->draft);
     draft_files_path(adoption->draft->number, path);
     if (rv == 0)
-        rv = hash_file(adoption, ids, &incoming.checksum);
+        rv = hash_file(adoption, ids, &sketcher, &incoming.checksum);
     if (rv == 0)
         rv = store_add(&adoption->draft->files->store, &incoming, ret_id);
     free(ids);

@@ -116,6 +116,8 @@ void draft_hashes_end(struct replica_draft *draft)
         free(hashes->groups[i]);
     free(hashes->groups);
     hashes->groups = NULL;
+    free(hashes->sketcher);
+    hashes->sketcher = NULL;
     hashes->n = 0;
     hashes->has_ended = true;
     draft_sync_unpin(draft);
@@ -208,6 +210,8 @@ void draft_hashes_note_truncation(struct replica_draft *draft, uint64_t size)
     if (size == 0) { /* The file is written again, with a new stream. */
         stream_source_end(draft->files, hashes->stream);
         hashes->stream = 0;
+        free(hashes->sketcher);
+        hashes->sketcher = NULL;
     }
     pthread_mutex_unlock(&hashes->lock);
 }
@@ -230,13 +234,16 @@ static uint64_t begin_hashing(struct draft_hashes *hashes, uint32_t index)
 }
 
 static void end_hashing(struct draft_hashes *hashes, uint32_t index, uint64_t ticket,
-                        const struct draft_chunk *result)
+                        const struct draft_chunk *result, const struct replica_anchors *anchors)
 {
     struct draft_chunk *chunk;
     pthread_mutex_lock(&hashes->lock);
     chunk = find(hashes, index, CHUNK_HASHING);
-    if (chunk != NULL && chunk->ticket == ticket)
+    if (chunk != NULL && chunk->ticket == ticket) {
         *chunk = *result;
+        if (hashes->sketcher != NULL || (hashes->sketcher = calloc(1, sizeof *hashes->sketcher)) != NULL)
+            replica_sketch_add(hashes->sketcher, index, anchors);
+    }
     pthread_mutex_unlock(&hashes->lock);
 }
 
@@ -257,6 +264,8 @@ static void complete_span(struct replica_draft *draft, uint32_t index)
     if (n > 0 && n == range.count &&
         stream_source_add(draft->files, &draft->hashes.stream, path, range, chunks))
         notice.stream = draft->hashes.stream;
+    if (notice.stream != 0 && draft->hashes.sketcher != NULL)
+        replica_sketch_make(draft->hashes.sketcher, range.first + range.count, &notice.sketch);
     pthread_mutex_unlock(&draft->hashes.lock);
     if (notice.stream != 0)
         draft->files->streams->notify(draft->files->streams->context, &notice);
@@ -267,6 +276,7 @@ void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *
 {
     const uint64_t ticket = begin_hashing(&draft->hashes, index);
     struct draft_chunk result = {.state = CHUNK_SKIPPED, .written = REPLICA_CHUNK_SIZE};
+    struct replica_anchors anchors = {0};
     if (ticket == 0)
         return;
     if (files_read(draft->files, draft->fd, buffer, REPLICA_CHUNK_SIZE, index * REPLICA_CHUNK_SIZE) == 0) {
@@ -276,8 +286,9 @@ void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *
             replica_merkle_zero_chunk(REPLICA_CHUNK_SIZE, &result.id);
         else
             replica_merkle_chunk(buffer, REPLICA_CHUNK_SIZE, &result.id);
+        replica_sketch_find_anchors(buffer, REPLICA_CHUNK_SIZE, &anchors);
     }
-    end_hashing(&draft->hashes, index, ticket, &result);
+    end_hashing(&draft->hashes, index, ticket, &result, &anchors);
     complete_span(draft, index);
 }
 
@@ -324,6 +335,11 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
             unknown++;
     }
     rest.known = known;
+    rest.sketcher_lock = &draft->hashes.lock;
+    pthread_mutex_lock(&draft->hashes.lock);
+    if (rest.sketcher != NULL && draft->hashes.sketcher != NULL)
+        *rest.sketcher = *draft->hashes.sketcher;
+    pthread_mutex_unlock(&draft->hashes.lock);
     rv = replica_contents_files_hash(&rest, ids, &checksum);
     free(known);
     if (rv == 0)

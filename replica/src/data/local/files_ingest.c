@@ -210,6 +210,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
                        &(struct store_incoming){.ids = ids,
                                                 .checksum = checksum,
                                                 .length = length,
+                                                .sketcher = &intake->copy->sketcher,
                                                 .path = intake->copy->path,
                                                 .progress = on_progress,
                                                 .context = intake},

@@ -38,6 +38,7 @@ void intake_clear(struct replica_intake *intake, const struct replica_content_id
     (void)files_remove(intake->files, intake->path);
     intake->fd = -1;
     intake->stream = intake->n = intake->advanced = 0;
+    intake->sketcher = (struct replica_sketcher){0};
 }
 
 void replica_intake_destroy(struct replica_intake **intake)
@@ -121,11 +122,13 @@ static void note_copied(void *context, uint32_t index, const struct replica_hash
     intake->copied[index / 8] |= (uint8_t)(1u << index % 8);
     for (uint32_t i = 0; has_span && i < range.count; i++)
         has_span = is_copied(intake, range.first + i);
-    if (has_span &&
-        stream_source_add(intake->files, &intake->stream, intake->path, range, intake->chunks + range.first))
-        intake->notify(intake->context, &(struct replica_stream_notice){.stream = intake->stream,
-                                                                        .first = range.first,
-                                                                        .count = range.count});
+    if (has_span && stream_source_add(intake->files, &intake->stream, intake->path, range,
+                                      intake->chunks + range.first)) {
+        struct replica_stream_notice notice = {
+            .stream = intake->stream, .first = range.first, .count = range.count};
+        replica_sketch_make(&intake->sketcher, range.first + range.count, &notice.sketch);
+        intake->notify(intake->context, &notice);
+    }
     pthread_mutex_unlock(&intake->lock);
 }
 
@@ -141,6 +144,8 @@ int intake_hash(struct replica_intake *intake, const struct replica_file_reading
     reading.known = memcpy(known, intake->copied, bitmap_size(n));
     reading.observe = note_copied;
     reading.observer = &hashing;
+    reading.sketcher = &intake->sketcher;
+    reading.sketcher_lock = &intake->lock;
     const int rv = replica_contents_files_hash(&reading, ids, ret_checksum);
     for (uint32_t i = 0; rv == 0 && i < n; i++)
         if (known[i / 8] >> i % 8 & 1) {

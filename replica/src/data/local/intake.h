@@ -15,6 +15,7 @@ struct replica_intake {
     uint32_t advanced;    /* The copy has only zeros from this chunk on. */
     pthread_mutex_t lock; /* protects the rest while a file is read */
     uint64_t stream;
+    struct replica_sketcher sketcher;
     struct stream_chunk *chunks;
     uint8_t *copied; /* a bit for each chunk that the copy has, and `chunks` describes */
 };

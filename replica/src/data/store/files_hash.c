@@ -108,6 +108,13 @@ static int hash_chunk(const struct part *part)
     else if (id != NULL)
         replica_merkle_chunk(part->chunk, n, id);
     atomic_fetch_add(&run->checksum, checksum);
+    if (reading->sketcher != NULL && !part->zero && reading->length >= REPLICA_CHUNK_SIZE) {
+        struct replica_anchors anchors;
+        replica_sketch_find_anchors(part->chunk, n, &anchors);
+        pthread_mutex_lock(reading->sketcher_lock);
+        replica_sketch_add(reading->sketcher, part->index, &anchors);
+        pthread_mutex_unlock(reading->sketcher_lock);
+    }
     if (reading->take != NULL && !part->zero && !replica_is_zero(part->chunk, n))
         rv = reading->take(reading->context, part->index * REPLICA_CHUNK_SIZE, part->chunk, n);
     if (rv == 0 && reading->observe != NULL)

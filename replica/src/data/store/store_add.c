@@ -3,6 +3,7 @@
 #include "data/store/store.h"
 
 #include "replica/mutant.h"
+#include "replica/sketch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,6 +129,11 @@ static int map_file(struct store *store, const struct adding *adding)
         rv = map_page(store, adding, index);
     item->head.has_checksum = rv == 0 && adding->base == NULL && incoming->checksum != 0;
     item->head.checksum = incoming->checksum;
+    if (rv == 0 && incoming->sketcher != NULL && item->id.length > REPLICA_CHUNK_SIZE) {
+        struct replica_sketch_record record = {0};
+        replica_sketch_make(incoming->sketcher, replica_merkle_chunks(item->id.length), &record.sketch);
+        replica_sketch_save(&store->batch, &item->id, &record);
+    }
     if (rv != 0)
         (void)store_map_disown(store, item);
     return store_map_finish(store, item, rv);
@@ -247,11 +253,17 @@ static int add_large(struct store *store, const struct replica_hash *ids, const 
                      struct replica_content_id *ret_id)
 {
     char path[STORE_PATH_MAX];
-    struct store_incoming incoming = {.ids = ids, .length = n, .path = path};
+    struct replica_sketcher sketcher = {0};
+    struct store_incoming incoming = {.ids = ids, .length = n, .sketcher = &sketcher, .path = path};
     int rv;
-    for (uint32_t i = 0; i < replica_merkle_chunks(n); i++)
-        incoming.checksum += replica_chunk_checksum(i, (const uint8_t *)data + i * REPLICA_CHUNK_SIZE,
-                                                    replica_merkle_chunk_size(n, i));
+    for (uint32_t i = 0; i < replica_merkle_chunks(n); i++) {
+        const uint8_t *chunk = (const uint8_t *)data + i * REPLICA_CHUNK_SIZE;
+        struct replica_anchors anchors;
+        incoming.checksum += replica_chunk_checksum(i, chunk, replica_merkle_chunk_size(n, i));
+        replica_sketch_find_anchors(chunk, n > REPLICA_CHUNK_SIZE ? replica_merkle_chunk_size(n, i) : 0,
+                                    &anchors);
+        replica_sketch_add(&sketcher, i, &anchors);
+    }
     store_add_temporary(store, path);
     rv = write_file(store, path, data, n);
     if (rv == 0)

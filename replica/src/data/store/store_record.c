@@ -3,6 +3,7 @@
 #include "data/store/store.h"
 
 #include "replica/pack.h"
+#include "replica/sketch.h"
 
 #include <assert.h>
 #include <string.h>
@@ -445,6 +446,8 @@ void store_record_delete(struct store *store, struct store_item *item)
         store_record_put_ids(store, &item->id, (struct replica_piece){REPLICA_PIECE_PAGE, page}, NULL);
     }
     store_record_put_ids(store, &item->id, (struct replica_piece){REPLICA_PIECE_ROOT, 0}, NULL);
+    if (item->id.length > REPLICA_CHUNK_SIZE)
+        replica_sketch_save(&store->batch, &item->id, NULL);
     set_flag(store, item, STORE_TAG_SCATTERED, &item->is_listed, false);
     store_record_mark(store, item, false);
     store->totals.count -= store->totals.count > 0;

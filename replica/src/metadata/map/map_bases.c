@@ -51,7 +51,9 @@ static void add_if_stored(struct search *search, const struct replica_content_id
     size_t at = 0;
     search->reads = replica_excess(search->reads, SEEK_READS);
     if (replica_content_id_equal(id, &bases->content) ||
-        replica_contents_state(bases->contents, id) == REPLICA_CONTENTS_ABSENT)
+        (bases->wants_namesakes ? id->length <= REPLICA_CHUNK_SIZE ||
+                                      replica_id_equal(&search->version.stamp.commit, &search->commit)
+                                : replica_contents_state(bases->contents, id) == REPLICA_CONTENTS_ABSENT))
         return;
     while (at < bases->n && !replica_content_id_equal(&bases->ids[at], id))
         at++;
@@ -196,6 +198,8 @@ static void list(struct search *search, struct replica_path path, enum replica_k
 static void add_files_beside(struct search *search, struct replica_path path)
 {
     struct siblings files;
+    if (search->bases->wants_namesakes)
+        return;
     list(search, path, REPLICA_KIND_FILE, &files);
     for (size_t i = 0; i < files.n && !is_done(search); i++)
         add_if_stored(search, &files.items[i].content);

@@ -559,6 +559,13 @@ static void swarm_bases_are_unchanged(void **state)
                  "97c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
                  "b302c40102900401" ONE_BASE);
     assert_int_equal(map.bases.n, 1);
+    EXPECT_WHOLE(swarm_wire_ask, &ask,
+                 "9bc410a9ce066d7a51fbe805f9e5660a71241bc4282e0e0a03de6261485526ac34d8352594f44d2a4825"
+                 "b604a5484adcbe5d99a2ce00000000002df47f9102c40100c30090c2c2" ONE_BASE "01");
+    EXPECT_WHOLE(swarm_wire_map, &map,
+                 "99c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
+                 "b302c40102900401" ONE_BASE "01920506");
+    assert_true(ask.common.bases.matched == 1 && map.bases.matched == 1 && map.sketch.n == 2);
 }
 
 static void swarm_refuse_is_unchanged(void **state)

@@ -19,7 +19,7 @@ static struct {
     struct gossip_random random;
     uint8_t *bytes[FILES];
     struct replica_content_id ids[FILES];
-    size_t read_bytes;
+    size_t read_bytes, matched;
     bool is_base_gone;
 } t;
 
@@ -55,7 +55,7 @@ static void start_equal(size_t n)
     for (size_t i = 0; i < FILES; i++)
         t.ids[i] = (struct replica_content_id){.root = {(uint8_t)i}, .length = n};
     memcpy(t.bytes[NEW], t.bytes[OLD], n);
-    t.read_bytes = 0;
+    t.read_bytes = t.matched = 0;
     t.is_base_gone = false;
 }
 
@@ -78,13 +78,13 @@ static void replace(size_t at, size_t removed, size_t inserted)
 
 static struct replica_difference_chunk chunk_at(uint32_t index)
 {
-    return (struct replica_difference_chunk){t.ids[NEW], index, read_file, NULL};
+    return (struct replica_difference_chunk){t.ids[NEW], index, read_file, NULL, NULL};
 }
 
 /* Returns the bytes that travel for the new file, and checks each rebuilt chunk. The first candidate is wrong. */
 static size_t transfer(void)
 {
-    const struct replica_bases bases = {.n = 2, .ids = {t.ids[UNRELATED], t.ids[OLD]}};
+    const struct replica_bases bases = {.n = 2, .matched = t.matched, .ids = {t.ids[UNRELATED], t.ids[OLD]}};
     struct replica_difference_match match = {0};
     size_t total = 0;
     for (uint32_t i = replica_merkle_chunks(t.ids[NEW].length); i > 0; i--) {
@@ -94,6 +94,7 @@ static size_t transfer(void)
         if (replica_difference_encode(t.coder, &chunk, &bases, &match, &data, &n) == 0) {
             assert_true(replica_difference_is_short(
                 &chunk.content, (struct replica_piece){REPLICA_PIECE_CHUNK, chunk.index}, n));
+            assert_true(t.matched > 0 || data[1] == 1 /* the format of 0.3 */);
             memset(t.coder->predicted, 0, difference_size(&chunk));
             assert_int_equal(replica_difference_decode(t.coder, &chunk, data, n, &rebuilt), 0);
             assert_int_equal(memcmp(rebuilt, t.bytes[NEW] + chunk.index * MIB, difference_size(&chunk)), 0);
@@ -176,6 +177,28 @@ static void random_edits_are_rebuilt(void **state)
     assert_in_range(shortened, 150, 299);
 }
 
+static void tensors_are_found_anywhere_in_matched_bases(void **state)
+{
+    (void)state;
+    for (int round = 0; round < 4; round++) {
+        start_equal(SIZE);
+        for (size_t at = 0, n; at < SIZE; at += n) {
+            const uint8_t *base = t.bytes[OLD + draw(2)];
+            n = replica_min(SIZE - at, 2 * (1 + draw(MIB / 4)));
+            memcpy(t.bytes[NEW] + at, base + 2 * draw((SIZE - n) / 2), n);
+        }
+        train(25);
+        assert_in_range(transfer(), SIZE / 2, SIZE);
+        t.matched = 2;
+        assert_in_range(transfer(), 1, SIZE / 20);
+    }
+}
+
+/* Three bytes from offset 5 of the second base, and five from the start of the first. */
+static const uint8_t TWO_BASES[] = {0x96, 2,         0x92,     0xc4, 40,   OLD, [44] = 8, 0xc4,
+                                    40,   UNRELATED, [86] = 8, 0x96, 3,    1,   5,        5,
+                                    0,    0,         0xc4,     0,    0xc4, 0,   0xc4,     0};
+
 /* Six bytes from offset 2, the literal "xy", -1 at byte 1, and +0x100 at byte 4. The frames have one raw block each. */
 #define FRAME(n, ...) 0xc4, 9 + (n), 0x28, 0xb5, 0x2f, 0xfd, 0x20, n, (n) << 3 | 1, 0, 0, __VA_ARGS__
 static const uint8_t REFERENCE[] = {0x96,
@@ -193,26 +216,33 @@ static const uint8_t REFERENCE[] = {0x96,
                                     FRAME(2, 1, 1),
                                     FRAME(4, 1, 255, 2, 0)};
 
-static void the_format_is_stable_and_checked(void **state)
+static void check_format(const uint8_t *reference, size_t n, const char *expected)
 {
-    uint8_t damaged[sizeof REFERENCE];
+    uint8_t damaged[128];
     const uint8_t *rebuilt;
-    (void)state;
+    memcpy(t.bytes[UNRELATED], "ABCDEFGH", 8);
     start_equal(8);
     memcpy(t.bytes[OLD], "abcdefgh", 8);
     const struct replica_difference_chunk chunk = chunk_at(0);
-    assert_int_equal(replica_difference_decode(t.coder, &chunk, REFERENCE, sizeof REFERENCE, &rebuilt), 0);
-    assert_memory_equal(rebuilt, "ccefgixy", 8);
-    for (size_t at = 0; at < sizeof REFERENCE; at++) {
-        assert_int_equal(replica_difference_decode(t.coder, &chunk, REFERENCE, at, &rebuilt),
+    assert_int_equal(replica_difference_decode(t.coder, &chunk, reference, n, &rebuilt), 0);
+    assert_memory_equal(rebuilt, expected, 8);
+    for (size_t at = 0; at < n; at++) {
+        assert_int_equal(replica_difference_decode(t.coder, &chunk, reference, at, &rebuilt),
                          REPLICA_E_MALFORMED);
-        memcpy(damaged, REFERENCE, sizeof damaged);
-        while (++damaged[at] != REFERENCE[at]) {
+        memcpy(damaged, reference, n);
+        while (++damaged[at] != reference[at]) {
             t.read_bytes = 0;
-            (void)replica_difference_decode(t.coder, &chunk, damaged, sizeof damaged, &rebuilt);
+            (void)replica_difference_decode(t.coder, &chunk, damaged, n, &rebuilt);
             assert_in_range(t.read_bytes, 0, 8);
         }
     }
+}
+
+static void the_format_is_stable_and_checked(void **state)
+{
+    (void)state;
+    check_format(REFERENCE, sizeof REFERENCE, "ccefgixy");
+    check_format(TWO_BASES, sizeof TWO_BASES, "FGHabcde");
 }
 
 static void vector_and_portable_masks_agree(void **state)
@@ -255,6 +285,7 @@ int main(void)
         cmocka_unit_test(dense_changes_are_refused_after_few_reads),
         cmocka_unit_test(without_its_base_a_chunk_travels_whole),
         cmocka_unit_test(random_edits_are_rebuilt),
+        cmocka_unit_test(tensors_are_found_anywhere_in_matched_bases),
         cmocka_unit_test(the_format_is_stable_and_checked),
         cmocka_unit_test(vector_and_portable_masks_agree),
     };

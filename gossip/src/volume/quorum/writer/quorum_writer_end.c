@@ -109,6 +109,8 @@ void quorum_writer_end_answer(struct gossip_quorum *quorum, struct commit *commi
     collect_lost_of(quorum, commit, &lost);
     committed.lost_n = lost.n;
     committed.saved_bytes = quorum_saved_take(&quorum->saved, &commit->view);
+    if (quorum->saved.explain != NULL)
+        quorum->saved.explain(quorum->saved.context, &commit->view, &committed);
     for (size_t i = 0; i < commit->callers_n; i++)
         gossip_answer_give(update, commit->callers[i].token, &committed, sizeof committed, &paths, false);
     commit->callers_n = 0;

@@ -14,8 +14,10 @@
 
 #define SAMPLES     8 /* ids of a page in the index */
 #define SOURCES_MAX 8 /* similar pages that are compared */
-/* Files that one page may share chunks from. Without a limit, each version of a log would refer to all earlier files. */
+/* Small files that one page may share chunks from. Without a limit, each version of a log would refer to all earlier files. */
 #define FILES_MAX 8
+/* A file with so many of the page's chunks is always shared, so the cost of a version does not grow with its length. */
+#define LARGE_CHUNKS 8
 /* Chunks that are copied instead of shared while a page is written, because its sender waits: a quarter of a second on a slow
  * disk. Further ones are fetched. */
 #define COPIES_MAX 32
@@ -183,12 +185,12 @@ static int compare_tallies(const void *a, const void *b)
     return (x->file > y->file) - (x->file < y->file);
 }
 
-/* If there are too many files, zeroes the entries of the smallest ones. As in a log-structured merge, files that are no larger
+/* If there are too many small files, zeroes the entries of the smallest ones. As in a log-structured merge, files that are no larger
  * than what is copied anyway go too, so that a chunk is copied only a few times however often the file changes. */
 static void limit_files(uint64_t *files, uint32_t n)
 {
     struct tally tallies[REPLICA_PAGE_CHUNKS];
-    uint32_t kept = 0, copied = 1;
+    uint32_t kept = 0, large = 0, copied = 1;
     for (uint32_t i = 0; i < n; i++) {
         uint32_t at = 0;
         while (at < kept && tallies[at].file != files[i])
@@ -196,12 +198,12 @@ static void limit_files(uint64_t *files, uint32_t n)
         if (at == kept && files[i] != 0)
             tallies[kept++] = (struct tally){.file = files[i]};
         if (at < kept)
-            tallies[at].chunks++;
+            large += ++tallies[at].chunks == LARGE_CHUNKS;
     }
-    if (kept <= FILES_MAX)
+    if (kept <= large + FILES_MAX)
         return;
     qsort(tallies, kept, sizeof tallies[0], compare_tallies);
-    while (kept > FILES_MAX / 2 || (kept > 1 && tallies[kept - 1].chunks <= copied))
+    while (kept > large + FILES_MAX / 2 || (kept > large + 1 && tallies[kept - 1].chunks <= copied))
         copied += tallies[--kept].chunks;
     for (uint32_t i = 0; i < n; i++) {
         bool is_kept = false;

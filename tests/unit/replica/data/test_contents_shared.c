@@ -512,6 +512,29 @@ static void too_many_similar_contents_make_all_chunks_available(void **state)
     }
 }
 
+static void a_growing_file_costs_only_its_growth(void **state)
+{
+    struct fixture *fixture = *state;
+    if (clones(fixture))
+        skip_because("needs a file system without reflinks");
+    struct replica_content_id id = ingest(fixture->contents, fixture->bytes, SIZE);
+    for (size_t i = 0; i < 11; i++) { /* more than the small files that a page may share */
+        const struct replica_draft_base over = {
+            .kind = REPLICA_DRAFT_CONTENT, .content = id, .keep = id.length};
+        const uint64_t before = bytes_of(fixture->contents);
+        struct replica_draft *draft;
+        assert_int_equal(replica_draft_new(fixture->contents, &over, &draft), 0);
+        const uint64_t number = replica_draft_number(draft);
+        for (uint64_t chunk = 1; chunk <= 8; chunk++)
+            assert_int_equal(replica_draft_write(draft, "x", 1, id.length + chunk * MIB - 1), 0);
+        replica_draft_close(&draft);
+        assert_int_equal(replica_draft_adopt(fixture->contents, number, NULL, NULL, &id), 0);
+        assert_int_equal(replica_draft_files_remove(fixture->contents, number), 0);
+        sync_all(fixture);
+        assert_true(bytes_of(fixture->contents) - before <= SIZE + 8 * MIB);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -527,6 +550,7 @@ int main(void)
         FILES(too_many_similar_contents_make_all_chunks_available),
         FILES(damage_is_found_and_mended),
         FILES(versions_are_as_in_memory),
+        FILES(a_growing_file_costs_only_its_growth),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,31 +6,39 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from remora import wait_for
+from remora import free_ports, wait_for
 from shared_mounts import SharedMounts, read, write
 from test_mount import FUSE
+from test_mount_shared_locks import metric
 
 MIB = 1 << 20
 FOREIGN = b"a line from another node\n"
 
 
 class Uploads(SharedMounts):
-    def mount_with_limit(self, rate):
-        node = self.cluster.add(f"slow-{self.volume}", "--upload-limit", rate).start()
+    def mount_with_limit(self, rate, *options):
+        node = self.cluster.add(f"slow-{self.volume}", "--upload-limit", rate, *options).start()
         self.addCleanup(self.cluster.nodes.remove, node)
         self.addCleanup(lambda: self.assertEqual(node.stop(), 0, node.tail()))
         node.wait_cluster()
         return self.mount(node, f"{node.name}-mount", "--timeout", "600")
 
     def test_small_calls_overtake_an_upload(self):
+        self.overtake("--no-early-upload")  # The first bytes are then those of the commit.
+
+    def test_small_calls_overtake_early_data(self):
+        self.overtake()
+
+    def overtake(self, *options):
         """The upload would take minutes, so the test ends it by removing the file."""
-        top = self.mount_with_limit("256K")
+        top = self.mount_with_limit("256K", "--metrics", f"127.0.0.1:{free_ports(1)[0]}", *options)
         logs = {f"log-{size}": os.urandom(size) for size in (0, 30_000, 200_000, MIB + 1000)}
         for name, data in logs.items():
             write(f"{self.a}/{name}", data)
         with ThreadPoolExecutor(1) as pool, open(f"{top}/model", "wb", buffering=0) as model:
             model.write(os.urandom(24 * MIB))
             saving = pool.submit(os.close, os.dup(model.fileno()))
+            wait_for("the upload begins", lambda: metric(self.cluster.nodes[-1], "remora_contents_sent_bytes_total") > 0)
             for name, data in logs.items():
                 write(f"{top}/{name}", b"line\n", "ab")
                 os.mkdir(f"{top}/after-{name}")

@@ -5,6 +5,7 @@
 
 #include "peer/peer.h"
 #include "replica/identity.h"
+#include "replica/tree.h"
 #include "sim/shared.h"
 
 #include <stdio.h>
@@ -655,6 +656,86 @@ static void an_own_exchange_is_not_followed_again(void **state)
     end();
 }
 
+static int note_id(void *id, const struct replica_op *op)
+{
+    *(uint64_t *)id = replica_identity_of(&op->entry);
+    return 0;
+}
+
+static uint64_t id_after_restore(const char *path, uint64_t seq)
+{
+    const struct replica_tree_copy_options options = {.source = {view_of(MOVER), path_of(path), seq},
+                                                      .target = {view_of(MOVER), path_of(path), 0}};
+    struct replica_op_list ops = {0};
+    struct replica_tree_copy *copy;
+    uint64_t id = 0;
+    assert_int_equal(replica_tree_copy_new(&options, &ops, &copy), 0);
+    assert_int_equal(replica_tree_copy_step(copy, 100), 0);
+    assert_int_equal(replica_op_list_finish(&ops), 0);
+    assert_int_equal(replica_ops_each(ops.bytes.data, ops.bytes.size, note_id, &id), 0);
+    replica_tree_copy_destroy(&copy);
+    replica_op_list_close(&ops);
+    return id;
+}
+
+static void catch_up_by_image(void)
+{
+    const uint64_t before = model.snapshot;
+    world_run_for(model.three.world, 120000);
+    world_node_boot(model.three.world, HOLDER);
+    refresh(HOLDER);
+    assert_int_equal(model.snapshot, before + 1);
+}
+
+static void an_image_does_not_hide_a_restore(void **state)
+{
+    (void)state;
+    begin(1, true);
+    (void)make("run", true, 1);
+    check();
+    const uint64_t seq = replica_view_info(view_of(MOVER))->options.snapshot;
+    world_node_crash(model.three.world, HOLDER, true);
+    change(REMOVE, "run", NULL);
+    assert_int_equal(
+        world_call_wait(model.three.world,
+                        world_shared_refresh_start(model.three.world, MOVER, &model.three.views[MOVER])),
+        0);
+    (void)make("run", true, id_after_restore("run", seq));
+    catch_up_by_image();
+    end();
+}
+
+static int make_many(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct edit *edit = context;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < 100; i++) {
+        const struct name name = new_name("many", 100 * edit->object + i);
+        rv = replica_view_write(view, path_of(name.path), &(struct replica_entry){.kind = REPLICA_KIND_FILE},
+                                log);
+    }
+    return rv;
+}
+
+/* The world fails a step that reads all 4,000 files. */
+static void a_large_map_is_searched_in_several_steps(void **state)
+{
+    (void)state;
+    begin(1, true);
+    (void)make("many", true, 1);
+    const size_t log = make("log", false, 2);
+    check();
+    write_through(log);
+    world_node_crash(model.three.world, HOLDER, true);
+    for (struct edit edit = {.object = 0}; edit.object < 40; edit.object++)
+        assert_int_equal(world_call_wait(model.three.world, start_change(MOVER, make_many, &edit)), 0);
+    change(RENAME, "log", "many/z");
+    catch_up_by_image();
+    assert_string_equal(model.objects[log].place.path, "many/z");
+    assert_int_equal(await(start_close(log)), 0);
+    test_three_end(&model.three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -666,6 +747,8 @@ int main(void)
         cmocka_unit_test(one_commit_does_not_turn_an_object_into_another),
         cmocka_unit_test(without_a_history_only_ids_count),
         cmocka_unit_test(an_own_exchange_is_not_followed_again),
+        cmocka_unit_test(an_image_does_not_hide_a_restore),
+        cmocka_unit_test(a_large_map_is_searched_in_several_steps),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,19 @@
 uint64_t replica_identity_of(const struct replica_entry *entry);
 /* A hash of all other extended attributes, in any order. */
 uint64_t replica_identity_hash_others(const struct replica_entry *entry);
+/* Whether the entries differ in nothing but their ids. */
+bool replica_identity_is_copy(const struct replica_entry *a, const struct replica_entry *b);
+/* A copy is another object, so this replaces the entry's id, if it has one, by a hash of the seed and the copy's path. The entry
+ * then borrows from `xattrs`. Errors: NOMEM. */
+int replica_identity_renew(struct replica_entry *entry, const struct replica_id *seed,
+                           struct replica_path path, struct replica_buffer *xattrs);
+
+/* If the log lacks commits after the view's snapshot, this indexes them from the map, so that traces need not scan it in one step.
+ * Errors: AGAIN (it has read `max` versions), CORRUPT, IO, NOMEM. */
+int replica_identity_index_prepare(struct replica_view *view, const struct replica_volume *volume,
+                                   size_t max);
+/* Frees that index, after the last trace from that snapshot. */
+void replica_identity_index_free(struct replica_view *view);
 
 /* The pointers are borrowed. A trace lasts for one step at most, and its private fields begin zeroed. */
 struct replica_identity_trace {

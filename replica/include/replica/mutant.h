@@ -92,6 +92,7 @@
     X(SEQUENCE_BY_WRITERS_STAMP, "a conditional commit is stamped above those that were decided before")     \
     X(SEQUENCE_SPENT_TICKET, "a ticket that was refused is never minted")                                    \
     X(SEQUENCE_FORGET_TICKETS, "a ticket that was refused stays void after a restart")                       \
+    X(SEQUENCE_WITHOUT_TURNS, "a busy committer does not starve another writer")                             \
     X(SEQUENCE_FOR_EVER, "a silent sequencer is replaced")                                                   \
     X(CONFLICT_BEFORE_VISIBLE, "a loser is told once the winner is applied on its node")                     \
     X(CONFLICT_OF_ANY_TICKET, "a refusal counts only for the writer's latest ticket and epoch")              \
@@ -119,6 +120,7 @@
     X(IDENTITY_CHANGE_AT_ONCE, "a change waits until its caller has followed the snapshot")                  \
     X(IDENTITY_LEAVE_WRITES, "a write follows its file, and ends with it")                                   \
     X(IDENTITY_PASS_FROZEN, "the snapshot waits for a write that cannot move yet")                           \
+    X(IDENTITY_COPY_KEEPS_ID, "a restored object gets a new id")                                             \
     X(IDENTITY_FOLLOW_COPY, "a copy with the same id is another object")                                     \
     X(IDENTITY_IGNORE_SOURCE, "an entry that comes from another path is no change in place")                 \
     X(IDENTITY_ANY_DIRECTORY, "a new directory without an id is not the old one")                            \

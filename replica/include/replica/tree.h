@@ -18,7 +18,7 @@ struct replica_tree {
     uint64_t apply_seq;
 };
 
-/* A path at which the entries of two trees differ. All fields are borrowed for the visit. */
+/* A path at which the entries of two trees differ in more than their ids (replica/identity.h). All fields are borrowed for the visit. */
 struct replica_tree_change {
     struct replica_path path; /* relative to the trees; empty for their roots */
     /* NULL: that tree has no such path. Only entry, stamp, object and links are set. */
@@ -60,7 +60,7 @@ struct replica_tree_copy_options {
     /* Keeps the target's other names and existing directories, as cp does. A directory and a file at one path are
      * then an error. */
     bool merges;
-    struct replica_id seed; /* random; the ids of new link objects are derived from it */
+    struct replica_id seed; /* random; the ids of copies and of new link objects are derived from it */
 };
 
 struct replica_tree_copy;

@@ -16,20 +16,41 @@
 /* Only so many of the newest commits are read to confirm a change in place, because a busy log has a version in each. */
 #define CONFIRMED_MAX 1000
 
-static int read_id(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
+static int note_id(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
 {
     if (n == sizeof(uint64_t) &&
         identity_is_path(REPLICA_IDENTITY_XATTR, (struct replica_path){name, name_n}))
-        *(uint64_t *)context = replica_u64_decode(value);
+        *(const uint8_t **)context = value;
     return 0;
+}
+
+static const uint8_t *find_id(const struct replica_entry *entry)
+{
+    const uint8_t *id = NULL;
+    if ((entry->kind == REPLICA_KIND_FILE || entry->kind == REPLICA_KIND_DIRECTORY) && entry->xattrs != NULL)
+        (void)replica_entry_each_xattr(entry, note_id, (void *)&id);
+    return id;
 }
 
 uint64_t replica_identity_of(const struct replica_entry *entry)
 {
-    uint64_t id = 0;
-    if ((entry->kind == REPLICA_KIND_FILE || entry->kind == REPLICA_KIND_DIRECTORY) && entry->xattrs != NULL)
-        (void)replica_entry_each_xattr(entry, read_id, &id);
-    return id;
+    const uint8_t *id = find_id(entry);
+    return id == NULL ? 0 : replica_u64_decode(id);
+}
+
+int replica_identity_renew(struct replica_entry *entry, const struct replica_id *seed,
+                           struct replica_path path, struct replica_buffer *xattrs)
+{
+    const uint8_t *id = find_id(entry);
+    if (id == NULL || REPLICA_MUTANT(IDENTITY_COPY_KEEPS_ID))
+        return 0;
+    replica_buffer_clear(xattrs);
+    if (replica_buffer_append(xattrs, entry->xattrs, entry->xattrs_size) != 0)
+        return REPLICA_E_NOMEM;
+    const uint64_t hash = replica_table_hash(replica_table_hash(0, seed, sizeof *seed), path.text, path.size);
+    replica_u64_encode(hash | 2 /* 1 is the root's inode. */, xattrs->data + (id - entry->xattrs));
+    entry->xattrs = xattrs->data;
+    return 0;
 }
 
 static int hash_other(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
@@ -45,6 +66,16 @@ uint64_t replica_identity_hash_others(const struct replica_entry *entry)
     if (entry->xattrs != NULL)
         (void)replica_entry_each_xattr(entry, hash_other, &hash);
     return hash;
+}
+
+bool replica_identity_is_copy(const struct replica_entry *a, const struct replica_entry *b)
+{
+    struct replica_entry copy = *a;
+    copy.xattrs = b->xattrs;
+    copy.xattrs_size = b->xattrs_size;
+    return replica_identity_of(a) != replica_identity_of(b) &&
+           replica_identity_hash_others(a) == replica_identity_hash_others(b) &&
+           replica_entry_equal(&copy, b);
 }
 
 void replica_identity_close(struct replica_identity_trace *trace)
@@ -238,7 +269,7 @@ static int move_by_id(struct hop *hop, uint64_t id)
     int rv = id == 0 ? REPLICA_E_NOTFOUND : identity_index_load(hop->trace, hop->seq, true);
     if (rv != 0)
         return rv;
-    REPLICA_TABLE_MATCHES (struct identity_item, item, &hop->trace->index, slot,
+    REPLICA_TABLE_MATCHES (struct identity_item, item, identity_index_of(hop->trace, hop->seq), slot,
                            identity_index_key(hop->seq, id)) {
         if ((rv = check_arrival(hop, item)) == REPLICA_E_NOTFOUND)
             continue;

@@ -31,6 +31,8 @@ struct identity_item {
 };
 /* Indexes the commit at seq. If the log lacks it, that takes a scan of the map, which only may_scan allows. */
 int identity_index_load(struct replica_identity_trace *trace, uint64_t seq, bool may_scan);
+/* The table that has the items of that commit. */
+const struct replica_table *identity_index_of(const struct replica_identity_trace *trace, uint64_t seq);
 /* The hash of the items at which that commit has written the id. */
 uint64_t identity_index_key(uint64_t seq, uint64_t id);
 /* Whether that commit has taken an equal entry from a path other than these two. */

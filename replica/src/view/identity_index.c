@@ -1,7 +1,9 @@
-/* The map is keyed by path, so a trace indexes each commit that it has to search. The index lives as long as the trace. */
+/* The map is keyed by path, so a trace indexes each commit that it has to search. The index lives as long as the trace.
+ * The view has another one for the *gap*: the commits between its snapshot and the start of the log. */
 #include "view/identity.h"
 
 #include "metadata/volume/volume.h"
+#include "replica/view_snapshot.h"
 
 #include <stdlib.h>
 
@@ -13,8 +15,21 @@
 struct indexing {
     struct replica_identity_trace *trace;
     uint64_t seq;
-    size_t sources_n;
+    size_t sources_n, versions_n;
 };
+
+struct identity_gap {
+    struct replica_identity_trace trace; /* It only holds the index. */
+    struct indexing indexing;
+    struct replica_buffer position;
+};
+
+const struct replica_table *identity_index_of(const struct replica_identity_trace *trace, uint64_t seq)
+{
+    const struct replica_identity_trace *gap = trace->view->gap == NULL ? trace : &trace->view->gap->trace;
+    return gap->has_scanned && !trace->is_blind && seq > gap->from && seq <= gap->to ? &gap->index
+                                                                                     : &trace->index;
+}
 
 uint64_t identity_index_key(uint64_t seq, uint64_t id)
 {
@@ -34,7 +49,8 @@ static uint64_t source_key(uint64_t seq, const struct replica_entry *entry)
 bool identity_index_has_source(const struct replica_identity_trace *trace, uint64_t seq,
                                const struct replica_entry *entry, const char *path, const char *other_path)
 {
-    REPLICA_TABLE_MATCHES (struct identity_item, item, &trace->index, slot, source_key(seq, entry))
+    REPLICA_TABLE_MATCHES (struct identity_item, item, identity_index_of(trace, seq), slot,
+                           source_key(seq, entry))
         if (strcmp(item->path, path) != 0 && strcmp(item->path, other_path) != 0)
             return true;
     return false;
@@ -79,7 +95,8 @@ static int index_op(void *context, const struct replica_op *op)
 /* The id 0 marks a commit that is in the index. */
 static bool is_indexed(const struct replica_identity_trace *trace, uint64_t seq)
 {
-    return replica_table_match(&trace->index, NULL, identity_index_key(seq, 0)) != NULL;
+    return identity_index_of(trace, seq) != &trace->index ||
+           replica_table_match(&trace->index, NULL, identity_index_key(seq, 0)) != NULL;
 }
 
 /* Errors: NOTFOUND (the log lacks the commit or its ops). */
@@ -123,22 +140,51 @@ static int index_version(struct indexing *indexing, const struct replica_scan *s
 }
 
 /* An image counts as one commit. For a blind trace, so does the whole snapshot. */
-static int index_map(struct replica_identity_trace *trace)
+static int index_map(struct indexing *indexing, struct replica_buffer *position, size_t max)
 {
-    struct indexing indexing = {.trace = trace};
+    struct replica_identity_trace *trace = indexing->trace;
     struct map_newest newest = {0};
     struct map_key prefix;
     map_key_start(&prefix, 'e', &trace->view->info.options.volume);
     struct replica_scan scan = MAP_SCAN(trace->view->views->map, prefix, MAP_VERSION_SIZE);
-    for (size_t i = 0; i < SCAN_MAX && (trace->is_blind ? map_newest_next(&newest, &scan, trace->to)
-                                                        : replica_scan_next(&scan));
-         i++) {
-        indexing.seq = trace->is_blind ? trace->to : ~map_key_number(&scan);
-        if (trace->is_blind || (indexing.seq > trace->from && !is_indexed(trace, indexing.seq)))
-            scan.rv = index_version(&indexing, &scan);
+    scan.position = position;
+    scan.left = &max;
+    while (indexing->versions_n++ < SCAN_MAX &&
+           (trace->is_blind ? map_newest_next(&newest, &scan, trace->to) : replica_scan_next(&scan))) {
+        const uint64_t seq = indexing->seq = trace->is_blind ? trace->to : ~map_key_number(&scan);
+        if (trace->is_blind || (seq > trace->from && seq <= trace->to && !is_indexed(trace, seq)))
+            scan.rv = index_version(indexing, &scan);
     }
-    trace->has_scanned = true;
+    trace->has_scanned = scan.rv != REPLICA_E_AGAIN;
     return replica_scan_end(&scan);
+}
+
+void replica_identity_index_free(struct replica_view *view)
+{
+    if (view->gap == NULL)
+        return;
+    replica_identity_close(&view->gap->trace);
+    replica_buffer_close(&view->gap->position);
+    free(view->gap);
+    view->gap = NULL;
+}
+
+int replica_identity_index_prepare(struct replica_view *view, const struct replica_volume *volume, size_t max)
+{
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    const struct replica_identity_trace trace = {
+        .view = view, .from = view->info.options.snapshot, .to = state->base_seq};
+    if (replica_view_snapshot_is_lost(view))
+        replica_identity_index_free(view);
+    if (trace.from >= trace.to || trace.to > state->applied_seq || replica_view_snapshot_is_lost(view))
+        return 0;
+    if (view->gap == NULL || view->gap->trace.from != trace.from) {
+        replica_identity_index_free(view);
+        if ((view->gap = malloc(sizeof *view->gap)) == NULL)
+            return REPLICA_E_NOMEM;
+        *view->gap = (struct identity_gap){.trace = trace, .indexing.trace = &view->gap->trace};
+    }
+    return view->gap->trace.has_scanned ? 0 : index_map(&view->gap->indexing, &view->gap->position, max);
 }
 
 int identity_index_load(struct replica_identity_trace *trace, uint64_t seq, bool may_scan)
@@ -146,5 +192,7 @@ int identity_index_load(struct replica_identity_trace *trace, uint64_t seq, bool
     if (trace->has_scanned || is_indexed(trace, seq))
         return 0;
     const int rv = trace->is_blind ? REPLICA_E_NOTFOUND : index_commit(trace, seq);
-    return rv != REPLICA_E_NOTFOUND ? rv : may_scan ? index_map(trace) : 0;
+    return rv != REPLICA_E_NOTFOUND ? rv
+           : may_scan               ? index_map(&(struct indexing){.trace = trace}, NULL, SIZE_MAX)
+                                    : 0;
 }

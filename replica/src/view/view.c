@@ -3,6 +3,7 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_aside.h"
 #include "replica/view_shown.h"
@@ -206,6 +207,7 @@ static void free_view(struct replica_view *view)
 {
     view_graft_record_free(view);
     view_ops_free(view);
+    replica_identity_index_free(view);
     replica_path_set_close(&view->replaced);
     view_unseen_close(view);
     free(view->bases.items);

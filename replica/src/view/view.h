@@ -120,7 +120,8 @@ struct replica_view {
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */
     struct view_commit own[VIEW_OWN_MAX]; /* oldest first */
     size_t own_n;
-    bool sweeping;        /* records at or below floor are left to forget */
+    struct identity_gap *gap; /* identity_index.c; may be NULL */
+    bool sweeping;            /* records at or below floor are left to forget */
     struct map_key swept; /* of `y`: what comes before it has been forgotten; of size 0: from the beginning */
     uint64_t stage;       /* not 0: a generation that is not seen, at or below `generation` or one above it */
     /* The directory that is being moved into the stage; NULL: what is in it is to be forgotten */

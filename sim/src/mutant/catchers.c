@@ -59,6 +59,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_IDENTITY_LEAVE_WRITES] = "test_world_identity/handles_and_writes_agree_with_a_model",
     [REPLICA_MUTANT_IDENTITY_PASS_FROZEN] = "test_world_identity/a_write_in_flight_follows_its_file",
     [REPLICA_MUTANT_IDENTITY_FOLLOW_OWN] = "test_world_identity/an_own_exchange_is_not_followed_again",
+    [REPLICA_MUTANT_IDENTITY_COPY_KEEPS_ID] = "test_world_identity/an_image_does_not_hide_a_restore",
     [REPLICA_MUTANT_IDENTITY_FOLLOW_COPY] =
         "test_world_identity/one_commit_does_not_turn_an_object_into_another",
     [REPLICA_MUTANT_IDENTITY_IGNORE_SOURCE] =
@@ -79,6 +80,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_WRITES_REPEAT_COMMITTED] = "test_world_shared_writes/random_calls_give_a_local_result",
     [REPLICA_MUTANT_WRITES_COMPARE_BYTES] =
         "test_world_shared_writes/a_truncation_spares_a_slice_that_equals_the_old_bytes",
+    [REPLICA_MUTANT_SEQUENCE_WITHOUT_TURNS] = "test_world_shared_writes/a_busy_committer_starves_nobody",
     [REPLICA_MUTANT_WRITES_GUESS] =
         "test_world_shared_writes/a_truncation_fails_if_it_cannot_tell_which_bytes_are_old",
     [REPLICA_MUTANT_WRITES_EMPTY_CHECKPOINT] = "test_world_shared_writes/open_files_are_due_by_their_writes",

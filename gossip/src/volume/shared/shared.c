@@ -3,6 +3,7 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
 #include "runtime/own_token.h"
@@ -342,7 +343,17 @@ static bool is_idle(const struct shared_view *state)
  * tentative period. */
 static int advance(struct shared_view *state)
 {
-    int rv = shared_refresh_continue(state);
+    const struct replica_volume *volume = attached_volume_replica(
+        state->shared->quorum->table, &replica_view_info(state->view)->options.volume);
+    int rv =
+        volume == NULL ? 0 : replica_identity_index_prepare(state->view, volume, GOSSIP_STEP_READS_MAX / 4);
+    if (rv == REPLICA_E_AGAIN) {
+        state->progress_ms = state->shared->running->time.now_ms;
+        state->shared->running->update->again = true;
+        return 0;
+    }
+    if (rv == 0)
+        rv = shared_refresh_continue(state);
     if (rv == 0)
         rv = shared_upload_continue(state);
     if (rv == 0)

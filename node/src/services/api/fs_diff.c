@@ -1,4 +1,5 @@
 /* fs.diff: one page of the differences between the trees of two views. */
+#include "replica/identity.h"
 #include "services/api/fs.h"
 #include "services/api/tree.h"
 
@@ -33,7 +34,8 @@ static const char *classify(const struct replica_tree_change *change)
     before = change->before->entry;
     after = &change->after->entry;
     before.mtime_ns = after->mtime_ns;
-    if (after->kind == REPLICA_KIND_DIRECTORY && replica_entry_equal(&before, after))
+    if (after->kind == REPLICA_KIND_DIRECTORY &&
+        (replica_entry_equal(&before, after) || replica_identity_is_copy(&before, after)))
         return NULL;
     before.mode = after->mode;
     before.uid = after->uid;

@@ -275,50 +275,21 @@ void api_fs_edit_link(struct api_call *call)
 
 /* fs.copy */
 
-struct copied_xattrs {
-    struct replica_buffer pairs;
-    size_t n;
-    bool has_identity;
-};
-
-static int copy_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
-{
-    struct copied_xattrs *xattrs = context;
-    if (node_mounts_is_inode_xattr(name, name_n)) {
-        xattrs->has_identity = true;
-        return 0;
-    }
-    replica_pack_str(&xattrs->pairs, name, name_n);
-    replica_pack_bin(&xattrs->pairs, value, n);
-    xattrs->n++;
-    return 0;
-}
-
 /* Shared mounts would take a file with the inode number of the original for that original. A version keeps the number only
  * if it replaces a file with that number, because the original may have been renamed. */
 static int put_copy(const struct change *change, struct replica_path to,
                     const struct replica_version *version, uint64_t replaced_id)
 {
     struct replica_version copy = *version; /* It borrows the bytes. */
-    struct copied_xattrs xattrs = {0};
-    struct replica_buffer encoded = {0};
-    int rv = replica_identity_of(&version->entry) == replaced_id
+    struct replica_buffer xattrs = {0};
+    struct replica_id seed;
+    api_random_id(&seed);
+    int rv = replica_identity_of(&copy.entry) == replaced_id
                  ? 0
-                 : replica_entry_each_xattr(&version->entry, copy_xattr, &xattrs);
-    if (xattrs.has_identity && xattrs.n > 0) {
-        replica_pack_array(&encoded, 2 * xattrs.n);
-        replica_buffer_append(&encoded, xattrs.pairs.data, xattrs.pairs.size);
-    }
-    if (xattrs.has_identity) {
-        copy.entry.xattrs = encoded.data;
-        copy.entry.xattrs_size = encoded.size;
-    }
-    if (rv == 0 && (xattrs.pairs.failed || encoded.failed))
-        rv = REPLICA_E_NOMEM;
+                 : replica_identity_renew(&copy.entry, &seed, to, &xattrs);
     if (rv == 0)
         rv = replica_view_copy(change->in, to, &copy, change->log);
-    replica_buffer_close(&xattrs.pairs);
-    replica_buffer_close(&encoded);
+    replica_buffer_close(&xattrs);
     return rv;
 }
 

@@ -1,5 +1,6 @@
 /* fs.restore: a directory that was removed comes back with all that was in it, read from the volume as it was
  * right before. No bytes move. */
+#include "replica/identity.h"
 #include "services/api/fs.h"
 
 #include "replica/history.h"
@@ -16,6 +17,19 @@ struct restoring {
     struct replica_view *in;
     struct replica_kv_batch *log;
 };
+
+static int put_as_new_object(struct restoring *restoring, struct replica_path path,
+                             struct replica_version version)
+{
+    struct replica_buffer xattrs = {0};
+    struct replica_id seed;
+    api_random_id(&seed);
+    int rv = replica_identity_renew(&version.entry, &seed, path, &xattrs);
+    if (rv == 0)
+        rv = replica_view_put_back(restoring->in, path, &version, restoring->log);
+    replica_buffer_close(&xattrs);
+    return rv;
+}
 
 /* What is there now stays, with all that is below it. */
 static int put_back(void *context, struct replica_path path, const struct replica_version *version)
@@ -36,7 +50,7 @@ static int put_back(void *context, struct replica_path path, const struct replic
         return 0;
     }
     if (rv == REPLICA_E_NOTFOUND)
-        rv = replica_view_put_back(restoring->in, path, version, restoring->log);
+        rv = put_as_new_object(restoring, path, *version);
     if (rv != 0)
         return rv;
     restoring->count++;

@@ -83,7 +83,7 @@ struct tree_visit {
     bool is_equal;
     bool is_before_derived, is_before_alias;
 };
-/* Also visits equal entries if one of them is derived. */
+/* Also visits equal entries if one of them is derived, or if their ids differ. */
 void tree_compare_visit_derived(struct replica_tree_compare *compare);
 /* The path that was compared last. */
 struct replica_path tree_compare_path(const struct replica_tree_compare *compare);

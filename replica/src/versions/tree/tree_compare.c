@@ -3,6 +3,7 @@
 #include "versions/tree/tree.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/tag.h"
 
 #include <assert.h>
@@ -190,7 +191,9 @@ static int report(const struct replica_tree_compare *compare, const struct match
             return REPLICA_E_CORRUPT;
     visit.change.before = before != NULL ? &versions[BEFORE] : NULL;
     visit.change.after = matches[AFTER].item != NULL ? &versions[AFTER] : NULL;
-    return visitor.visit(visitor.context, &visit.change);
+    visit.is_equal |= before != NULL && visit.change.after != NULL &&
+                      replica_identity_is_copy(&versions[BEFORE].entry, &versions[AFTER].entry);
+    return visit.is_equal && !compare->visits_derived ? 0 : visitor.visit(visitor.context, &visit.change);
 }
 
 static int compare_path(struct replica_tree_compare *compare, const struct match matches[SIDES],

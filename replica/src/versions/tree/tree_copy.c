@@ -6,6 +6,7 @@
 #include "versions/tree/tree.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct replica_tree_copy {
     bool merges;
     struct replica_id seed;
     struct tree_links links;
+    struct replica_buffer xattrs; /* of the last op */
 };
 
 /* What the target's map stores at a path. */
@@ -87,6 +89,13 @@ static int check_kinds(const struct replica_tree_copy *copy, struct replica_path
     return is_directory(target) ? REPLICA_E_ISDIR : REPLICA_E_NOTDIR;
 }
 
+/* The original may still exist under another name, unless the copy replaces it. */
+static bool replaces_original(const struct replica_version *source, const struct replica_version *target)
+{
+    return target != NULL && replica_id_is_zero(&target->object) && replica_id_is_zero(&source->object) &&
+           replica_identity_of(&target->entry) == replica_identity_of(&source->entry);
+}
+
 /* op has its path and base. */
 static int add_change(struct replica_tree_copy *copy, const struct tree_visit *visit, struct replica_op *op,
                       enum replica_kind stored_kind)
@@ -101,6 +110,9 @@ static int add_change(struct replica_tree_copy *copy, const struct tree_visit *v
         return stored_kind == 0 ? 0 : add_unlinking(copy, op, target);
     }
     op->entry = source->entry;
+    if (copy->target != NULL && !replaces_original(source, target) &&
+        replica_identity_renew(&op->entry, &copy->seed, op->path, &copy->xattrs) != 0)
+        return REPLICA_E_NOMEM;
     if (!is_directory(source))
         return add_file(copy, op, source, target, is_equal);
     if (is_directory(target) && copy->merges)
@@ -206,6 +218,7 @@ void replica_tree_copy_destroy(struct replica_tree_copy **copy)
         return;
     replica_tree_compare_destroy(&(*copy)->compare);
     tree_links_close(&(*copy)->links);
+    replica_buffer_close(&(*copy)->xattrs);
     free(*copy);
     *copy = NULL;
 }

@@ -302,4 +302,5 @@ void mount_shared_follow(struct node_mount *mount)
         move_inodes(&following);
     free(following.items);
     replica_identity_close(trace);
+    replica_identity_index_free(view);
 }

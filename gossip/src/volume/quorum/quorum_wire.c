@@ -128,6 +128,8 @@ void quorum_wire_conflict(struct replica_codec *c, struct quorum_conflict *confl
 void quorum_wire_depose(struct replica_codec *c, struct quorum_depose *depose)
 {
     replica_codec_uint(c, &depose->epoch, UINT64_MAX);
+    if (replica_codec_has_more(c, depose->contended != 0))
+        replica_codec_uint(c, &depose->contended, UINT64_MAX);
 }
 
 void quorum_wire_replicate(struct replica_codec *c, struct quorum_replicate *replicate)

@@ -89,6 +89,7 @@ void quorum_wire_conflict(struct replica_codec *c, struct quorum_conflict *confl
 
 struct quorum_depose {
     uint64_t epoch;
+    uint64_t contended; /* Not 0: the writer only asks for a turn at this path (quorum_turns.h). */
 };
 void quorum_wire_depose(struct replica_codec *c, struct quorum_depose *depose);
 

@@ -15,6 +15,7 @@
 #include "replica/view_reader.h"
 #include "replica/view_select.h"
 #include "replica/view_shared.h"
+#include "volume/quorum/voter/quorum_turns.h"
 #include "volume/quorum/writer/quorum_writer.h"
 #include "volume/shared/shared_upload.h"
 
@@ -118,6 +119,10 @@ static int tell_call(const struct shared_view *state, struct shared_call *call,
     if (clash->kind ==
         REPLICA_VIEW_DIVERGED) { /* Whoever publishes everything looks for such files afterwards. */
         call->has_diverged = call->has_diverged || is_single;
+        if (is_single)
+            quorum_turns_ask(state->shared->quorum, &replica_view_info(state->view)->options.volume,
+                             clash->name.target == REPLICA_TARGET_PATH ? path : (struct replica_path){"", 0},
+                             update_of(state));
         return 0;
     }
     call->is_stranded = call->is_stranded || (is_single && clash->kind == REPLICA_VIEW_STRANDED);

@@ -156,6 +156,8 @@ int shared_review(void *context, struct replica_view *view, struct commit *commi
         return 0;
     struct review review = {.state = state,
                             .volume = attached_volume_replica(shared->quorum->table, &commit->volume)};
+    commit->wants_turn =
+        state->batch.n == 1 && REPLICA_ITEM(state->batch.first, struct shared_call, link)->is_alone;
     replica_buffer_clear(&state->new_contents);
     replica_buffer_clear(&state->small_appends);
     if (commit->byte_count <= CARRIED_EXTENDED_MAX || commit->op_count > OPS_MAX || review.volume == NULL)

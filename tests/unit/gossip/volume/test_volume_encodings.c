@@ -302,6 +302,8 @@ static void conditional_commits_are_unchanged(void **state)
     assert_int_equal(QUORUM_DEPOSE, 24);
     EXPECT_VOLUME(quorum_wire_depose, &depose, "92c4101111111111111111111111111111111102");
     assert_int_equal(depose.epoch, 2);
+    EXPECT_VOLUME(quorum_wire_depose, &depose, "93c41011111111111111111111111111111111cfffffffffffffffff03");
+    assert_int_equal(depose.contended, 3);
 }
 
 static void quorum_replicate_is_unchanged(void **state)

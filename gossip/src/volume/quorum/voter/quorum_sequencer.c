@@ -19,9 +19,11 @@
 #include "replica/error.h"
 #include "replica/history.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "replica/purge.h"
 #include "replica/table.h"
 #include "replica/tag.h"
+#include "volume/quorum/voter/quorum_turns.h"
 #include "volume/replication/image.h"
 
 #include <stdlib.h>
@@ -59,6 +61,7 @@ struct sequencer {
     struct replica_list unapplied; /* deltas that are stored, and not applied */
     struct replica_vector listed;  /* the last of them, for each actor */
     uint64_t spent[SPENT_SLOTS];   /* Tickets up to this one are void, for the commit ids of the slot. */
+    struct quorum_turns turns;
 };
 
 /* What a request's proposal and this voter's state are in one step. */
@@ -226,6 +229,7 @@ static int mint(struct attempt *a)
 {
     const struct quorum_sequence *asked = &a->request->asked;
     const bool keeps_stamp = asked->ticket > a->state->hlc_high || REPLICA_MUTANT(SEQUENCE_BY_WRITERS_STAMP);
+    quorum_turns_end(&a->sequencer->turns, &asked->writer, &a->proposal);
     return quorum_mint_proposal(a->quorum, a->attached, a->configuration, &a->record, &a->proposal,
                                 keeps_stamp ? asked->ticket : a->state->hlc_high + 1, true, a->update);
 }
@@ -312,7 +316,14 @@ static int decide_proposal(struct attempt *a)
         return 0;
     if (replica_vector_join(&asked->seen, &a->proposal.deps) != 0)
         return refuse(a, REPLICA_E_STALE);
-    return decide_conditions(a);
+    const uint64_t now_ms = a->quorum->time.now_ms;
+    const uint64_t until_ms =
+        replica_min(a->request->since_ms + QUORUM_TURN_MS_MAX,
+                    quorum_turns_delay(&a->sequencer->turns, &asked->writer, &a->proposal, now_ms));
+    if (now_ms >= until_ms)
+        return decide_conditions(a);
+    gossip_update_wake(a->update, until_ms);
+    return REPLICA_E_BUSY;
 }
 
 /* Errors: NOTFOUND (the ticket is valid). */
@@ -530,11 +541,14 @@ int quorum_sequencer_receive_depose(struct gossip_quorum *quorum, const struct g
                                     struct replica_pack_reader *reader, struct attached_volume *attached,
                                     const struct gossip_volume *volume, struct gossip_update *update)
 {
-    struct quorum_depose depose;
+    struct quorum_depose depose = {0};
     if (REPLICA_READ(reader, quorum_wire_depose, &depose) != 0)
         return REPLICA_E_MALFORMED;
     if (!gossip_scope_allows(event->message.from, volume, true))
         return REPLICA_E_DENIED;
+    if (depose.contended != 0 && attached->voting->sequencer != NULL)
+        quorum_turns_add(&attached->voting->sequencer->turns, &event->message.from->store, depose.contended,
+                         event->time.now_ms);
     if (depose.epoch == volume->configuration.epoch)
         claim(quorum, attached, &volume->configuration, update);
     return 0;

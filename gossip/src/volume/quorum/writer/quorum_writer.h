@@ -117,6 +117,7 @@ struct commit {
     struct replica_buffer conditions, later_conditions;
     bool has_leftovers; /* They are the only reason for `conditions`. */
     struct commit_sequence sequence;
+    bool wants_turn;                  /* if it loses (quorum_turns.h) */
     struct replica_conflict conflict; /* when it fails with CONFLICT */
     struct replica_tag_change tag;    /* of a given op list */
     bool withdrawn;                   /* its callers do not want it any more */

@@ -8,6 +8,7 @@
  * The hlc that the writer journals is only a *ticket*: the sequencer chooses the stamp. Tickets only rise, and so do
  * epochs. A refusal counts only for the latest of both, because an earlier one says nothing about later requests. */
 #include "volume/quorum/voter/quorum_sequencer.h"
+#include "volume/quorum/voter/quorum_turns.h"
 #include "volume/quorum/writer/quorum_writer.h"
 
 #include "cluster/control/control.h"
@@ -100,7 +101,7 @@ void quorum_writer_sequence_watch(struct gossip_quorum *quorum, struct commit *c
     const struct replica_id *successor =
         is_silent && now_ms >= sequence->depose_at_ms ? find_successor(quorum, commit, configuration) : NULL;
     if (successor != NULL) {
-        const struct quorum_depose depose = {configuration->epoch};
+        const struct quorum_depose depose = {.epoch = configuration->epoch};
         QUORUM_SEND(update, successor, QUORUM_DEPOSE, &commit->volume, quorum_wire_depose, &depose, false);
         sequence->deposed_minting = configuration->minting;
         sequence->depose_at_ms = now_ms + DEPOSE_MS;
@@ -164,6 +165,9 @@ static int begin_losing(struct gossip_quorum *quorum, struct commit *commit,
     if (!gossip_configuration_take(configuration, applied))
         return REPLICA_E_MALFORMED;
     commit->conflict = answer->conflict;
+    if (commit->wants_turn)
+        quorum_turns_ask(quorum, &commit->volume,
+                         (struct replica_path){commit->conflict.path, strlen(commit->conflict.path)}, update);
     quorum_writer_enter(commit, COMMIT_LOSING);
     commit->progress_at_ms = quorum->time.now_ms;
     update->again = true;
